@@ -142,3 +142,13 @@ test("Ctrl-C takes the cluster down before npm returns", async () => {
   // Where a cluster was taken down, nobody has it open.
   expect(JSON.parse(readFileSync(join(dir, "data/cluster.json"), "utf8"))).not.toHaveProperty("pid");
 });
+
+test("the .env and bunfig.toml of the folder that it is called in have no effect", async () => {
+  const cwd = folder();
+  writeFileSync(join(cwd, ".env"), "ETCD_SNAPSHOT_COUNT=many\n");
+  writeFileSync(join(cwd, "bunfig.toml"), 'preload = ["./theirs.js"]\n');
+  writeFileSync(join(cwd, "theirs.js"), 'console.log("theirs")\n');
+  const { stdout, stderr } = await run([program, "store", "--listen-client-urls=nowhere"], { cwd });
+  expect(stdout).toBe("");
+  expect(stderr).toContain("nowhere");
+});

@@ -22,11 +22,13 @@ export const sourceFile = (name: string): string =>
 /** A file that was written with this copy of kubun. */
 export const programFile = isExecutable ? process.execPath : sourceFile("main.ts");
 
+/** Bun would take the environment from `.env` of the folder that it is started in, and run what its `bunfig.toml` preloads. */
+const ownSettings = ["--no-env-file", "--config=/dev/null"];
+
 /** How this program is started again with other arguments. */
 export const selfCommand = (...args: string[]): string[] => [
   process.execPath,
-  ...(isDeno ? ["run", "--allow-all"] : []),
-  ...(isExecutable ? [] : [runtime.main]),
+  ...(isExecutable ? [] : [...(isDeno ? ["run", "--allow-all"] : ownSettings), runtime.main]),
   ...args,
 ];
 

@@ -1,7 +1,7 @@
 // The package as a user gets it: installed into an empty folder, or as one
 // executable without the repository, packages and Bun.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
@@ -83,6 +83,8 @@ describe("npm run build", () => {
     mkdirSync(dir);
     copyFileSync(join(root, "dist/kubun"), join(dir, "kubun"));
     await ok(["cp", "-r", join(root, "examples"), dir]);
+    // Another project's, which is not kubun's to run.
+    writeFileSync(join(dir, "bunfig.toml"), 'preload = ["./missing.js"]\n');
     await using machine = await OwnMachine.boot();
     await machine.ok(["mount", "-t", "tmpfs", "none", root]);
     const clean = ["env", "-i", "-C", dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin", `HOME=${dir}`];

@@ -11,9 +11,14 @@ const root = join(import.meta.dirname, "../../..");
 /** Files of the bundle: the program, and those that threads start from. */
 const entries = ["main.ts", ...threadFiles].map((file) => join("src", file));
 
+/** In parts, so that a command reads only its own. */
+const quickToStart = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
+/** See `ownSettings` of src/platform/program.ts. */
+const deafToTheFolder = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
+
 /** Compiles this package and the Bun that it runs on into one executable. */
 export async function compile(file: string): Promise<void> {
-  const flags = ["--compile", "--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--outfile", file];
+  const flags = ["--compile", ...quickToStart, ...deafToTheFolder, "--outfile", file];
   const child = spawn(process.execPath, ["build", ...entries, ...flags], { cwd: root, stdio: ["ignore", "pipe", "pipe"] });
   let said = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => (said += chunk));
