@@ -8,8 +8,7 @@
 // CommonJS alone, which it doesn't split: it first splits the sources as
 // modules, and then compiles the pieces.
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
-import { basename, dirname, join, relative, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
+import { basename, join, relative, resolve } from "node:path";
 import { keepParts } from "./earlier-parts.ts";
 
 /** What a cluster always loads: modules below src/ that are imported when they are needed. With one that is missing here, a start only opens more files. */
@@ -23,14 +22,13 @@ const always = [
   "kubelet/server/server.ts",
   "network/{bridge,firewall/keeper}.ts",
   "rpc/{client,server}.ts",
+  "rpc/model/protobuf-wire.ts",
 ].map((pattern) => new Bun.Glob(pattern));
 
 const root = join(import.meta.dirname, "..");
 const src = join(root, "src");
 const dist = join(root, "dist");
 const common = { target: "bun", minify: { syntax: true, whitespace: true } } as const;
-
-const protobufEs = join(dirname(fileURLToPath(import.meta.resolve("@bufbuild/protobuf"))), "../esm");
 
 /** Modules that the bundle has otherwise than the sources. */
 const replaced: Bun.BunPlugin = {
@@ -39,15 +37,6 @@ const replaced: Bun.BunPlugin = {
     // The console's page is made from the sources.
     build.onResolve({ filter: /\.html$/ }, ({ path }) => ({ path, namespace: "page" }));
     build.onLoad({ filter: /./, namespace: "page" }, () => ({ loader: "js", contents: "export default undefined" }));
-    // The sources look for these files while they run, and find them in the format that the generated code does not use.
-    build.onLoad({ filter: /\/src\/rpc\/model\/protobuf\.ts$/ }, () => ({
-      loader: "js",
-      contents: `
-        export { create } from "${protobufEs}/create.js";
-        export { fromBinary } from "${protobufEs}/from-binary.js";
-        export { toBinary } from "${protobufEs}/to-binary.js";
-        export const protobufEs = () => require("${protobufEs}/index.js");`,
-    }));
   },
 };
 

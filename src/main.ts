@@ -1,8 +1,10 @@
 // The entry: `kubun <command>`.
 import { fromBundle } from "./cmd/bundle.ts";
 import { commandOf, wordsOfProcess } from "./cmd/names.ts";
+import { interpretTheStart } from "./platform/jit.ts";
 import { isExecutable } from "./platform/program.ts";
 
+interpretTheStart();
 const words = wordsOfProcess();
 const compiled = !isExecutable && commandOf(words)?.isLarge ? fromBundle() : undefined;
 const main = compiled ?? (await import("./cmd/main.ts")).main;

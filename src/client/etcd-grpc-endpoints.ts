@@ -45,6 +45,8 @@ export class Endpoints {
       return connect(address, {
         tls: secure ? (tls ?? {}) : undefined,
         connectTimeout,
+        // A store that was started at the same moment listens within milliseconds.
+        backoff: { initial: 5, max: 5000 },
         headers: this.#login?.headers,
         // A list of everything may be large; the store bounds what a request may be.
         maxReceiveSize: 2 ** 31 - 1,
@@ -78,7 +80,7 @@ export class Endpoints {
    * @param call gets the milliseconds that its attempt may take
    */
   async call<T>(again: boolean, timeout: number, call: (channel: Channel, timeout: number) => Promise<T>): Promise<T> {
-    const backoff = new Backoff({ initial: 20, max: 500, factor: 2, jitter: 0.5 });
+    const backoff = new Backoff({ initial: 5, max: 500, factor: 1.5, jitter: 0.5 });
     const end = performance.now() + timeout;
     // A member that stays silent leaves time for the others.
     const longest = again && this.#channels.length > 1 ? timeout / 3 : timeout;

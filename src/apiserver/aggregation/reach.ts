@@ -1,6 +1,5 @@
 // The way to the API servers that stand behind Services.
 import type { IncomingMessage } from "node:http";
-import { request } from "node:https";
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import { trusting } from "../../platform/trust.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
@@ -63,7 +62,8 @@ export function ask({ origin, tls }: Place, { method, path, headers, body, signa
   const fields = Object.fromEntries(
     [...Map.groupBy(headers, ([name]) => name)].map(([name, all]) => [name, all.map(([, value]) => value)]),
   );
-  const sent = request(
+  // Loaded here, since it takes a twentieth of a start and few clusters have such servers.
+  const sent = process.getBuiltinModule("node:https").request(
     {
       host: hostname.replace(/^\[|\]$/g, ""),
       port: Number(port) || 443,

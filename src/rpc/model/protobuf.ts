@@ -5,7 +5,6 @@
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 import { isOneFile } from "../../platform/program.ts";
-import { isDeno } from "../../platform/runtime/runtime.ts";
 
 type ProtobufEs = typeof import("@bufbuild/protobuf");
 
@@ -14,9 +13,9 @@ const load = createRequire(import.meta.url);
 const folder = isOneFile ? "" : dirname(load.resolve("@bufbuild/protobuf"));
 
 /** All of protobuf-es with the JSON mapping, loaded at the first call. `bun build` looks for this form. */
-export const protobufEs = () => (isDeno ? load("@bufbuild/protobuf") : require("@bufbuild/protobuf")) as ProtobufEs;
+export const protobufEs = () => (isOneFile ? require("./protobuf-whole.ts") : load("@bufbuild/protobuf")) as ProtobufEs;
 
-const from = (file: string): ProtobufEs => (isOneFile ? protobufEs() : load(join(folder, file)));
+const from = (file: string) => (isOneFile ? require("./protobuf-wire.ts") : load(join(folder, file))) as ProtobufEs;
 
 export const { create } = from("create.js");
 export const { fromBinary } = from("from-binary.js");

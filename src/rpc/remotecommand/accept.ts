@@ -1,5 +1,5 @@
 // Answering an HTTP/1.1 request that wants to become something else.
-import { type IncomingMessage, STATUS_CODES } from "node:http";
+import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { handshake, isWebSocket, requestedProtocols, WebSocketConnection } from "../websocket/connection.ts";
 import { NodeChannel } from "./node.ts";
@@ -26,6 +26,7 @@ export const queryOf = ({ request }: Upgrade): URLSearchParams => new URL(reques
 /** Answers without an upgrade, and ends the connection. */
 export function refuse({ socket }: Upgrade, status: number, message: string, headers: Record<string, string> = {}): void {
   const body = Buffer.from(message);
+  const { STATUS_CODES } = process.getBuiltinModule("node:http");
   const lines = [`HTTP/1.1 ${status} ${STATUS_CODES[status] ?? "Error"}`];
   const all = { "Content-Type": "text/plain; charset=utf-8", "Content-Length": String(body.length), Connection: "close", ...headers };
   for (const [name, value] of Object.entries(all)) lines.push(`${name}: ${value}`);
