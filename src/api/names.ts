@@ -1,6 +1,7 @@
 // Which names and label values are well formed (k8s.io/apimachinery/pkg/util/validation),
 // with upstream's sentences for those that are not. Each function returns the
 // sentences, empty when the value is fine.
+import { memo } from "./memo.ts";
 
 const example = (message: string, regex: string, ...examples: string[]) =>
   `${message} (e.g. ${examples.map((e) => `'${e}'`).join(",  or ")}, regex used for validation is '${regex}')`;
@@ -70,7 +71,7 @@ export function dns1035Label(text: string): string[] {
 }
 
 /** A label or annotation key: an optional DNS subdomain and a slash, then at most 63 characters. */
-export function qualifiedName(text: string): string[] {
+export const qualifiedName: (text: string) => readonly string[] = memo((text) => {
   const errors: string[] = [];
   const parts = text.split("/");
   let name = text;
@@ -90,7 +91,7 @@ export function qualifiedName(text: string): string[] {
       `name part ${example("must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character", QUALIFIED_REGEX, "MyName", "my.name", "123-abc")}`,
     );
   return errors;
-}
+});
 
 /** A label's value: at most 63 characters, or empty. */
 export function labelValue(text: string): string[] {

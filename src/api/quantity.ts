@@ -1,5 +1,6 @@
 // Kubernetes quantities (k8s.io/apimachinery/pkg/api/resource): fixed-point
 // numbers exact to 1e-9, with the suffix family they were written in.
+import { memo } from "./memo.ts";
 
 export type QuantityFormat = "BinarySI" | "DecimalSI" | "DecimalExponent";
 
@@ -92,21 +93,6 @@ export function formatQuantity(q: Quantity): string {
   if (exponent === 0) return String(value);
   const suffix = q.format === "DecimalExponent" ? undefined : decimalSuffixes[exponent];
   return `${value}${suffix ?? `e${exponent}`}`;
-}
-
-/** Remembers a bounded number of answers: a cluster uses few distinct quantities. */
-function memo<T>(compute: (text: string) => T): (text: string | number) => T {
-  const known = new Map<string, T>();
-  return (text) => {
-    const key = typeof text === "string" ? text : String(text);
-    let value = known.get(key);
-    if (value === undefined) {
-      value = compute(key);
-      if (known.size >= 2000) known.clear();
-      known.set(key, value);
-    }
-    return value;
-  };
 }
 
 /** Reads a quantity. Throws a RangeError with upstream's text. */

@@ -1,27 +1,18 @@
 // What is in a set of fields below a value that nobody had before, as text. Most new values
 // set what others have set before them, so the text leads to a set that is there.
+
 import { deepEqual } from "../equal.ts";
+import { memo } from "../memo.ts";
 import type { ListType, MergeType, SetType } from "../merge-type.ts";
-import { keyOf } from "./types.ts";
+import { jsonOf, keyOf } from "./types.ts";
 
 type Json = Record<string, unknown>;
 
 const isMap = (v: unknown): v is Json => typeof v === "object" && v !== null && !Array.isArray(v);
 
 const MEMBER = '".":{}';
-const MOST_NAMES = 5000;
-/** Names of fields as members of a set, with the colon behind them. */
-const names = new Map<string, string>();
-
-export function quoted(field: string): string {
-  let text = names.get(field);
-  if (text === undefined) {
-    if (names.size >= MOST_NAMES) names.clear();
-    text = `${JSON.stringify(`f:${field}`)}:`;
-    names.set(field, text);
-  }
-  return text;
-}
+/** The name of a field as a member of a set, with the colon behind it. */
+export const quoted = memo((field) => `${JSON.stringify(`f:${field}`)}:`);
 
 const leaf: MergeType = { kind: "leaf" };
 export const untyped: MergeType = { kind: "untyped" };
@@ -69,6 +60,6 @@ function elements(type: ListType | SetType, list: readonly unknown[]): string {
     texts.set(key, texts.has(key) ? "{}" : below(element, undefined, list[i]));
   }
   let parts = "";
-  for (const [key, text] of texts) parts += `${parts && ","}${JSON.stringify(key)}:${text}`;
+  for (const [key, text] of texts) parts += `${parts && ","}${jsonOf(key)}:${text}`;
   return parts;
 }

@@ -91,7 +91,8 @@ class Walker implements Comparison {
         return false;
       default:
         if (isEmptyList(a) && isEmptyList(b)) return true;
-        this.elements(type, a as unknown[], b as unknown[]);
+        // Most are as they were, which is told sooner than what their keys are.
+        if (!deepEqual(a, b)) this.elements(type, a as unknown[], b as unknown[]);
         return false;
     }
   }
@@ -105,34 +106,33 @@ class Walker implements Comparison {
         const y = b && Object.hasOwn(b, key) ? b[key] : undefined;
         // A member without a value is none; the loop below adds what the other has there.
         if (x === undefined || x === y || skip.has(key)) continue;
-        this.path[depth] = `f:${key}`;
+        this.path.push(`f:${key}`);
         this.value(typeOf(key), x, y);
-        this.path.length = depth;
+        this.path.pop();
       }
     if (b)
       for (const key in b) {
         if (b[key] === undefined || (a && Object.hasOwn(a, key) && a[key] !== undefined) || skip.has(key)) continue;
-        this.path[depth] = `f:${key}`;
+        this.path.push(`f:${key}`);
         this.value(typeOf(key), undefined, b[key]);
-        this.path.length = depth;
+        this.path.pop();
       }
   }
 
   elements(type: ListType | SetType, a: unknown[] | null | undefined, b: unknown[] | null | undefined): void {
-    const depth = this.path.length;
     const element: MergeType = type.kind === "list" ? type.element : leaf;
     const right = index(type, b ?? []);
     for (const [key, x] of index(type, a ?? [])) {
       const y = right.get(key);
       right.delete(key);
-      this.path[depth] = key;
+      this.path.push(key);
       this.value(x instanceof Several || y instanceof Several ? leaf : element, x, y);
-      this.path.length = depth;
+      this.path.pop();
     }
     for (const [key, y] of right) {
-      this.path[depth] = key;
+      this.path.push(key);
       this.value(y instanceof Several ? leaf : element, undefined, y);
-      this.path.length = depth;
+      this.path.pop();
     }
   }
 }

@@ -1,7 +1,9 @@
 // The managers of an object's fields, as they stand in metadata.managedFields.
+
 import { sharedFields } from "../codec/raw-json.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
 import { emptySet, type FieldSet, isEmpty, isFieldSet, union } from "./sets.ts";
+import { jsonOf } from "./types.ts";
 
 export interface Manager {
   readonly manager: string;
@@ -21,7 +23,7 @@ const MAX_UPDATE_MANAGERS = 10;
 const ANCIENT_CHANGES = "ancient-changes";
 
 export const identity = (m: Pick<Manager, "manager" | "operation" | "apiVersion" | "subresource">): string =>
-  JSON.stringify([m.manager, m.operation, m.operation === "Apply" ? "" : m.apiVersion, m.subresource]);
+  `${jsonOf(m.manager)},${m.operation},${jsonOf(m.operation === "Apply" ? "" : m.apiVersion)},${jsonOf(m.subresource)}`;
 
 /** Reads managedFields; undefined when an entry is not understood. */
 export function decodeManagers(entries: readonly ManagedFieldsEntry[] | null | undefined): Managers | undefined {

@@ -1,6 +1,7 @@
 // How values merge, by type: what structured-merge-diff's schema says of the
 // Kubernetes API, taken from the schema table.
 
+import { memo } from "../memo.ts";
 import type { LeafType, ListType, MergeType, SetType, StructType, UntypedType } from "../merge-type.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 
@@ -72,6 +73,9 @@ export const mergeTypeOf = (schema: MessageSchema): StructType => schema.own?.me
 
 type Json = Record<string, unknown>;
 
+/** A text as JSON. The names of containers, ports and variables come again with every pod. */
+export const jsonOf = memo((text) => JSON.stringify(text));
+
 /** The path element that tells an element of a list apart; undefined when it lacks all keys. */
 export function keyOf(type: ListType | SetType, element: unknown): string | undefined {
   if (type.kind === "set") return `v:${JSON.stringify(element)}`;
@@ -80,7 +84,7 @@ export function keyOf(type: ListType | SetType, element: unknown): string | unde
   for (const k of type.keys) {
     const value = (element as Json)[k] ?? type.defaults[k];
     if (value === undefined) continue;
-    text += `${text === "" ? "" : ","}${JSON.stringify(k)}:${JSON.stringify(value)}`;
+    text += `${text === "" ? "" : ","}${jsonOf(k)}:${typeof value === "string" ? jsonOf(value) : JSON.stringify(value)}`;
   }
   return text === "" ? undefined : `k:{${text}}`;
 }

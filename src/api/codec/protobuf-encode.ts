@@ -18,11 +18,11 @@ interface FieldPlan {
   name: string;
   number: number;
   shape: "one" | "list" | "map" | "inline";
+  isText: boolean;
   wire: Wire;
   write: Write;
   /** Written when absent, as what. */
   zero: unknown;
-  message?: MessageSchema;
 }
 
 interface Plan {
@@ -143,15 +143,14 @@ const formZeros: Record<string, unknown> = {
 
 function planField(f: FieldSchema): FieldPlan {
   const shape = f.inline ? "inline" : f.list ? "list" : f.map ? "map" : "one";
-  const base = { name: f.json, number: f.number, shape } as const;
+  const base = { name: f.json, number: f.number, shape, isText: shape === "one" && f.type === "string" } as const;
   if (f.message === undefined) {
     const { wire, write, zero } = scalarWrites[f.type!];
     return { ...base, wire, write, zero: f.pointer ? undefined : zero };
   }
   const { message } = f;
   const { json: form } = message;
-  if (form !== "OBJECT")
-    return { ...base, wire: Wire.Bytes, write: formWrites[form]!, zero: f.pointer ? undefined : formZeros[form], message };
+  if (form !== "OBJECT") return { ...base, wire: Wire.Bytes, write: formWrites[form]!, zero: f.pointer ? undefined : formZeros[form] };
   let plan: Plan | undefined;
   const write: Write = (w, v: Json) => {
     const before = w.length;
@@ -159,7 +158,7 @@ function planField(f: FieldSchema): FieldPlan {
     writeFields(w, v, plan);
     w.varint(w.length - before);
   };
-  return { ...base, wire: Wire.Bytes, write, zero: f.pointer ? undefined : {}, message };
+  return { ...base, wire: Wire.Bytes, write, zero: f.pointer ? undefined : {} };
 }
 
 const plans = new WeakMap<MessageSchema, Plan>();
@@ -189,7 +188,9 @@ function writeFields(w: BackWriter, object: Json, { fields, places, zeros }: Pla
     const value = values[i];
     if (value === undefined) continue;
     const f = fields[i]!;
-    if (f.shape === "list") writeList(w, value as unknown[], f);
+    // Most are texts, for which a call by way of the plan costs as much as the writing.
+    if (f.isText) w.stringField(f.number, value as string);
+    else if (f.shape === "list") writeList(w, value as unknown[], f);
     else if (f.shape === "map") writeMap(w, value as Json, f);
     else {
       f.write(w, (f.shape === "inline" ? object : value) as never);
@@ -207,12 +208,14 @@ function writeList(w: BackWriter, list: unknown[], f: FieldPlan): void {
 
 function writeMap(w: BackWriter, map: Json, f: FieldPlan): void {
   const keys = Object.keys(map).sort();
-  for (let i = keys.length - 1; i >= 0; i--)
-    w.nested(f.number, () => {
-      f.write(w, map[keys[i]!] as never);
-      w.tag(2, f.wire);
-      w.stringField(1, keys[i]!);
-    });
+  for (let i = keys.length - 1; i >= 0; i--) {
+    const before = w.length;
+    f.write(w, map[keys[i]!] as never);
+    w.tag(2, f.wire);
+    w.stringField(1, keys[i]!);
+    w.varint(w.length - before);
+    w.tag(f.number, Wire.Bytes);
+  }
 }
 
 /** The message alone, as it stands in lists and in `raw`. */

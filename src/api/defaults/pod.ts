@@ -1,18 +1,20 @@
 // Defaults of pods and pod templates (k8s.io/kubernetes/pkg/apis/core/v1 defaults).
+
 import type * as core from "../gen/core/v1.ts";
+import { memo } from "../memo.ts";
 import { formatQuantity, parseQuantity, type Quantity } from "../quantity.ts";
 import { InvalidReference, parseReference } from "../rules/image-reference.ts";
 import { containerLimits, containerRequests, isPodLevel } from "../rules/resources.ts";
 
 /** Always for a tag of latest, or none; IfNotPresent for any other, for digests, and for what is no image. */
-function pullPolicy(image: string): core.PullPolicy {
+const pullPolicy = memo((image): core.PullPolicy => {
   try {
     return parseReference(image).tag === "latest" ? "Always" : "IfNotPresent";
   } catch (error) {
     if (error instanceof InvalidReference) return "IfNotPresent";
     throw error;
   }
-}
+});
 
 function httpGet(action: core.HTTPGetAction | undefined): void {
   if (!action) return;

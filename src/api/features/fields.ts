@@ -4,7 +4,7 @@
 import type * as coreV1 from "../gen/core/v1.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 import type { FeatureGates } from "./gates.ts";
-import { dropFromPodSpec } from "./pod-spec.ts";
+import { dropFromPodSpec, podSpecLoses } from "./pod-spec.ts";
 
 type Json = Record<string, unknown>;
 
@@ -62,7 +62,7 @@ function makePlan(schema: MessageSchema, gates: FeatureGates): Plan | undefined 
       return [{ field, ...(parents[name] ? { parent: parents[name] } : {}) }];
     });
     const whole: Plan["whole"] =
-      message.name === POD_SPEC
+      message.name === POD_SPEC && podSpecLoses(gates)
         ? (spec, old) => dropFromPodSpec(spec as unknown as coreV1.PodSpec, old as coreV1.PodSpec | undefined, gates)
         : undefined;
     if (whole || off.length > 0) plans.set(message, { whole, off, into: [] });
@@ -106,18 +106,24 @@ function collect(object: Json, { whole, off, into }: Plan, found: Before): void 
   for (const { field, plan } of into) for (const inner of messagesIn(field, object[field.json])) collect(inner, plan, found);
 }
 
-/** Returns whether the object is to go with what it lost. */
-function drop(object: Json, { whole, off, into }: Plan, before: Before): boolean {
+/**
+ * Returns whether the object is to go with what it lost.
+ * @param old what stood in its place; the parts that both share have nothing to lose
+ */
+function drop(object: Json, { whole, off, into }: Plan, before: () => Before, old?: Json): boolean {
   let goes = false;
-  whole?.(object, before.whole);
+  whole?.(object, before().whole);
   for (const { field, parent } of off) {
-    if (object[field.json] === undefined || before.fields.has(field)) continue;
+    if (object[field.json] === undefined || before().fields.has(field)) continue;
     delete object[field.json];
     goes ||= parent === "always" || (parent === "empty" && Object.keys(object).length === 0);
   }
-  for (const { field, plan } of into)
-    for (const inner of messagesIn(field, object[field.json]))
-      if (drop(inner, plan, before) && !field.list && !field.map) delete object[field.json];
+  for (const { field, plan } of into) {
+    const [value, was] = [object[field.json], old?.[field.json]];
+    if (value === undefined || value === null || value === was) continue;
+    if (field.list || field.map) for (const inner of messagesIn(field, value)) drop(inner, plan, before);
+    else if (typeof value === "object" && drop(value as Json, plan, before, was as Json | undefined)) delete object[field.json];
+  }
   return goes;
 }
 
@@ -125,7 +131,12 @@ function drop(object: Json, { whole, off, into }: Plan, before: Before): boolean
 export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): void {
   const plan = planOf(schema, gates);
   if (!plan) return;
-  const before: Before = { fields: new Set() };
-  if (old) collect(old as Json, plan, before);
-  drop(object as Json, plan, before);
+  let found: Before | undefined;
+  const before = () => {
+    if (found) return found;
+    found = { fields: new Set() };
+    if (old) collect(old as Json, plan, found);
+    return found;
+  };
+  drop(object as Json, plan, before, old as Json | undefined);
 }

@@ -30,6 +30,10 @@ const usesRestartRules = (spec: coreV1.PodSpec) =>
 
 const isUnmasked = (container: Container) => (container.securityContext?.procMount ?? "Default") !== "Default";
 
+/** Whether one of these features is off. */
+export const podSpecLoses = (gates: FeatureGates): boolean =>
+  !gates.allEnabled("ImageVolume") || !gates.allEnabled("ContainerRestartRules") || !gates.enabled("ProcMountType");
+
 export function dropFromPodSpec(spec: coreV1.PodSpec, old: coreV1.PodSpec | undefined, gates: FeatureGates): void {
   if (!gates.allEnabled("ImageVolume") && !old?.volumes?.some((volume) => volume.image)) dropImageVolumes(spec);
   if (!gates.allEnabled("ContainerRestartRules") && !(old && usesRestartRules(old)))

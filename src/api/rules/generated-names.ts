@@ -6,9 +6,12 @@ const ALPHABET = "bcdfghjklmnpqrstvwxz2456789";
 const SUFFIX_LENGTH = 5;
 const LONGEST = 63;
 
-/** Five random characters. */
-export const randomSuffix = (): string =>
-  Array.from(crypto.getRandomValues(new Uint8Array(SUFFIX_LENGTH)), (b) => ALPHABET[b % ALPHABET.length]).join("");
+/** Five random characters. They keep names apart, and are no secret. */
+export function randomSuffix(): string {
+  let text = "";
+  for (let i = 0; i < SUFFIX_LENGTH; i++) text += ALPHABET[Math.floor(Math.random() * ALPHABET.length)];
+  return text;
+}
 
 /** A name for a generateName, of which it keeps what leaves room for the rest. */
 export const generateName = (prefix: string): string => prefix.slice(0, LONGEST - SUFFIX_LENGTH) + randomSuffix();

@@ -1,7 +1,13 @@
 // Moments as objects have them.
 
+let last = { second: Number.NaN, text: "" };
+
 /** RFC 3339 in whole seconds, as metav1.Time is written. Milliseconds since the epoch. */
-export const timestamp = (ms: number): string => `${new Date(ms).toISOString().slice(0, -5)}Z`;
+export function timestamp(ms: number): string {
+  const second = Math.floor(ms / 1000);
+  if (second !== last.second) last = { second, text: `${new Date(second * 1000).toISOString().slice(0, -5)}Z` };
+  return last.text;
+}
 
 /** RFC 3339 with microseconds, as metav1.MicroTime is written. */
 export const microTimestamp = (ms: number): string => `${new Date(ms).toISOString().slice(0, -1)}000Z`;

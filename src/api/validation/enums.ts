@@ -7,9 +7,9 @@ interface Place {
   json: string;
   list: boolean;
   map: boolean;
-  /** The allowed values, or the message to look into. */
+  /** The allowed values, or where to look further down. */
   values?: readonly string[];
-  message?: MessageSchema;
+  below?: readonly Place[];
 }
 
 /** Fields whose kinds tell what is wrong with them themselves, since upstream names another place or has other words. */
@@ -39,32 +39,61 @@ function places(schema: MessageSchema): readonly Place[] {
   if (schema.json === "OBJECT") {
     for (const f of schema.jsonFields) {
       if (toldElsewhere.has(`${schema.name.split(".").at(-1)}.${f.json}`)) continue;
-      const place = { json: f.json, list: f.list === true, map: f.map === true };
+      const place = { json: f.json, list: f.list === true, map: f.map === true, values: undefined, below: undefined };
       if (f.values?.closed) found.push({ ...place, values: f.values.values });
-      else if (f.message && places(f.message).length > 0) found.push({ ...place, message: f.message });
+      else if (f.message && places(f.message).length > 0) found.push({ ...place, below: places(f.message) });
     }
   }
   cache.set(schema, found);
   return found;
 }
 
+type Json = Record<string, unknown>;
+
+/** A value that its type does not list. */
+interface Unlisted {
+  path: string;
+  readonly value: unknown;
+  readonly supported: readonly string[];
+}
+
+/** Paths are put together on the way back, since hardly ever one is needed. */
+function prefix(found: Unlisted[], from: number, step: string): void {
+  for (let i = from; i < found.length; i++) found[i]!.path = step + found[i]!.path;
+}
+
+function inValue({ values, below }: Place, value: unknown, found: Unlisted[], old?: unknown): void {
+  if (below) inMessage(below, value, found, old);
+  else if (!values!.includes(value as string)) found.push({ path: "", value, supported: values! });
+}
+
+function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], old: unknown): void {
+  if (object === null || typeof object !== "object") return;
+  for (const place of all) {
+    const value = (object as Json)[place.json];
+    if (value === undefined || value === null || value === "") continue;
+    const before = (old as Json | undefined)?.[place.json];
+    if (value === before) continue;
+    const first = found.length;
+    if (place.list || place.map) {
+      const keys = place.map ? Object.keys(value) : undefined;
+      const items = (keys ? Object.values(value) : value) as unknown[];
+      for (let i = 0; i < items.length; i++) {
+        const from = found.length;
+        inValue(place, items[i], found);
+        if (found.length > from) prefix(found, from, `[${keys?.[i] ?? i}]`);
+      }
+    } else inValue(place, value, found, before);
+    if (found.length > first) prefix(found, first, `.${place.json}`);
+  }
+}
+
 /**
  * Adds NotSupported for each value that its type does not list. Empty values count as not given.
  * @param old members that it shares with this one are as they were
  */
-export function enums(schema: MessageSchema, object: unknown, path: string, errors: Errors, old?: object): void {
-  if (object === null || typeof object !== "object") return;
-  for (const place of places(schema)) {
-    const value = (object as Record<string, unknown>)[place.json];
-    if (value === undefined || value === null || value === "") continue;
-    if (old && value === (old as Record<string, unknown>)[place.json]) continue;
-    const at = path ? `${path}.${place.json}` : place.json;
-    const each = (v: unknown, where: string) => {
-      if (place.message) enums(place.message, v, where, errors);
-      else if (!place.values!.includes(v as string)) errors.notSupported(where, v, place.values!);
-    };
-    if (place.list) (value as unknown[]).forEach((v, i) => each(v, `${at}[${i}]`));
-    else if (place.map) for (const [k, v] of Object.entries(value)) each(v, `${at}[${k}]`);
-    else each(value, at);
-  }
+export function enums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
+  const found: Unlisted[] = [];
+  inMessage(places(schema), object, found, old);
+  for (const { path, value, supported } of found) errors.notSupported(path.slice(1), value, supported);
 }

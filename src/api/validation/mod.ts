@@ -32,7 +32,7 @@ function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, d
   }
   objectMeta(kind, object.metadata, errors);
   // Looking at the old one itself, all of it counts.
-  enums(kind.schema, object, "", errors, old === object ? undefined : old);
+  enums(kind.schema, object, errors, old === object ? undefined : old);
   kind.validate?.(object, errors, old, door);
   return errors.list;
 }

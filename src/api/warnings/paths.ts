@@ -38,7 +38,11 @@ function ofProjection(source: core.VolumeProjection): Placed[] {
 
 /** The files of a volume, and what it is. */
 function filesOf({ configMap, secret, downwardAPI, projected }: core.Volume): [files: Placed[], what: () => string] | undefined {
-  if (projected?.sources) return [projected.sources.flatMap(ofProjection), () => "Projected"];
+  if (projected?.sources) {
+    const files: Placed[] = [];
+    for (const source of projected.sources) for (const file of ofProjection(source)) files.push(file);
+    return [files, () => "Projected"];
+  }
   if (configMap?.items) return [placed(configMap.items), () => `ConfigMap ${JSON.stringify(configMap.name ?? "")}`];
   if (secret?.items) return [placed(secret.items), () => `Secret ${JSON.stringify(secret.secretName ?? "")}`];
   return downwardAPI?.items && [placed(downwardAPI.items), () => "DownwardAPI"];

@@ -34,49 +34,49 @@ const plugins: Readonly<Record<string, string>> = {
   rbd: "deprecated in v1.28, non-functional in v1.31+",
 };
 
-const pluginNames: readonly string[] = Object.keys(plugins);
+const isDeprecated = (type: string) => Object.hasOwn(plugins, type);
 const shown = (plugin: string) => (plugin === "storageos" ? "storageOS" : plugin);
 
 /** @param names of the volume types to look at */
-export function pluginWarnings(source: object, field: string, names = pluginNames): string[] {
+export function pluginWarnings(source: object, field: string, names: readonly string[]): string[] {
   const found: string[] = [];
   for (const name of names) if (name in source) found.push(`${field}.${shown(name)}: ${plugins[name]}`);
   return found;
 }
 
 /** Bytes come whole; "100m" of memory is a tenth of one. */
-export const fractional = (amounts: Record<string, string> | undefined, field: string, ...names: string[]): string[] =>
-  names.flatMap((name) => {
-    const amount = amounts?.[name];
-    return amount !== undefined && toMilli(amount) % 1000 !== 0
-      ? [`${field}[${name}]: fractional byte value ${JSON.stringify(amount)} is invalid, must be an integer`]
-      : [];
-  });
+function fractional(found: string[], amounts: Record<string, string> | undefined, field: string, name: string): void {
+  const amount = amounts?.[name];
+  if (amount !== undefined && toMilli(amount) % 1000 !== 0)
+    found.push(`${field}[${name}]: fractional byte value ${JSON.stringify(amount)} is invalid, must be an integer`);
+}
 
 const bytes = ["memory", "ephemeral-storage"];
 
 const repeated = (values: readonly string[], tell: (i: number, value: string) => string): string[] =>
   values.flatMap((value, i) => (values.indexOf(value) < i ? [tell(i, value)] : []));
 
-const placed = (spec: core.PodSpec, field: string): Placed[] =>
-  (["initContainers", "containers", "ephemeralContainers"] as const).flatMap((key) =>
-    (spec[key] ?? []).map((c: AnyContainer, i): Placed => [c, `${field}.${key}[${i}]`]),
-  );
+function placed(spec: core.PodSpec, field: string): Placed[] {
+  const all: Placed[] = [];
+  for (const key of ["initContainers", "containers", "ephemeralContainers"] as const)
+    spec[key]?.forEach((c: AnyContainer, i) => all.push([c, `${field}.${key}[${i}]`]));
+  return all;
+}
 
 /** A variable that hides an earlier one of its name rather than adding to it. */
-function env(list: readonly core.EnvVar[] | undefined, field: string): string[] {
-  return (list ?? []).flatMap(({ name, value = "", valueFrom }, i, all) => {
-    const adds = !valueFrom && value !== `$(${name})` && value.includes(`$(${name})`);
-    const hides = !adds && all.findIndex((e) => e.name === name) < i;
-    return hides ? [`${field}.env[${i}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`] : [];
+function env(found: string[], list: readonly core.EnvVar[], field: string): void {
+  const seen = new Set<string>();
+  list.forEach(({ name, value = "", valueFrom }, i) => {
+    const hides = seen.has(name) && (valueFrom || value === `$(${name})` || !value.includes(`$(${name})`));
+    if (hides)
+      found.push(`${field}.env[${i}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`);
+    seen.add(name);
   });
 }
 
-function ports(containers: readonly Placed[]): string[] {
-  const found: string[] = [];
-  const all = containers.flatMap(([c, field]) =>
-    ((c as core.Container).ports ?? []).map((port, i) => ({ port, field: `${field}.ports[${i}]` })),
-  );
+function ports(found: string[], containers: readonly Placed[]): void {
+  const all: { port: core.ContainerPort; field: string }[] = [];
+  for (const [c, field] of containers) c.ports?.forEach((port, i) => all.push({ port, field: `${field}.ports[${i}]` }));
   all.forEach(({ port: p, field }, i) => {
     if (p.hostIP && !p.hostPort)
       found.push(
@@ -100,7 +100,6 @@ function ports(containers: readonly Placed[]): string[] {
       `${field}: duplicate port name ${JSON.stringify(name)} with ${other}, services and probes that select ports by name will use ${other}`,
     );
   });
-  return found;
 }
 
 const matchesNothing = (field: string) => `${field}.labelSelector: a null labelSelector results in matching no pod`;
@@ -144,69 +143,74 @@ function nodes({ nodeSelector = {}, affinity: a, topologySpreadConstraints: spre
 }
 
 /** What annotations say that fields say now, or nobody reads. */
-function noted(given: Record<string, string>, spec: core.PodSpec, all: readonly Placed[], root: string): string[] {
-  const tell = (key: string, why: string) => `${root}metadata.annotations[${key}]: ${why}`;
+function noted(found: string[], given: Record<string, string>, spec: core.PodSpec, all: readonly Placed[], root: string): void {
+  if (!Object.keys(given).some((key) => key.includes(".kubernetes.io/"))) return;
+  const tell = (key: string, why: string) => {
+    if (key in given) found.push(`${root}metadata.annotations[${key}]: ${why}`);
+  };
   const ofPod = spec.securityContext ?? {};
-  const found = !ofPod.seccompProfile && "seccomp.security.alpha.kubernetes.io/pod" in given;
+  for (const [key, why] of Object.entries(annotations)) tell(key, why);
+  if (!ofPod.seccompProfile) tell("seccomp.security.alpha.kubernetes.io/pod", SECCOMP);
   const whole = JSON.stringify(ofPod.appArmorProfile);
-  return [
-    ...Object.entries(annotations).flatMap(([key, why]) => (key in given ? [tell(key, why)] : [])),
-    ...(found ? [tell("seccomp.security.alpha.kubernetes.io/pod", SECCOMP)] : []),
-    ...all.flatMap(([{ name, securityContext: own = {} }]) => {
-      const old = `container.seccomp.security.alpha.kubernetes.io/${name}`;
-      const armor = APP_ARMOR_ANNOTATION + name;
-      const isSaid = whole !== undefined && JSON.stringify(profileOf(given[armor] ?? "")) === whole;
-      return [
-        ...(!own.seccompProfile && old in given ? [tell(old, SECCOMP)] : []),
-        ...(!own.appArmorProfile && armor in given && !isSaid ? [tell(armor, APP_ARMOR_DEPRECATION)] : []),
-      ];
-    }),
-  ];
+  for (const [{ name, securityContext: own = {} }] of all) {
+    if (!own.seccompProfile) tell(`container.seccomp.security.alpha.kubernetes.io/${name}`, SECCOMP);
+    const armor = APP_ARMOR_ANNOTATION + name;
+    const isSaid = whole !== undefined && JSON.stringify(profileOf(given[armor] ?? "")) === whole;
+    if (!own.appArmorProfile && !isSaid) tell(armor, APP_ARMOR_DEPRECATION);
+  }
 }
+
+function volumes(found: string[], list: readonly core.Volume[], field: string): void {
+  list.forEach((v, i) => {
+    found.push(...pluginWarnings(v, `${field}[${i}]`, Object.keys(v).filter(isDeprecated)));
+    if (v.ephemeral)
+      found.push(...claimWarnings(v.ephemeral.volumeClaimTemplate?.spec, `${field}[${i}].ephemeral.volumeClaimTemplate.spec`));
+  });
+  for (const text of overlappingPaths(list)) found.push(text);
+}
+
+const pullSecrets = (list: readonly core.LocalObjectReference[], field: string): string[] => [
+  ...repeated(
+    list.map(({ name = "" }) => name),
+    (i, name) => `${field}[${i}].name: duplicate name ${JSON.stringify(name)}`,
+  ),
+  ...list.flatMap(({ name }, i) => (name ? [] : [`${field}[${i}].name: invalid empty name ""`])),
+];
 
 /** @param root the path of a template with a dot behind it; "" for a pod */
 export function podWarnings(spec: core.PodSpec | undefined, meta: metaV1.ObjectMeta | undefined, root = ""): string[] {
   if (!spec) return [];
   const field = `${root}spec`;
   const all = placed(spec, field);
-  const { volumes = [], hostAliases = [], imagePullSecrets = [], overhead, terminationGracePeriodSeconds: grace, dnsConfig } = spec;
-  return [
-    ...(spec.nodeSelector || spec.affinity || spec.topologySpreadConstraints ? [...nodes(spec, field), ...affinity(spec, field)] : []),
-    ...(meta?.annotations ? noted(meta.annotations, spec, all, root) : []),
-    ...volumes.flatMap((v, i) => [
-      ...pluginWarnings(v, `${field}.volumes[${i}]`),
-      ...(v.ephemeral
-        ? claimWarnings(v.ephemeral.volumeClaimTemplate?.spec, `${field}.volumes[${i}].ephemeral.volumeClaimTemplate.spec`)
-        : []),
-    ]),
-    ...overlappingPaths(volumes),
-    ...repeated(
-      hostAliases.map(({ ip }) => ip),
-      (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`,
-    ),
-    ...repeated(
-      imagePullSecrets.map(({ name = "" }) => name),
-      (i, name) => `${field}.imagePullSecrets[${i}].name: duplicate name ${JSON.stringify(name)}`,
-    ),
-    ...imagePullSecrets.flatMap(({ name }, i) => (name ? [] : [`${field}.imagePullSecrets[${i}].name: invalid empty name ""`])),
-    ...fractional(overhead, `${field}.overhead`, ...bytes),
-    ...all.flatMap(([c, at]) => [
-      ...bytes.flatMap((name) => [
-        ...fractional(c.resources?.limits, `${at}.resources.limits`, name),
-        ...fractional(c.resources?.requests, `${at}.resources.requests`, name),
-      ]),
-      ...env(c.env, at),
-    ]),
-    ...ports(all),
-    ...(grace !== undefined && grace < 0
-      ? [`${field}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`]
-      : []),
-    ...(dnsConfig?.nameservers ?? []).flatMap((ip, i) => ipWarnings(`${field}.dnsConfig.nameservers[${i}]`, ip)),
-    ...hostAliases.flatMap(({ ip }, i) => ipWarnings(`${field}.hostAliases[${i}].ip`, ip)),
-  ];
+  const { hostAliases, imagePullSecrets, overhead, terminationGracePeriodSeconds: grace, dnsConfig } = spec;
+  const found: string[] = [];
+  const add = (texts: readonly string[]) => {
+    for (const text of texts) found.push(text);
+  };
+  if (spec.nodeSelector || spec.affinity || spec.topologySpreadConstraints) add([...nodes(spec, field), ...affinity(spec, field)]);
+  if (meta?.annotations) noted(found, meta.annotations, spec, all, root);
+  if (spec.volumes) volumes(found, spec.volumes, `${field}.volumes`);
+  const ips = hostAliases?.map(({ ip }) => ip);
+  if (ips) add(repeated(ips, (i, ip) => `${field}.hostAliases[${i}].ip: duplicate ip ${JSON.stringify(ip)}`));
+  if (imagePullSecrets) add(pullSecrets(imagePullSecrets, `${field}.imagePullSecrets`));
+  if (overhead) for (const name of bytes) fractional(found, overhead, `${field}.overhead`, name);
+  for (const [c, at] of all) {
+    for (const name of bytes) {
+      fractional(found, c.resources?.limits, `${at}.resources.limits`, name);
+      fractional(found, c.resources?.requests, `${at}.resources.requests`, name);
+    }
+    if (c.env) env(found, c.env, at);
+  }
+  ports(found, all);
+  if (grace !== undefined && grace < 0)
+    found.push(`${field}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`);
+  dnsConfig?.nameservers?.forEach((ip, i) => add(ipWarnings(`${field}.dnsConfig.nameservers[${i}]`, ip)));
+  ips?.forEach((ip, i) => add(ipWarnings(`${field}.hostAliases[${i}].ip`, ip)));
+  return found;
 }
 
-export const claimWarnings = (spec: core.PersistentVolumeClaimSpec | undefined, field: string): string[] => [
-  ...fractional(spec?.resources?.requests, `${field}.resources.requests`, "storage"),
-  ...fractional(spec?.resources?.limits, `${field}.resources.limits`, "storage"),
-];
+export function claimWarnings(spec: core.PersistentVolumeClaimSpec | undefined, field: string): string[] {
+  const found: string[] = [];
+  for (const part of ["requests", "limits"] as const) fractional(found, spec?.resources?.[part], `${field}.resources.${part}`, "storage");
+  return found;
+}

@@ -1,6 +1,7 @@
 // Every pod runs as a service account and, unless it or the account says
 // otherwise, gets that account's token mounted.
 
+import { deepFreeze } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { randomSuffix } from "../../api/rules/generated-names.ts";
 import { isMirrorPod } from "../../api/rules/pods.ts";
@@ -12,25 +13,21 @@ const NAME_PREFIX = "kube-api-access-";
 /** An hour and seven seconds: by the odd number a token made here is told from others. */
 const EXPIRATION_SECONDS = 3607;
 
-function tokenVolume(name: string): core.Volume {
-  return {
-    name,
-    projected: {
-      defaultMode: 0o644,
-      sources: [
-        { serviceAccountToken: { expirationSeconds: EXPIRATION_SECONDS, path: "token" } },
-        { configMap: { name: "kube-root-ca.crt", items: [{ key: "ca.crt", path: "ca.crt" }] } },
-        { downwardAPI: { items: [{ path: "namespace", fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } }] } },
-      ],
-    },
-  };
-}
+/** One for all pods. */
+const projected: core.ProjectedVolumeSource = deepFreeze({
+  defaultMode: 0o644,
+  sources: [
+    { serviceAccountToken: { expirationSeconds: EXPIRATION_SECONDS, path: "token" } },
+    { configMap: { name: "kube-root-ca.crt", items: [{ key: "ca.crt", path: "ca.crt" }] } },
+    { downwardAPI: { items: [{ path: "namespace", fieldRef: { apiVersion: "v1", fieldPath: "metadata.namespace" } }] } },
+  ],
+});
 
 function mountToken(pod: core.Pod): void {
   const existing = pod.spec.volumes?.find(
     (v) => v.name.startsWith(NAME_PREFIX) && v.projected?.sources?.some((s) => s.serviceAccountToken),
   );
-  const volume = existing ?? tokenVolume(`${NAME_PREFIX}${randomSuffix()}`);
+  const volume = existing ?? { name: `${NAME_PREFIX}${randomSuffix()}`, projected };
   let used = false;
   for (const c of [...(pod.spec.initContainers ?? []), ...(pod.spec.containers ?? [])]) {
     if (c.volumeMounts?.some((m) => m.mountPath === MOUNT_PATH)) continue;

@@ -181,7 +181,7 @@ async function needBody(request: ResourceRequest, kind: Kind | undefined) {
 function written(api: Api, request: ResourceRequest, entry: Entry, code: number, form: Form, warnings: string[]): Reply | Promise<Reply> {
   const { target, incoming } = request;
   if (entry.object.kind === "Status") incoming.audit?.answeredBy(entry.object as unknown as Status);
-  const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry, f);
+  const encode: Encode = (f) => encodeEntry(api.bodyKind(target), entry.passing, f);
   return answer(incoming.audit, code, form, encode, warnings);
 }
 

@@ -40,6 +40,11 @@ export class Entry<T extends KubeObject = KubeObject> {
     return bytes;
   }
 
+  /** For the answer to a write: bytes that only the writer asks for would stay as long as the object, and be as large. */
+  get passing(): Entry<T> {
+    return this.#json || this.#encoded ? this : new Entry(this.key, this.revision, this.object, this.stored);
+  }
+
   /** The entry in the other version of its kind, made when first asked for. */
   converted(by: { fromStored(object: T): object }): Entry {
     if (this.#converted?.by !== by) {

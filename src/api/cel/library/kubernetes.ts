@@ -128,7 +128,7 @@ const reading = (read: (text: string) => unknown, error?: string) => (text: stri
 };
 
 /** By name: the check, and the length of the expression that upstream reckons with. */
-const formats: Readonly<Record<string, readonly [(text: string) => string[], number]>> = {
+const formats: Readonly<Record<string, readonly [(text: string) => readonly string[], number]>> = {
   dns1123Label: [dns1123Label, 30],
   dns1123Subdomain: [dns1123Subdomain, 60],
   dns1035Label: [dns1035Label, 30],
@@ -157,7 +157,7 @@ class Format extends Opaque {
 }
 
 function validate({ name }: Format, text: string): Optional {
-  const errors = formats[name]![0](text);
+  const errors = [...formats[name]![0](text)];
   return new Optional(errors.length > 0 ? new List(errors) : undefined);
 }
 
