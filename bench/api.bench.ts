@@ -7,7 +7,7 @@ import { createPods } from "./api/fill.ts";
 import type { Job, Loaded } from "./api/load.ts";
 import type { Prepared } from "./api/requests.ts";
 import * as requests from "./api/requests.ts";
-import { ours, type Programs, Server } from "./api/servers.ts";
+import { checkout, compiled, OURS, type Programs, Server } from "./api/servers.ts";
 import type { Watched, WatchJob } from "./api/watchers.ts";
 import { Lines } from "./lines.ts";
 import { cpuSecondsOf, memoryOf, settledMemory } from "./processes.ts";
@@ -73,26 +73,37 @@ interface Work {
 /** Seconds that a warm-up takes at most, beside its first part. */
 const WARM_UP = 10;
 
-async function measure(server: Server, work: Work, seconds: number, lines: Lines): Promise<void> {
+/** Resolves with what measures so many seconds of it. */
+async function warmedUp(server: Server, work: Work, lines: Lines): Promise<(seconds: number) => Promise<void>> {
   const request = await work.request(server);
+  const isOurs = server.name === OURS;
   // Upstream's was compiled before it started.
-  const wanted = server.name === ours.name ? work.warmUp : work.warmUp / 10;
+  const wanted = isOurs ? work.warmUp : work.warmUp / 10;
   // A part tells how long the rest would take, on a machine that may have other work.
   const part = Math.ceil(wanted / 5);
   const first = await load(server, request, part, work.inFlight);
   const rest = Math.round(Math.min(wanted - part, first.perSecond * WARM_UP));
   const warm = rest > 0 ? await load(server, request, rest, work.inFlight) : first;
-  const count = Math.max(work.inFlight, Math.round(warm.perSecond * seconds));
-  const before = cpuSecondsOf(server.pids);
-  const loaded = await load(server, request, count, work.inFlight);
-  const cpu = ((cpuSecondsOf(server.pids) - before) / count) * 1e6;
-  if (loaded.busy > 0.9) say(`the client is what is measured: ${server.name}, ${work.what}`);
-  const isOurs = server.name === ours.name;
-  const { what, aim } = work;
-  lines.add(isOurs, loaded.perSecond, what, "1/s", aim);
-  lines.add(isOurs, cpu, `CPU time of ${what}`, "µs", aim, false);
-  lines.add(isOurs, loaded.p50, `p50 of ${what}`, "ms", "", false);
-  lines.add(isOurs, loaded.p99, `p99 of ${what}`, "ms", "", false);
+  return async (seconds) => {
+    const count = Math.max(work.inFlight, Math.round(warm.perSecond * seconds));
+    const before = cpuSecondsOf(server.pids);
+    const loaded = await load(server, request, count, work.inFlight);
+    const cpu = ((cpuSecondsOf(server.pids) - before) / count) * 1e6;
+    if (loaded.busy > 0.9) say(`the client is what is measured: ${server.name}, ${work.what}`);
+    const { what, aim } = work;
+    lines.add(isOurs, loaded.perSecond, what, "1/s", aim);
+    lines.add(isOurs, cpu, `CPU time of ${what}`, "µs", aim, false);
+    lines.add(isOurs, loaded.p50, `p50 of ${what}`, "ms", "", false);
+    lines.add(isOurs, loaded.p99, `p99 of ${what}`, "ms", "", false);
+  };
+}
+
+/** The servers take turns, since a shared machine is a third faster at one moment than at another. */
+async function measure(servers: readonly Server[], work: Work, { rounds, seconds }: Plan, lines: Lines): Promise<void> {
+  const runs: [name: string, run: (seconds: number) => Promise<void>][] = [];
+  for (const server of servers)
+    await step(`${server.name}: ${work.what}, warming up`, async () => void runs.push([server.name, await warmedUp(server, work, lines)]));
+  for (let round = 0; round < rounds; round++) for (const [name, run] of runs) await step(`${name}: ${work.what}`, () => run(seconds));
 }
 
 /** The paths of all pages of a list, from the first. */
@@ -161,8 +172,8 @@ async function fanOut(server: Server, watchers: number, events: number, lines: L
   await changes;
   if (watched.busy > 0.9) say(`the client is what is measured: ${server.name}, ${watchers} watchers`);
   const what = `events to ${watchers} watcher${watchers > 1 ? "s" : ""}`;
-  lines.add(server.name === ours.name, (watchers * events) / watched.seconds, what, "1/s", "≥ 1×");
-  lines.add(server.name === ours.name, (cpu / (watchers * events)) * 1e6, `CPU time of an event to ${watchers}`, "µs", "≥ 1×", false);
+  lines.add(server.name === OURS, (watchers * events) / watched.seconds, what, "1/s", "≥ 1×");
+  lines.add(server.name === OURS, (cpu / (watchers * events)) * 1e6, `CPU time of an event to ${watchers}`, "µs", "≥ 1×", false);
 }
 
 interface Plan {
@@ -189,8 +200,8 @@ const plans: Record<"quick" | "whole", Plan> = {
     ],
   },
   whole: {
-    rounds: 1,
-    seconds: 3,
+    rounds: 3,
+    seconds: 2,
     pods: 10_000,
     held: 100_000,
     watches: [
@@ -202,10 +213,17 @@ const plans: Record<"quick" | "whole", Plan> = {
   },
 };
 
+async function startOfCheckout(): Promise<number> {
+  await using server = await Server.make(checkout, cpus.server);
+  return await server.up();
+}
+
 /** Starts with nothing stored, and with what one server has. */
 async function starts(server: Server, lines: Lines): Promise<void> {
-  const isOurs = server.name === ours.name;
-  lines.add(isOurs, await server.up(), "first start, until ready", "ms", "≥ 10×", false);
+  const isOurs = server.name === OURS;
+  const first = await server.up();
+  lines.add(isOurs, first, "first start, until ready", "ms", "≥ 10×", false);
+  lines.add(isOurs, isOurs ? await startOfCheckout() : first, "the same from a checkout", "ms", "", false);
   await server.down();
   lines.add(isOurs, await server.up(), "start, until ready", "ms", "≥ 10×", false);
 }
@@ -216,7 +234,7 @@ async function memory(programs: Programs, pods: number, lines: Lines): Promise<v
   await load(server, requests.createNamespace, 1);
   await load(server, requests.createAccount, 1);
   await createPods(server, pods);
-  const isOurs = programs.name === ours.name;
+  const isOurs = programs.name === OURS;
   const held = `${pods.toLocaleString("en").replaceAll(",", " ")} pods`;
   lines.add(isOurs, (await settledMemory(server.pids)).pss, `memory with ${held}, written before`, "MiB", "≥ 3×", false);
   await server.down();
@@ -232,6 +250,7 @@ async function step(what: string, run: () => Promise<void>): Promise<void> {
 
 export default async function api({ quick }: BenchOptions): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "whole"];
+  using ours = await compiled();
   const theirs = upstream();
   const sides = theirs ? [ours, theirs] : [ours];
   const lines = new Lines("api");
@@ -249,17 +268,13 @@ export default async function api({ quick }: BenchOptions): Promise<Row[]> {
     const inTurn = async (what: string, run: (server: Server) => Promise<void>) => {
       for (const server of servers) await step(`${server.name}: ${what}`, () => run(server));
     };
-    for (let round = 0; round < plan.rounds; round++) {
-      for (const work of few) await inTurn(work.what, (server) => measure(server, work, plan.seconds, lines));
-      for (const [watchers, events] of plan.watches)
-        await inTurn(`${watchers} watchers`, (server) => fanOut(server, watchers, events, lines));
-    }
+    for (const work of few) await measure(servers, work, plan, lines);
+    for (const [watchers, events] of plan.watches)
+      await inTurn(`${watchers} watchers`, (server) => fanOut(server, watchers, events, lines));
     await inTurn("pods for lists", (server) => createPods(server, plan.pods));
-    for (let round = 0; round < plan.rounds; round++) {
-      for (const work of many) await inTurn(work.what, (server) => measure(server, work, plan.seconds, lines));
-      // Upstream's has it behind a feature gate.
-      await step(`${ours.name}: ${cbor.what}`, () => measure(servers[0]!, cbor, plan.seconds, lines));
-    }
+    for (const work of many) await measure(servers, work, plan, lines);
+    // Upstream's has it behind a feature gate.
+    await measure(servers.slice(0, 1), cbor, { ...plan, rounds: 1 }, lines);
   } finally {
     for (const server of servers) await server[Symbol.asyncDispose]();
   }

@@ -1,9 +1,11 @@
 // The API servers that are compared, each with its store, on given CPUs.
+
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
 import { Pki } from "../../src/cluster/certificates/pki.ts";
+import { compile } from "../../src/cmd/install/program.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { until } from "../processes.ts";
 
@@ -16,7 +18,26 @@ export interface Programs {
   apiserver: string[];
 }
 
-export const ours: Programs = { name: "ours", store: [process.execPath, main, "store"], apiserver: [process.execPath, main, "apiserver"] };
+export const OURS = "ours";
+
+/** The executable of `npm run build`, as upstream's programs are executables. */
+export async function compiled(): Promise<Programs & Disposable> {
+  const dir = mkdtempSync(join(tmpdir(), "kubun-bench-program-"));
+  const program = join(dir, "kubun");
+  const remove = () => rmSync(dir, { recursive: true, force: true });
+  await compile(program).catch((error: unknown) => {
+    remove();
+    throw error;
+  });
+  return { name: OURS, store: [program, "store"], apiserver: [program, "apiserver"], [Symbol.dispose]: remove };
+}
+
+/** What `bun run` starts in a checkout. */
+export const checkout: Programs = {
+  name: OURS,
+  store: [process.execPath, main, "store"],
+  apiserver: [process.execPath, main, "apiserver"],
+};
 
 export class Server implements AsyncDisposable {
   readonly token = "bench-token";
