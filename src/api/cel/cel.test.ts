@@ -148,3 +148,12 @@ test("variables are typed by whoever declares them", () => {
   expect(compiled.type.kind).toBe("string");
   expect([...compiled.uses].sort()).toEqual(["request", "x"]);
 });
+
+test.each([
+  ["duration('1 hour') > duration('1s')", "1:10: invalid duration argument"],
+  ["timestamp('today') > timestamp(0)", "1:11: invalid timestamp argument"],
+  ["'a'.matches('(')", "1:13: invalid matches argument"],
+])("%s is refused when it is new, and stays usable where it is stored", (source, why) => {
+  expect(compileExpression(source, { variables: {}, isNew: true })).toEqual({ error: expect.stringContaining(why) });
+  expect(compileExpression(source, { variables: {} })).toHaveProperty("program");
+});

@@ -3,6 +3,7 @@
 //
 // No library for JavaScript has what Kubernetes relies on: a checker that
 // refuses an expression before it is stored, costs that do, optional fields.
+
 import { type Expr, formatIssues } from "./ast.ts";
 import { type Checked, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
@@ -12,6 +13,7 @@ import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
+import { unreadable } from "./literals.ts";
 import { type Functions, merge } from "./model/functions.ts";
 import {
   boolType,
@@ -62,6 +64,8 @@ export interface Environment {
   readonly functions?: Functions;
   /** Whether cel.bind() gives names to values. */
   readonly hasBind?: boolean;
+  /** It is about to be stored. One that an earlier release has taken with a misspelt duration, time or pattern fails only where it comes to that. */
+  readonly isNew?: boolean;
 }
 
 /** Types that expressions compare with: type(x) == string. */
@@ -93,6 +97,8 @@ export function compileExpression(source: string, environment: Environment): Com
   };
   const result = check(parsed.expr, declarations);
   if ("issues" in result) return { error: formatIssues(source, result.issues) };
+  const misspelt = environment.isNew ? within(parsed.expr).flatMap((e) => unreadable(e) ?? []) : [];
+  if (misspelt.length > 0) return { error: formatIssues(source, misspelt) };
   const { checked } = result;
   const uses = new Set<string>();
   collect(parsed.expr, checked, uses);
@@ -104,6 +110,8 @@ function collect(e: Expr, checked: Checked, uses: Set<string>): void {
   if (name !== undefined) uses.add(name);
   for (const part of partsOf(e)) collect(part, checked, uses);
 }
+
+const within = (e: Expr): Expr[] => [e, ...partsOf(e).flatMap(within)];
 
 function partsOf(e: Expr): readonly Expr[] {
   switch (e.kind) {

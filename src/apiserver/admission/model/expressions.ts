@@ -102,6 +102,8 @@ export interface Scope {
   /** What the object and the parameters are, where that is known; anything by default. */
   readonly object?: types.Type;
   readonly params?: types.Type;
+  /** It is about to be stored. */
+  readonly isNew?: boolean;
 }
 
 export interface Expression {
@@ -122,7 +124,12 @@ export function compile(
     ...(scope.hasParams && { params: scope.params ?? types.dynType }),
     ...(scope.composed && { variables: types.object("kubernetes.variables", scope.composed) }),
   };
-  const compiled = compileExpression(source, { variables, functions: authorizerFunctions, ...(scope.hasPatchTypes && patching) });
+  const compiled = compileExpression(source, {
+    variables,
+    functions: authorizerFunctions,
+    isNew: scope.isNew,
+    ...(scope.hasPatchTypes && patching),
+  });
   if ("error" in compiled) return { source, compiled: { error: `compilation failed: ${compiled.error}` } };
   const name = compiled.type.kind === "null" ? "null_type" : types.formatType(compiled.type);
   const fits = result === "" || result === name || (result === "string or null" && ["string", "null_type"].includes(name));

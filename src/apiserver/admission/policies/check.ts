@@ -109,7 +109,7 @@ function checkMutable({ resourceRules = [] }: MatchResources, errors: Errors, at
 }
 
 function checkExpression(source: string, result: Parameters<typeof compile>[1], scope: Scope, errors: Errors, at: string): void {
-  const { compiled } = compile(source, result, scope);
+  const { compiled } = compile(source, result, { ...scope, isNew: true });
   if ("error" in compiled) errors.invalid(at, source, compiled.error);
 }
 

@@ -150,7 +150,7 @@ export function checkConditions(conditions: readonly MatchCondition[], errors: E
   const names = new Set<string>();
   for (const [i, { name, expression = "" }] of conditions.entries()) {
     const source = expression.trim();
-    const compiled = source && compile(source, "bool", { hasParams }).compiled;
+    const compiled = source && compile(source, "bool", { hasParams, isNew: true }).compiled;
     if (!compiled) errors.required(`${at}[${i}].expression`);
     else if ("error" in compiled) errors.invalid(`${at}[${i}].expression`, source, compiled.error);
     if (!name) errors.required(`${at}[${i}].name`);

@@ -127,7 +127,7 @@ export class Scope {
     lenient: boolean,
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
-    const holds = compileExpression(rule.rule, { variables });
+    const holds = compileExpression(rule.rule, { variables, isNew: true });
     let error = "error" in holds ? `compilation failed: ${holds.error}` : undefined;
     if (!("error" in holds) && holds.type.kind !== "bool") error = "cel expression must evaluate to a bool";
     const charge = (name: string, what: string, cost: number) => {
@@ -137,7 +137,7 @@ export class Scope {
     charge("rule", "rule", "error" in holds || error ? 0 : Math.min(holds.mostCost * occurs, UNCOUNTABLE));
     if (error) errors.invalid(`${at}.rule`, asGo(rule), error);
     else if (rule.messageExpression) {
-      const message = compileExpression(rule.messageExpression, { variables });
+      const message = compileExpression(rule.messageExpression, { variables, isNew: true });
       if ("error" in message)
         errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression compilation failed: ${message.error}`);
       else if (message.type.kind !== "string")

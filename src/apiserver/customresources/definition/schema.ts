@@ -1,11 +1,11 @@
 // What upstream lets a definition's schema say, besides that it is structural.
 import type { CustomResourceValidation, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { Errors } from "../../../api/validation/errors.ts";
+import { findField } from "../schema/field-path.ts";
 import { itemsOf } from "../schema/fields.ts";
 import { checkStructural } from "../schema/structural.ts";
 import { checkDefaults } from "./defaults.ts";
 import { Scope } from "./expressions.ts";
-import { findField } from "./field-path.ts";
 import { checkListTypes, type ListLeniency } from "./lists.ts";
 import { someSchema } from "./walk.ts";
 

@@ -139,7 +139,7 @@ class Checker {
     const { multipleOf, maximum, exclusiveMaximum, minimum, exclusiveMinimum } = schema;
     const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
     result.matches++;
-    if (multipleOf !== undefined && !Number.isInteger(Number(value) / multipleOf))
+    if (multipleOf !== undefined && !isMultiple(Number(value), multipleOf))
       invalid(`${path} in body should be a multiple of ${multipleOf}`);
     if (minimum !== undefined && (exclusiveMinimum ? value <= minimum : value < minimum))
       invalid(`${path} in body should be greater than ${exclusiveMinimum ? "" : "or equal to "}${minimum}`);
@@ -256,4 +256,10 @@ export function earlierItems(schema: JSONSchemaProps, old: Json): ((item: Json) 
     const value = key === undefined ? undefined : known.get(key);
     return value === undefined ? undefined : { value };
   };
+}
+
+/** Up to what binary fractions lose: 0.3 is three times 0.1. */
+function isMultiple(value: number, of: number): boolean {
+  const times = value / of;
+  return Number.isInteger(times) || (!Number.isInteger(of) && Math.abs(times - Math.round(times)) < 1e-9 * Math.abs(times));
 }

@@ -7,6 +7,9 @@ const matches = (pattern: RegExp) => (text: string) => pattern.test(text);
 const uuid = (version: string, variant = "[0-9a-f]") =>
   matches(new RegExp(`^[0-9a-f]{8}-?[0-9a-f]{4}-?${version}[0-9a-f]{3}-?${variant}[0-9a-f]{3}-?[0-9a-f]{12}$`, "i"));
 
+/** Upstream still takes the numbers of an address with zeros in front. */
+const withoutZeros = (text: string) => text.replace(/(?<=^|\.)0+(?=\d)/g, "");
+
 function isDate(text: string): boolean {
   const date = new Date(`${text}T00:00:00Z`);
   return /^\d{4}-\d\d-\d\d$/.test(text) && !Number.isNaN(date.getTime()) && date.toISOString().startsWith(text);
@@ -66,9 +69,9 @@ const formats: Readonly<Record<string, (text: string) => boolean>> = {
   uri: isUri,
   email: matches(/^(?:[^<>]*<)?[^\s@<>]+@[^\s@<>]+>?$/),
   hostname: isHostname,
-  ipv4: (text) => parseAddress(text)?.family === "IPv4",
+  ipv4: (text) => text.includes(".") && parseAddress(withoutZeros(text)) !== undefined,
   ipv6: (text) => parseAddress(text)?.family === "IPv6",
-  cidr: isCidr,
+  cidr: (text) => isCidr(withoutZeros(text)),
   mac: matches(
     /^(?:[0-9a-f]{2}([:-]))(?:[0-9a-f]{2}\1){4}(?:(?:[0-9a-f]{2}\1){2}(?:(?:[0-9a-f]{2}\1){12})?)?[0-9a-f]{2}$|^(?:[0-9a-f]{4}\.){2}(?:[0-9a-f]{4}\.(?:(?:[0-9a-f]{4}\.){6})?)?[0-9a-f]{4}$/i,
   ),

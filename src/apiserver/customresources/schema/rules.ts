@@ -1,5 +1,6 @@
 // The rules of a schema (x-kubernetes-validations): compiled once a definition,
 // and held against an object, and against what it was before.
+
 import {
   asResource,
   CALL_LIMIT,
@@ -20,6 +21,7 @@ import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextens
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { type Before, earlierItems, isUnchanged } from "./check.ts";
+import { findField } from "./field-path.ts";
 import { itemsOf, type Json } from "./fields.ts";
 
 interface Rule {
@@ -132,7 +134,8 @@ class Run {
       const result = this.#evaluate(holds, variables, field, type, said);
       if (result === true || result === undefined) continue;
       const why = (message && this.#message(message, variables)) ?? (rule.message ? rule.message.trim() : `failed rule: ${said}`);
-      const place = rule.fieldPath ? `${at}${at === "" ? rule.fieldPath.replace(/^\./, "") : rule.fieldPath}` : field;
+      const below = rule.fieldPath ? findField(rule.fieldPath, schema) : undefined;
+      const place = below && "path" in below ? `${at}${at === "" || below.path.startsWith("[") ? "" : "."}${below.path}` : field;
       const found = failure(place, value, why, rule.reason);
       // What was so before stays possible, and is told.
       if (!isTransition && unchanged) this.warnings.push(`${found.field}: ${found.message}`);

@@ -167,3 +167,25 @@ test.each<[JSONSchemaProps, string[]]>([
   checkStructural(given, errors, "s");
   expect(texts(errors.list)).toEqual(expected);
 });
+
+const taken: [schema: JSONSchemaProps, good: Json[], bad: Json[]][] = [
+  [{ type: "number", multipleOf: 0.1 }, [0.3, 0.7, -1.1, 0, 3], [0.35, 0.01]],
+  [{ type: "integer", multipleOf: 2 }, [4, 2 ** 40], [3, 2 ** 40 + 1]],
+  [{ type: "string", format: "ipv4" }, ["10.0.0.1", "010.0.00.1", "::ffff:10.0.0.1"], ["::1", "10.0.0.256"]],
+];
+
+test.each(taken)("%j takes what upstream takes", (schema, good, bad) => {
+  const passes = (value: Json) => {
+    const errors = new Errors();
+    checkSchema(value, schema, errors);
+    return errors.list.length === 0;
+  };
+  expect([...good, ...bad].filter(passes)).toEqual(good);
+});
+
+test("a rule's field is named as other errors name it", () => {
+  const rules = [{ rule: "false", fieldPath: "['a-b']" }];
+  const spec: JSONSchemaProps = { type: "object", properties: { "a-b": { type: "string" } }, "x-kubernetes-validations": rules };
+  const { errors } = checkRules(wrap({}), compileRules({ type: "object", properties: { spec } }, true));
+  expect(errors.map(({ field }) => field)).toEqual(["spec.a-b"]);
+});
