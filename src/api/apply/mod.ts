@@ -208,7 +208,7 @@ export function apply(live: object | undefined, config: object, options: ApplyOp
   const base = (live as Json | undefined) ?? emptyObject(options.schema);
   const managers: Managers = (live && decodeManagers(metadataOf(base)?.managedFields)) || new Map<string, Manager>();
   if (live && managers.size === 0) {
-    update(managers, emptyObject(options.schema), base, { ...options, manager: "before-first-apply", subresource: "" });
+    update(managers, emptyObject(options.schema), base, { ...options, manager: "before-first-apply" });
   }
   const before = new Map(managers);
   const ignored = resetSet(options.resetFields);

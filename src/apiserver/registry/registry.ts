@@ -110,6 +110,7 @@ export interface Subresource<Body = ApiObject> {
     context: RequestContext,
     target: Target & { name: string },
     next: (current: KubeObject) => Body,
+    isApply?: boolean,
   ): Promise<{ entry: Entry; created: boolean }>;
   create?(registry: Registry, resource: Resource, context: RequestContext, target: Target & { name: string }, object: Body): Promise<Entry>;
 }

@@ -14,6 +14,7 @@ import type { Subresource } from "../registry/registry.ts";
 import { MODIFIED_TEXT } from "../registry/steps.ts";
 import { update } from "../registry/write.ts";
 import { Entry } from "../storage/entry.ts";
+import { afterScale, ofScale } from "./scale-managers.ts";
 
 const info = kindOf({ group: "autoscaling", version: "v1", kind: "Scale" })!;
 
@@ -23,45 +24,66 @@ interface Scalable extends KubeObject {
   status?: { replicas?: number };
 }
 
-function scaleOf(object: Scalable): autoscaling.Scale {
-  const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
-  const { selector } = object.spec ?? {};
-  const labels = object.kind === "ReplicationController" ? { matchLabels: selector } : selector;
-  const text = selector ? labelSelectorAsSelector(labels).toString() : "";
-  return deepFreeze({
-    kind: "Scale",
-    apiVersion: "autoscaling/v1",
-    metadata: { name, namespace, uid, resourceVersion, creationTimestamp },
-    spec: object.spec?.replicas ? { replicas: object.spec.replicas } : {},
-    status: { replicas: object.status?.replicas ?? 0, ...(text ? { selector: text } : {}) },
-  });
+/** What a kind's objects say of their replicas, and where. */
+export interface Replicas {
+  /** The names that lead to how many are wanted. */
+  readonly path: readonly string[];
+  read(object: KubeObject): { wanted?: number; present?: number; selector?: string };
+  /** Changes a copy of the object. */
+  write(object: KubeObject, wanted: number | undefined): void;
 }
 
-const scaleEntry = (entry: Entry): Entry => new Entry(entry.key, entry.revision, scaleOf(entry.object as Scalable));
-
-export const scale: Subresource<autoscaling.Scale> = {
-  kind: info,
-  read: scaleEntry,
-  async write(registry, resource, context, target, next) {
-    const { entry, created } = await update(
-      registry,
-      resource,
-      { ...context, admitted: true },
-      target.namespace,
-      target.name,
-      async (current) => {
-        const old = scaleOf(current as Scalable);
+export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
+  const scaleOf = (object: KubeObject): autoscaling.Scale => {
+    const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
+    const { wanted, present = 0, selector } = replicas.read(object);
+    return deepFreeze({
+      kind: "Scale",
+      apiVersion: "autoscaling/v1",
+      metadata: { name, namespace, uid, resourceVersion, creationTimestamp },
+      spec: wanted ? { replicas: wanted } : {},
+      status: { replicas: present, ...(selector ? { selector } : {}) },
+    });
+  };
+  const read = (entry: Entry) => new Entry(entry.key, entry.revision, scaleOf(entry.object));
+  return {
+    kind: info,
+    read,
+    async write(registry, resource, context, target, next, isApply) {
+      const scaled = async (current: KubeObject | undefined) => {
+        const [object, old] = [fresh(current!), scaleOf(current!)];
+        const sent = next(isApply ? { ...old, metadata: { ...old.metadata, managedFields: ofScale(object, replicas.path) } } : old);
+        if (isApply) object.metadata.managedFields = afterScale(object, replicas.path, sent);
         const asked = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
-        const wanted = await admitted(registry, { ...asked, object: next(old) });
+        const wanted = await admitted(registry, { ...asked, object: sent });
         const { resourceVersion } = wanted.metadata;
-        if (resourceVersion && resourceVersion !== current!.metadata.resourceVersion)
+        if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(named(resource), target.name, MODIFIED_TEXT);
-        const object = fresh(current as Scalable);
-        object.spec = { ...object.spec, replicas: wanted.spec?.replicas ?? 0 };
+        replicas.write(object, wanted.spec?.replicas);
         return object;
-      },
-      { subresource: "scale", prepare: () => {} },
-    );
-    return { entry: scaleEntry(entry), created };
+      };
+      const options = { subresource: "scale", prepare: () => {}, tracked: isApply };
+      const { entry, created } = await update(
+        registry,
+        resource,
+        { ...context, admitted: true },
+        target.namespace,
+        target.name,
+        scaled,
+        options,
+      );
+      return { entry: read(entry), created };
+    },
+  };
+}
+
+export const scale = scaleBy({
+  path: ["spec", "replicas"],
+  read({ kind, spec = {}, status }: Scalable) {
+    const labels = kind === "ReplicationController" ? { matchLabels: spec.selector } : spec.selector;
+    return { wanted: spec.replicas, present: status?.replicas, selector: spec.selector && labelSelectorAsSelector(labels).toString() };
   },
-};
+  write(object: Scalable, replicas = 0) {
+    object.spec = { ...object.spec, replicas };
+  },
+});

@@ -1,8 +1,10 @@
 // The verbs on resources and their subresources, behind authorization. Both
 // transports, HTTP and direct, end here.
+
 import { subresourceOf } from "../../api/discovery/discovery.ts";
 import { copy } from "../../api/equal.ts";
 import { type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
+import type { KubeObject } from "../../api/object.ts";
 import { type FieldRequirement, fieldRequirements } from "../../api/rules/selectors.ts";
 import { badRequest, isForbidden, methodNotAllowed, notFound, unsupportedMediaType } from "../../api/status.ts";
 import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/transport.ts";
@@ -256,9 +258,9 @@ export class Api {
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     if (sub?.write) {
-      return sub.write(this.registry, resource, context, target, (current) =>
-        type === "apply" ? applied(info, current, body, context, target) : patched(info, type, current, body, context),
-      );
+      const next = (current: KubeObject) =>
+        type === "apply" ? applied(info, current, body, context, target) : patched(info, type, current, body, context);
+      return sub.write(this.registry, resource, context, target, next, type === "apply");
     }
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
       throw methodNotAllowed({ group: target.group, resource: target.resource }, "patch");

@@ -4,7 +4,7 @@ import type { KubeObject } from "../../../api/object.ts";
 
 type Object = Record<string, unknown>;
 
-const namesOf = (path: string): string[] => path.replace(/^\./, "").split(".");
+export const namesOf = (path: string): string[] => path.replace(/^\./, "").split(".");
 
 /** What stands at a path; undefined where nothing does. */
 export function valueAt(object: KubeObject, path: string): unknown {

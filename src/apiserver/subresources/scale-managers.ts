@@ -1,0 +1,35 @@
+// Who manages the number of replicas: an object says it of a field of its own, and its Scale of spec.replicas.
+import { decodeManagers, encodeManagers, type Manager, type Managers, withSharedFields } from "../../api/apply/managers.ts";
+import { difference, type FieldSet, insert, intersects, union } from "../../api/apply/sets.ts";
+import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+
+function setOf(path: readonly string[]): FieldSet {
+  const set: FieldSet = {};
+  insert(
+    set,
+    path.map((name) => `f:${name}`),
+  );
+  return set;
+}
+
+const managersOf = ({ metadata }: KubeObject): Managers => decodeManagers(metadata.managedFields) ?? new Map<string, Manager>();
+
+/** The managers of an object's Scale. */
+export function ofScale(object: KubeObject, path: readonly string[]): ManagedFieldsEntry[] {
+  const [own, set] = [setOf(path), setOf(["spec", "replicas"])];
+  const managers = [...managersOf(object)].filter(([, manager]) => intersects(manager.set, own));
+  return encodeManagers(new Map(managers.map(([id, manager]) => [id, { ...manager, set }])));
+}
+
+/** The managers of an object after its Scale was applied. */
+export function afterScale(object: KubeObject, path: readonly string[], scale: KubeObject): ManagedFieldsEntry[] {
+  const [managers, own] = [managersOf(object), setOf(path)];
+  const now = managersOf(scale);
+  for (const [id, manager] of managers) if (!now.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
+  for (const [id, manager] of now) {
+    const before = managers.get(id);
+    managers.set(id, { ...manager, apiVersion: before?.apiVersion ?? object.apiVersion!, set: before ? union(before.set, own) : own });
+  }
+  return withSharedFields(encodeManagers(managers));
+}

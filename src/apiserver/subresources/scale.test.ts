@@ -1,0 +1,29 @@
+import { expect, test } from "bun:test";
+import type { KubeObject } from "../../api/object.ts";
+import { deployments } from "../../client/resources.ts";
+import { startApiServer } from "../../testing/api-server.ts";
+
+test("who applies a scale meets the managers of the replicas, and becomes one", async () => {
+  await using s = await startApiServer();
+  const api = s.api.transport({ name: "admin", groups: ["system:masters"] });
+  const [metadata, at] = [{ name: "web" }, { ...deployments, namespace: "default", name: "web" }];
+  const template = { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "c" }] } };
+  const spec = { replicas: 2, selector: { matchLabels: { a: "b" } }, template };
+  const deploy = () => api.patch(at, "apply", { apiVersion: "apps/v1", kind: "Deployment", metadata, spec }, { fieldManager: "chart" });
+  const scale = (replicas: number, force = false) => {
+    const body = { apiVersion: "autoscaling/v1", kind: "Scale", metadata, spec: { replicas } };
+    return api.patch({ ...at, subresource: "scale" }, "apply", body, { fieldManager: "scaler", force });
+  };
+  const owners = async () =>
+    (await api.get<KubeObject>(at)).metadata
+      .managedFields!.filter(({ fieldsV1 }) => JSON.stringify(fieldsV1).includes('"f:replicas"'))
+      .map(({ manager, operation, apiVersion, subresource = "" }) => `${manager} ${operation} ${apiVersion} ${subresource}`.trim());
+
+  await deploy();
+  await expect(scale(3)).rejects.toThrow('conflict with "chart": .spec.replicas');
+  await scale(2);
+  expect(await owners()).toEqual(["chart Apply apps/v1", "scaler Apply apps/v1 scale"]);
+  expect(await scale(3, true)).toMatchObject({ spec: { replicas: 3 } });
+  expect(await owners()).toEqual(["scaler Apply apps/v1 scale"]);
+  await expect(deploy()).rejects.toThrow('conflict with "scaler" with subresource "scale": .spec.replicas');
+});
