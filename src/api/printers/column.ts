@@ -71,7 +71,21 @@ export const containers = (spec: { containers?: { name: string; image?: string }
 ];
 
 const modes: Record<string, string> = { ReadWriteOnce: "RWO", ReadOnlyMany: "ROX", ReadWriteMany: "RWX", ReadWriteOncePod: "RWOP" };
-export const accessModes = (list: readonly string[] | undefined) => (list ?? []).map((m) => modes[m] ?? m).join(",");
+/** Always in this order, whatever the object's. */
+export const accessModes = (list: readonly string[] = []) =>
+  Object.entries(modes)
+    .flatMap(([mode, short]) => (list.includes(mode) ? [short] : []))
+    .join(",");
+
+const FEW = 3;
+
+/** The first of them, then how many more there are. */
+export const few = (values: readonly string[], all = values.length): string =>
+  values.length > FEW ? `${values.slice(0, FEW).join(",")} + ${all - FEW} more...` : values.join(",");
+
+/** Where a load balancer is reached: each address once, in order. */
+export const balancerAddresses = (ingress: readonly { ip?: string; hostname?: string }[] = []): string[] =>
+  [...new Set(ingress.map(({ ip, hostname }) => ip || hostname || ""))].filter(Boolean).sort();
 
 /** For kinds that upstream has no table for: the moment itself, not how long it is ago. */
 export const created: Printer<{ metadata: metaV1.ObjectMeta }> = {

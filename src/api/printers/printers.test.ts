@@ -93,3 +93,34 @@ test("every kind's row has a cell for each column", () => {
   const object = { metadata: { name: "x" }, spec, roleRef: {}, involvedObject: {}, usage: {}, containers: [] };
   for (const kind of kinds) expect(kind.table.cells(object).length, kind.kind).toBe(kind.table.columns.length);
 });
+
+describe("cells are upstream's", () => {
+  const ingress = [{ ip: "9.1.1.1" }, { hostname: "a.b" }, { ip: "9.1.1.1" }];
+  const average = { type: "AverageValue", averageValue: "2" };
+  const metrics = [{ resource: { name: "memory", target: average } }, { external: { target: average } }, { pods: { target: average } }];
+  const scaler = { spec: { scaleTargetRef: {}, maxReplicas: 3, metrics } };
+  const rows: [kind: Parameters<typeof kindNamed>[0], column: string, object: object, cell: string | number][] = [
+    ["v1/Event", "Object", { involvedObject: { kind: "Pod" } }, "pod"],
+    ["v1/Event", "Count", {}, 1],
+    ["v1/Endpoints", "Endpoints", { subsets: [{ addresses: [{ ip: "fd::1" }], ports: [{ port: 80 }] }] }, "[fd::1]:80"],
+    ["v1/Endpoints", "Endpoints", { subsets: [{ notReadyAddresses: [{ ip: "9.1.1.1" }] }] }, ""],
+    ["v1/Service", "External-IP", { spec: { type: "LoadBalancer" }, status: { loadBalancer: { ingress } } }, "9.1.1.1,a.b"],
+    ["v1/PersistentVolume", "Access Modes", { spec: { accessModes: ["ReadWriteMany", "ReadWriteOnce"] } }, "RWO,RWX"],
+    ["v1/PersistentVolume", "Claim", { spec: { claimRef: { name: "c" } } }, "/c"],
+    ["discovery.k8s.io/v1/EndpointSlice", "Ports", { ports: [{ name: "x" }, { port: 2 }] }, "x,2"],
+    ["networking.k8s.io/v1/Ingress", "Hosts", { spec: { rules: [..."abcde"].map((host) => ({ host })) } }, "a,b,c + 2 more..."],
+    ["networking.k8s.io/v1/IngressClass", "Parameters", { spec: { parameters: { kind: "Mine", name: "n" } } }, "Mine/n"],
+    [
+      "rbac.authorization.k8s.io/v1/RoleBinding",
+      "ServiceAccounts",
+      { roleRef: {}, subjects: [{ kind: "ServiceAccount", name: "s" }] },
+      "/s",
+    ],
+    ["autoscaling/v2/HorizontalPodAutoscaler", "Targets", scaler, "memory: <unknown>/2, <unknown>/2 (avg) + 1 more..."],
+    ["autoscaling/v2/HorizontalPodAutoscaler", "MaxPods", scaler, 3],
+  ];
+  test.each(rows)("%s, %s", (kind, column, object, cell) => {
+    const { columns, cells } = kindNamed(kind).table;
+    expect(cells({ metadata: { name: "x" }, ...object } as never)[columns.findIndex(({ name }) => name === column)]).toBe(cell);
+  });
+});

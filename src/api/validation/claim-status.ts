@@ -1,8 +1,10 @@
 // What a scheduler, drivers and consumers say of a ResourceClaim
 // (pkg/apis/resource/validation, validateResourceClaimStatusUpdate).
+
 import { deepEqual } from "../equal.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label } from "../names.ts";
+import { conditions as checkConditions } from "./conditions.ts";
 import { driverName, poolName } from "./device-slice.ts";
 import { configuration, requestNames } from "./devices.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
@@ -74,6 +76,7 @@ function reports({ devices = [], allocation: given }: resource.ResourceClaimStat
     if (seen.has(id)) errors.duplicate(at, id);
     seen.add(id);
     const { conditions, data } = report;
+    checkConditions(conditions, `${at}.conditions`, errors);
     if ((conditions?.length ?? 0) > MOST_CONDITIONS) errors.tooMany(`${at}.conditions`, conditions!.length, MOST_CONDITIONS);
     if (data !== undefined && JSON.stringify(data).length > LONGEST_DATA) errors.tooLong(`${at}.data`, LONGEST_DATA);
   });

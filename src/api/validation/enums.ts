@@ -27,6 +27,15 @@ const toldElsewhere = new Set([
   "Taint.effect",
 ]);
 
+/** Upstream stores whatever is written there, and tests of controllers make use of that. */
+const unchecked = new Set([
+  "NodeStatus.phase",
+  "PersistentVolumeClaimStatus.phase",
+  "PersistentVolumeStatus.phase",
+  "PodStatus.phase",
+  "PodStatus.qosClass",
+]);
+
 const cache = new WeakMap<MessageSchema, readonly Place[]>();
 
 /** The fields of a message that are of a closed type, or hold one further down. */
@@ -38,7 +47,8 @@ function places(schema: MessageSchema): readonly Place[] {
   const found: Place[] = [];
   if (schema.json === "OBJECT") {
     for (const f of schema.jsonFields) {
-      if (toldElsewhere.has(`${schema.name.split(".").at(-1)}.${f.json}`)) continue;
+      const name = `${schema.name.split(".").at(-1)}.${f.json}`;
+      if (toldElsewhere.has(name) || unchecked.has(name)) continue;
       const place = { json: f.json, list: f.list === true, map: f.map === true, values: undefined, below: undefined };
       if (f.values?.closed) found.push({ ...place, values: f.values.values });
       else if (f.message && places(f.message).length > 0) found.push({ ...place, below: places(f.message) });

@@ -52,3 +52,9 @@ const wrong: [finding: string, before: Status, next: Status][] = [
 test.each(wrong)("is refused: %s", (finding, before, next) => {
   expect(refused(before, next)).toEqual([expect.stringContaining(finding)]);
 });
+
+test("no index has both succeeded and failed", () => {
+  const spec = { completionMode: "Indexed", backoffLimitPerIndex: 1, completions: 9 } as const;
+  expect(refused({}, { completedIndexes: "0-2,7", failedIndexes: "3-6,8" }, spec)).toEqual([]);
+  expect(refused({}, { completedIndexes: "0,4-7", failedIndexes: "1,6" }, spec).join()).toEndWith("overlap at index: 6");
+});

@@ -77,6 +77,7 @@ function indexes({ spec, status = {} }: batch.Job, errors: Errors): void {
     errors.invalid("status.completedIndexes", completedIndexes, "cannot set non-empty completedIndexes when non-indexed completion mode");
   if (failedIndexes !== undefined && spec.backoffLimitPerIndex === undefined)
     errors.invalid("status.failedIndexes", failedIndexes, "cannot set non-null failedIndexes when backoffLimitPerIndex is null");
+  const before = errors.list.length;
   for (const [name, text] of Object.entries({ completedIndexes, failedIndexes })) {
     try {
       if (text && spec.completions !== undefined) countIndexes(text, spec.completions);
@@ -84,6 +85,17 @@ function indexes({ spec, status = {} }: batch.Job, errors: Errors): void {
       errors.invalid(`status.${name}`, text, `error parsing ${name}: ${(error as Error).message}`);
     }
   }
+  if (errors.list.length > before || spec.completions === undefined || !completedIndexes || !failedIndexes) return;
+  const both = firstOfBoth(completedIndexes, failedIndexes);
+  if (both !== undefined)
+    errors.invalid("status.failedIndexes", failedIndexes, `failedIndexes and completedIndexes overlap at index: ${both}`);
+}
+
+/** The least index that two well formed lists share. */
+function firstOfBoth(one: string, other: string): number | undefined {
+  const spans = `${one},${other}`.split(",").map((part) => part.split("-").map(Number));
+  spans.sort((a, b) => a[0]! - b[0]!);
+  return spans.find(([first], i) => i > 0 && first! <= spans[i - 1]!.at(-1)!)?.[0];
 }
 
 export function statusUpdate(job: batch.Job, old: batch.Job, errors: Errors): void {

@@ -1,9 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { restartsAfter } from "../../api/rules/restarts.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
 import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
-import { computePodActions, type PodActions, restartsAfter } from "./actions.ts";
+import { computePodActions, type PodActions } from "./actions.ts";
 
 /** One line for what is to be done, so that a table of cases can be read. */
 function summary(a: PodActions): string {

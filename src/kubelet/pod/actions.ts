@@ -4,6 +4,7 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
+import { restartsAfter } from "../../api/rules/restarts.ts";
 import { isMadeFrom } from "../model/labels.ts";
 import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
@@ -30,17 +31,6 @@ export interface PodActions {
   ephemeralContainers: coreV1.EphemeralContainer[];
   containers: coreV1.Container[];
   kill: Kill[];
-}
-
-/** Whether the policies of a container and its pod restart it after an exit code. */
-export function restartsAfter(container: coreV1.Container, spec: coreV1.PodSpec, exitCode: number): boolean {
-  for (const rule of container.restartPolicyRules ?? []) {
-    const values = rule.exitCodes?.values ?? [];
-    const matches = rule.exitCodes?.operator === "NotIn" ? !values.includes(exitCode) : values.includes(exitCode);
-    if (matches) return rule.action === "Restart";
-  }
-  const policy = container.restartPolicy ?? spec.restartPolicy ?? "Always";
-  return policy === "Always" || (policy === "OnFailure" && exitCode !== 0);
 }
 
 /** Whether a regular container has to be started. */

@@ -3,9 +3,9 @@
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
+import { restartsAfter } from "../../api/rules/restarts.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
-import { restartsAfter } from "./actions.ts";
 
 /** Why a container is not running, kept from the last try to start it. */
 export interface WaitReason {

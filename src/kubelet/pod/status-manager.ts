@@ -1,6 +1,8 @@
 // Writes the statuses of pods to the apiserver: one patch in flight a pod, and
 // always the newest status next.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { revived, statusLists } from "../../api/rules/restarts.ts";
 import { isConflict, isForbidden, isNotFound } from "../../api/status.ts";
 import { Backoff } from "../../client/backoff.ts";
 import { pods } from "../../client/resources.ts";
@@ -14,11 +16,22 @@ interface Entry {
   uid: string | undefined;
   namespace: string;
   name: string;
+  spec: coreV1.PodSpec;
   /** What the apiserver has, as far as is known. */
   sent: coreV1.PodStatus;
   wanted?: coreV1.PodStatus;
   writing?: Promise<void>;
   gone: boolean;
+}
+
+/** A container that ended for good can run again, in a new sandbox or on a node that lost its containers. The apiserver would refuse the whole status. */
+function withEndsKept({ spec, sent }: Entry, wanted: coreV1.PodStatus): coreV1.PodStatus {
+  let status = wanted;
+  for (const list of statusLists) {
+    const ended = revived(spec, list, sent, wanted);
+    if (ended.length > 0) status = { ...status, [list]: wanted[list]!.map((now) => ended.find(({ name }) => name === now.name) ?? now) };
+  }
+  return status;
 }
 
 export class StatusManager {
@@ -56,7 +69,7 @@ export class StatusManager {
   }
 
   #entry(pod: coreV1.Pod, uid: string | undefined): Entry {
-    return { uid, namespace: pod.metadata.namespace!, name: pod.metadata.name!, sent: pod.status ?? {}, gone: false };
+    return { uid, namespace: pod.metadata.namespace!, name: pod.metadata.name!, spec: pod.spec, sent: pod.status ?? {}, gone: false };
   }
 
   /** What the apiserver now shows for a pod; a status that someone else overwrote is written again. */
@@ -103,7 +116,8 @@ export class StatusManager {
     try {
       while (entry.wanted && entry.uid && !entry.gone && !this.#stop.signal.aborted) {
         const wanted = entry.wanted;
-        const patch = statusPatch(entry.sent, wanted);
+        const allowed = withEndsKept(entry, wanted);
+        const patch = statusPatch(entry.sent, allowed);
         if (patch) {
           try {
             await this.#transport.patch({ ...pods, namespace: entry.namespace, name: entry.name, subresource: "status" }, "strategic", {
@@ -119,7 +133,7 @@ export class StatusManager {
           }
           backoff.reset();
         }
-        entry.sent = wanted;
+        entry.sent = allowed;
         if (entry.wanted === wanted) entry.wanted = undefined;
       }
     } finally {

@@ -3,11 +3,12 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar, isTerminalPhase, lasting, sidecarsOf } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
+import { restartsAfter } from "../../api/rules/restarts.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isStaticPod } from "../model/labels.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
-import { hasInitialized, restartsAfter } from "./actions.ts";
+import { hasInitialized } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
 import { type ContainerView, containerStatuses } from "./container-status.ts";
 import type { Ended } from "./lifecycle.ts";

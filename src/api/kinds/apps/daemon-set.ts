@@ -2,6 +2,7 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, number, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
+import { collisions, counts } from "../../validation/counts.ts";
 import { internal } from "../../validation/errors.ts";
 import { numberOf, part } from "../../validation/shares.ts";
 import { shared } from "../../validation/workload.ts";
@@ -21,7 +22,13 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     d.spec.revisionHistoryLimit ??= 10;
     defaultPodTemplate(d.spec.template);
   },
-  validate(d, errors, old) {
+  validate(d, errors, old, door) {
+    if (door === "status") {
+      counts(d, ["currentNumberScheduled", "numberMisscheduled", "desiredNumberScheduled", "numberReady"], errors);
+      counts(d, ["observedGeneration", "updatedNumberScheduled", "numberAvailable", "numberUnavailable"], errors);
+      collisions(d, old, errors);
+      return;
+    }
     shared("DaemonSet", d, old, errors);
     const { type, rollingUpdate } = d.spec.updateStrategy ?? {};
     if (type !== undefined && type !== "RollingUpdate" && type !== "OnDelete")

@@ -2,6 +2,7 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
+import { collisions, counts, replicas } from "../../validation/counts.ts";
 import { type Errors, internal } from "../../validation/errors.ts";
 import { shared } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
@@ -43,7 +44,13 @@ export const deployment: Rules<apps.Deployment> = {
     spec.progressDeadlineSeconds ??= 600;
     defaultPodTemplate(spec.template);
   },
-  validate(d, errors, old) {
+  validate(d, errors, old, door) {
+    if (door === "status") {
+      counts(d, ["observedGeneration", "unavailableReplicas", "terminatingReplicas"], errors);
+      replicas(d, ["updatedReplicas"], errors);
+      collisions(d, old, errors);
+      return;
+    }
     shared("Deployment", d, old, errors);
     const strategy = d.spec.strategy;
     if (strategy && !["Recreate", "RollingUpdate"].includes(strategy.type ?? ""))

@@ -2,6 +2,7 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as apps from "../../gen/apps/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, number, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
+import { counts, replicas } from "../../validation/counts.ts";
 import { shared } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
@@ -16,7 +17,12 @@ export const replicaSet: Rules<apps.ReplicaSet> = {
     r.spec.replicas ??= 1;
     defaultPodTemplate(r.spec.template);
   },
-  validate(r, errors, old) {
+  validate(r, errors, old, door) {
+    if (door === "status") {
+      counts(r, ["observedGeneration", "terminatingReplicas"], errors);
+      replicas(r, ["fullyLabeledReplicas"], errors);
+      return;
+    }
     shared("ReplicaSet", r, old, errors);
   },
   warnings: (object, old) => (old ? [] : nameWarnings(object)),

@@ -5,6 +5,7 @@ import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { claimSpec } from "../../validation/claim.ts";
+import { collisions, counts, replicas } from "../../validation/counts.ts";
 import { type Errors, internal } from "../../validation/errors.ts";
 import { numberOf, part } from "../../validation/shares.ts";
 import { shared } from "../../validation/workload.ts";
@@ -89,7 +90,13 @@ export const statefulSet: Rules<apps.StatefulSet> = {
       Object.assign(claim, claimKind);
     }
   },
-  validate(s, errors, old) {
+  validate(s, errors, old, door) {
+    if (door === "status") {
+      counts(s, ["observedGeneration"], errors);
+      replicas(s, ["currentReplicas", "updatedReplicas"], errors, "status.readyReplicas");
+      collisions(s, old, errors);
+      return;
+    }
     shared("StatefulSet", { spec: { ...s.spec, template: withClaims(s.spec) } }, undefined, errors);
     const { partition, maxUnavailable } = s.spec.updateStrategy?.rollingUpdate ?? {};
     const at = "spec.updateStrategy.rollingUpdate";

@@ -1,5 +1,6 @@
 import type * as autoscaling from "../../gen/autoscaling/v2.ts";
-import { age, ageColumn, joined, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
+import { counts } from "../../validation/counts.ts";
 import { scaler } from "../../validation/scaling.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -10,12 +11,28 @@ const scaleUp: autoscaling.HPAScalingPolicy[] = [
 
 const scaleDown: autoscaling.HPAScalingPolicy[] = [{ type: "Percent", value: 100, periodSeconds: 15 }];
 
-function target(t: autoscaling.MetricTarget | undefined, current: autoscaling.MetricValueStatus | undefined): string {
-  if (t?.averageUtilization !== undefined) {
-    return `${current?.averageUtilization === undefined ? "<unknown>" : `${current.averageUtilization}%`}/${t.averageUtilization}%`;
-  }
-  if (t?.averageValue !== undefined) return `${current?.averageValue ?? "<unknown>"}/${t.averageValue} (avg)`;
-  return `${current?.value ?? "<unknown>"}/${t?.value ?? "<auto>"}`;
+/** "now/wanted" of a metric. */
+function reached(
+  { resource, containerResource, pods, object, external }: autoscaling.MetricSpec,
+  status: autoscaling.MetricStatus | undefined,
+): string {
+  const used = resource ?? containerResource;
+  const { averageValue, averageUtilization, value } = (used ?? pods ?? object ?? external)?.target ?? {};
+  const now = (status?.resource ?? status?.containerResource ?? status?.pods ?? status?.object ?? status?.external)?.current;
+  const percent = (n: number | undefined) => (n === undefined ? undefined : `${n}%`);
+  const pair = (current = "<unknown>", target = "<auto>") => `${current}/${target}`;
+  if (used && averageValue === undefined) return `${used.name}: ${pair(percent(now?.averageUtilization), percent(averageUtilization))}`;
+  if (used) return `${used.name}: ${pair(now?.averageValue, averageValue)}`;
+  if (averageValue === undefined) return pair(now?.value, value);
+  return `${pair(now?.averageValue, averageValue)}${pods ? "" : " (avg)"}`;
+}
+
+const SHOWN_METRICS = 2;
+
+function targets({ spec: { metrics = [] }, status }: autoscaling.HorizontalPodAutoscaler): string {
+  const shown = metrics.slice(0, SHOWN_METRICS).map((metric, i) => reached(metric, status?.currentMetrics?.[i]));
+  const more = metrics.length - shown.length;
+  return `${shown.join(", ") || "<none>"}${more > 0 ? ` + ${more} more...` : ""}`;
 }
 
 export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler> = {
@@ -29,25 +46,16 @@ export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler>
     behavior.scaleUp = { stabilizationWindowSeconds: 0, selectPolicy: "Max", policies: scaleUp, ...behavior.scaleUp };
     behavior.scaleDown = { selectPolicy: "Max", policies: scaleDown, ...behavior.scaleDown };
   },
-  validate: scaler,
+  validate: (h, errors, old, door) =>
+    door === "status" ? counts(h, ["currentReplicas", "desiredReplicas"], errors) : scaler(h, errors, old),
   table: {
     columns: [nameColumn, text("Reference"), text("Targets"), text("MinPods"), text("MaxPods"), text("Replicas"), ageColumn],
     cells: (h) => [
       name(h),
       `${h.spec.scaleTargetRef.kind}/${h.spec.scaleTargetRef.name}`,
-      joined(
-        (h.spec.metrics ?? []).map((m, i) => {
-          const spec = m.resource ?? m.containerResource;
-          const now = h.status?.currentMetrics?.[i];
-          const text = target(
-            (spec ?? m.pods ?? m.object ?? m.external)?.target,
-            (now?.resource ?? now?.containerResource ?? now?.pods ?? now?.object ?? now?.external)?.current,
-          );
-          return spec ? `${spec.name}: ${text}` : text;
-        }),
-      ),
+      targets(h),
       h.spec.minReplicas === undefined ? "<unset>" : String(h.spec.minReplicas),
-      String(h.spec.maxReplicas),
+      h.spec.maxReplicas,
       h.status?.currentReplicas ?? 0,
       age(h),
     ],

@@ -1,15 +1,15 @@
 import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
-import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, few, name, nameColumn, text } from "../../printers/column.ts";
 import { endpointAddress } from "../../validation/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
-function endpointText(e: core.Endpoints): string {
-  const all = (e.subsets ?? []).flatMap((s) =>
-    (s.ports?.length ? s.ports : [undefined]).flatMap((p) => (s.addresses ?? []).map((a) => (p ? `${a.ip}:${p.port}` : a.ip))),
+function endpointText({ subsets }: core.Endpoints): string {
+  if (!subsets?.length) return "<none>";
+  const shown = (ip: string, port: number | undefined) => (port === undefined ? ip : `${ip.includes(":") ? `[${ip}]` : ip}:${port}`);
+  return few(
+    subsets.flatMap((s) => (s.ports?.length ? s.ports : [undefined]).flatMap((p) => (s.addresses ?? []).map((a) => shown(a.ip, p?.port)))),
   );
-  if (all.length === 0) return "<none>";
-  return all.length > 3 ? `${all.slice(0, 3).join(",")} + ${all.length - 3} more...` : all.join(",");
 }
 
 export const endpoints: Rules<core.Endpoints> = {

@@ -3,7 +3,7 @@ import { pathSegment, qualifiedName } from "../../names.ts";
 import { name, nameColumn, since, text, wide } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 
-const involved = (o: core.ObjectReference | undefined) => (o ? `${(o.kind ?? "").toLowerCase()}/${o.name}` : "");
+const involved = ({ kind = "", name }: core.ObjectReference = {}) => `${kind.toLowerCase()}${name ? `/${name}` : ""}`;
 
 const source = (e: core.Event) => {
   const component = e.source?.component || e.reportingComponent || "";
@@ -89,7 +89,7 @@ export const event: Rules<core.Event> = {
         source(e),
         (e.message ?? "").trim(),
         since(first),
-        String(e.series?.count ?? (e.count || 1)),
+        e.series?.count ?? (e.count || 1),
         name(e),
       ];
     },

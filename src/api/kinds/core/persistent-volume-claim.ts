@@ -1,6 +1,7 @@
 import { deepEqual } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { storageClassOf } from "../../rules/volumes.ts";
 import { claimSpec } from "../../validation/claim.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
@@ -60,7 +61,7 @@ export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
       c.spec.volumeName ?? "",
       c.spec.volumeName ? (c.status?.capacity?.storage ?? "") : "",
       c.spec.volumeName ? accessModes(c.status?.accessModes) : "",
-      c.spec.storageClassName ?? "",
+      storageClassOf(c),
       c.spec.volumeAttributesClassName ?? "<unset>",
       age(c),
       c.spec.volumeMode ?? "<unset>",

@@ -1,6 +1,7 @@
 import { deepEqual } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { storageClassOf } from "../../rules/volumes.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import { volumeSpec } from "../../validation/persistent-volume.ts";
 import { nodeSelectorTerm } from "../../warnings/node-labels.ts";
@@ -82,8 +83,8 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
       accessModes(v.spec.accessModes),
       v.spec.persistentVolumeReclaimPolicy ?? "",
       v.metadata.deletionTimestamp ? "Terminating" : (v.status?.phase ?? ""),
-      v.spec.claimRef ? `${v.spec.claimRef.namespace}/${v.spec.claimRef.name}` : "",
-      v.spec.storageClassName ?? "",
+      v.spec.claimRef ? `${v.spec.claimRef.namespace ?? ""}/${v.spec.claimRef.name ?? ""}` : "",
+      storageClassOf(v),
       v.spec.volumeAttributesClassName ?? "<unset>",
       v.status?.reason ?? "",
       age(v),

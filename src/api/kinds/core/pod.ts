@@ -1,19 +1,13 @@
 import { pod as podDefaults } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
-import { qualifiedName } from "../../names.ts";
 import { pod as podTable } from "../../printers/pod.ts";
-import { address } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { podSpec } from "../../validation/pod.ts";
+import { podStatusUpdate } from "../../validation/pod-status.ts";
 import { ephemeralUpdate, podUpdate, resizeUpdate } from "../../validation/pod-update.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import { podWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
-
-function podStatus(status: core.PodStatus | undefined, errors: Errors): void {
-  (status?.podIPs ?? (status?.podIP ? [{ ip: status.podIP }] : [])).forEach((p, i) => address(p.ip ?? "", `status.podIPs[${i}]`, errors));
-  (status?.conditions ?? []).forEach((c, i) => errors.names(`status.conditions[${i}].type`, c.type, qualifiedName(c.type)));
-}
 
 /** Not for templates: there a blank stands for an image that another program fills in. */
 function images(spec: core.PodSpec, errors: Errors): void {
@@ -46,7 +40,7 @@ export const pod: Rules<core.Pod> = {
   validate(p, errors, old, door) {
     // Of these only the status changes, or what the registry itself writes.
     if (door === "binding") return;
-    if (door === "status") return podStatus(p.status, errors);
+    if (door === "status") return podStatusUpdate(p, old!, errors);
     podSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
     images(p.spec, errors);
     if (!p.spec.serviceAccountName)

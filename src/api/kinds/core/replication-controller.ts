@@ -2,6 +2,7 @@ import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, number, wide } from "../../printers/column.ts";
 import { formatLabelSelector, selectorFromSet } from "../../rules/selectors.ts";
+import { counts, replicas } from "../../validation/counts.ts";
 import { podTemplate } from "../../validation/pod.ts";
 import { staysUp } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
@@ -24,7 +25,12 @@ export const replicationController: Rules<core.ReplicationController> = {
     r.spec.replicas ??= 1;
     defaultPodTemplate(r.spec.template);
   },
-  validate(r, errors) {
+  validate(r, errors, _, door) {
+    if (door === "status") {
+      counts(r, ["observedGeneration"], errors);
+      replicas(r, ["fullyLabeledReplicas"], errors);
+      return;
+    }
     errors.nonNegative("spec.minReadySeconds", r.spec.minReadySeconds);
     errors.nonNegative("spec.replicas", r.spec.replicas);
     if (!Object.keys(r.spec.selector ?? {}).length) errors.required("spec.selector");

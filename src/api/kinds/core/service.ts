@@ -1,6 +1,6 @@
 import type * as core from "../../gen/core/v1.ts";
 import { dns1035Label, dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
-import { age, ageColumn, count, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { age, ageColumn, balancerAddresses, count, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { selectorFromSet } from "../../rules/selectors.ts";
 import { endpointAddress, range } from "../../validation/addresses.ts";
 import { intOrPort } from "../../validation/container.ts";
@@ -45,8 +45,7 @@ function externalIp(s: core.Service): string {
   const ips = s.spec.externalIPs ?? [];
   if (s.spec.type === "ExternalName") return s.spec.externalName ?? "<none>";
   if (s.spec.type !== "LoadBalancer") return joined(ips);
-  const ingress = (s.status?.loadBalancer?.ingress ?? []).map((i) => i.ip || i.hostname || "");
-  const all = [...ingress, ...ips].filter(Boolean);
+  const all = [...balancerAddresses(s.status?.loadBalancer?.ingress), ...ips];
   return all.length > 0 ? all.join(",") : "<pending>";
 }
 

@@ -1,17 +1,11 @@
 import { isIP } from "node:net";
 import type * as discovery from "../../gen/discovery/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
-import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, few, name, nameColumn, text } from "../../printers/column.ts";
 import { endpointAddress, isAddress } from "../../validation/addresses.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
-
-/** At most three, then how many more there are. */
-function few(values: string[], none: string): string {
-  if (values.length === 0) return none;
-  return values.length > 3 ? `${values.slice(0, 3).join(",")} + ${values.length - 3} more...` : values.join(",");
-}
 
 /** For whom an endpoint is near: zones by what nodes' labels say, and nodes by their names. */
 function hints(given: discovery.EndpointHints | undefined, field: string, errors: Errors): void {
@@ -77,16 +71,8 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
     cells: (s) => [
       name(s),
       s.addressType,
-      s.ports?.length
-        ? few(
-            s.ports.map((p) => (p.port === undefined ? "*" : String(p.port))),
-            "<unset>",
-          )
-        : "<unset>",
-      few(
-        (s.endpoints ?? []).flatMap((e) => e.addresses ?? []),
-        "<unset>",
-      ),
+      few((s.ports ?? []).map((p) => String(p.port ?? p.name ?? "*"))) || "<unset>",
+      few((s.endpoints ?? []).flatMap((e) => e.addresses ?? [])) || "<unset>",
       age(s),
     ],
   },

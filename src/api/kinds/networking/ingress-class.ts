@@ -37,12 +37,7 @@ export const ingressClass: Rules<networking.IngressClass> = {
     columns: [nameColumn, text("Controller"), text("Parameters"), ageColumn],
     cells(c) {
       const p = c.spec.parameters;
-      return [
-        name(c),
-        c.spec.controller ?? "",
-        p ? `${p.kind.toLowerCase()}${p.apiGroup ? `.${p.apiGroup}` : ""}/${p.name}` : "<none>",
-        age(c),
-      ];
+      return [name(c), c.spec.controller ?? "", p ? `${p.kind}${p.apiGroup ? `.${p.apiGroup}` : ""}/${p.name}` : "<none>", age(c)];
     },
   },
 };

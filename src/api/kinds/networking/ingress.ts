@@ -1,7 +1,7 @@
 import type * as core from "../../gen/core/v1.ts";
 import type * as networking from "../../gen/networking/v1.ts";
 import { dns1035Label, dns1123Subdomain, pathSegment } from "../../names.ts";
-import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
+import { age, ageColumn, balancerAddresses, few, name, nameColumn, text } from "../../printers/column.ts";
 import { isAddress } from "../../validation/addresses.ts";
 import { intOrPort } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
@@ -86,13 +86,13 @@ export const ingress: Rules<networking.Ingress> = {
   table: {
     columns: [nameColumn, text("Class"), text("Hosts"), text("Address"), text("Ports"), ageColumn],
     cells(i) {
-      const hosts = [...new Set((i.spec.rules ?? []).map((r) => r.host ?? "").filter(Boolean))];
-      const addresses = (i.status?.loadBalancer?.ingress ?? []).map((a) => a.ip || a.hostname || "").filter(Boolean);
+      const { rules = [] } = i.spec;
+      const hosts = rules.flatMap(({ host }) => host || []);
       return [
         name(i),
         i.spec.ingressClassName ?? "<none>",
-        hosts.length ? hosts.join(",") : "*",
-        addresses.join(","),
+        few(hosts, rules.length) || "*",
+        balancerAddresses(i.status?.loadBalancer?.ingress).join(","),
         i.spec.tls?.length ? "80, 443" : "80",
         age(i),
       ];

@@ -1,6 +1,8 @@
 import type * as policy from "../../gen/policy/v1.ts";
 import { pathSegment } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, number, text } from "../../printers/column.ts";
+import { conditions } from "../../validation/conditions.ts";
+import { counts } from "../../validation/counts.ts";
 import { labelSelector } from "../../validation/meta.ts";
 import { part } from "../../validation/shares.ts";
 import type { Rules } from "../model/kind.ts";
@@ -12,7 +14,13 @@ export const podDisruptionBudget: Rules<policy.PodDisruptionBudget> = {
   nameErrors: pathSegment,
   anyFinalizer: true,
   generation: ["spec"],
-  validate({ spec }, errors) {
+  validate(budget, errors, _, door) {
+    if (door === "status") {
+      conditions(budget.status?.conditions, "status.conditions", errors);
+      counts(budget, ["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"], errors);
+      return;
+    }
+    const { spec } = budget;
     const { minAvailable: min, maxUnavailable: max, selector } = spec ?? {};
     if (min !== undefined && max !== undefined) errors.invalid("spec", spec, "minAvailable and maxUnavailable cannot be both set");
     part(min, "spec.minAvailable", errors);

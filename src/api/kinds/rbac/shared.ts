@@ -62,7 +62,7 @@ export const binding =
 const subjects = (b: rbac.RoleBinding, kind: string) =>
   (b.subjects ?? [])
     .filter((s) => s.kind === kind)
-    .map((s) => (kind === "ServiceAccount" ? `${s.namespace}/${s.name}` : s.name))
+    .map((s) => (kind === "ServiceAccount" ? `${s.namespace ?? ""}/${s.name}` : s.name))
     .join(", ");
 
 export const bindingTable: Printer<rbac.RoleBinding> = {

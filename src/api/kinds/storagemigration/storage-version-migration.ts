@@ -1,6 +1,7 @@
 import type * as storagemigration from "../../gen/storagemigration/v1beta1.ts";
 import { dns1035Label, dns1123Subdomain } from "../../names.ts";
 import { name, text } from "../../printers/column.ts";
+import { conditions as checkConditions } from "../../validation/conditions.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -25,6 +26,7 @@ export const storageVersionMigration: Rules<Migration> = {
     const { resourceVersion, conditions } = migration.status ?? {};
     if (old?.status?.resourceVersion && old.status.resourceVersion !== resourceVersion)
       errors.invalid("status.resourceVersion", resourceVersion ?? "", IMMUTABLE);
+    checkConditions(conditions, "status.conditions", errors);
     const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) => is(migration, type));
     const contradictions = [
       [succeeded && failed, "Both success and failed conditions cannot be true at the same time"],

@@ -1,0 +1,33 @@
+// Which containers run again after they have ended.
+import type * as coreV1 from "../gen/core/v1.ts";
+
+/** Whether the policies of a container and its pod restart it after an exit code. */
+export function restartsAfter(container: coreV1.Container, spec: coreV1.PodSpec, exitCode: number): boolean {
+  for (const rule of container.restartPolicyRules ?? []) {
+    const values = rule.exitCodes?.values ?? [];
+    const matches = rule.exitCodes?.operator === "NotIn" ? !values.includes(exitCode) : values.includes(exitCode);
+    if (matches) return rule.action === "Restart";
+  }
+  const policy = container.restartPolicy ?? spec.restartPolicy ?? "Always";
+  return policy === "Always" || (policy === "OnFailure" && exitCode !== 0);
+}
+
+/** The lists of a pod's status, and the containers that each is about. Ephemeral ones never run again. */
+const containersOf = {
+  containerStatuses: "containers",
+  initContainerStatuses: "initContainers",
+  ephemeralContainerStatuses: undefined,
+} as const;
+
+export type StatusList = keyof typeof containersOf;
+export const statusLists = Object.keys(containersOf) as readonly StatusList[];
+
+/** Those of an earlier status that have ended for good, and have not by the next. Jobs count by such ends, so no status takes one back. */
+export function revived(spec: coreV1.PodSpec, list: StatusList, old: coreV1.PodStatus, next: coreV1.PodStatus): coreV1.ContainerStatus[] {
+  const key = containersOf[list];
+  return (old[list] ?? []).filter(({ name, state }) => {
+    if (!state?.terminated || !next[list]?.some((now) => now.name === name && !now.state?.terminated)) return false;
+    const container = key && spec[key]?.find((c) => c.name === name);
+    return !container || !restartsAfter(container, spec, state.terminated.exitCode);
+  });
+}

@@ -1,0 +1,28 @@
+// Conditions of the type that all kinds can share (metav1.Condition).
+import type * as metaV1 from "../gen/meta/v1.ts";
+import { qualifiedName } from "../names.ts";
+import type { Errors } from "./errors.ts";
+
+const statuses = ["False", "True", "Unknown"];
+const REASON = "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?";
+const isReason = new RegExp(`^${REASON}$`);
+const NO_REASON = `a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric character or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName',  or 'ReasonA,ReasonB',  or 'ReasonA:ReasonB', regex used for validation is '${REASON}')`;
+const LONGEST_REASON = 1024;
+const LONGEST_MESSAGE = 32 * 1024;
+
+export function conditions(list: readonly metaV1.Condition[] | undefined, field: string, errors: Errors): void {
+  const types = new Set<string>();
+  list?.forEach(({ type, status, observedGeneration, lastTransitionTime, reason, message = "" }, i) => {
+    const at = `${field}[${i}]`;
+    if (types.has(type)) errors.duplicate(`${at}.type`, type);
+    types.add(type);
+    errors.names(`${at}.type`, type, qualifiedName(type));
+    if (!statuses.includes(status)) errors.notSupported(`${at}.status`, status, statuses);
+    if (observedGeneration! < 0) errors.invalid(`${at}.observedGeneration`, observedGeneration, "must be greater than or equal to zero");
+    if (!lastTransitionTime) errors.required(`${at}.lastTransitionTime`);
+    if (!reason) errors.required(`${at}.reason`);
+    else if (!isReason.test(reason)) errors.invalid(`${at}.reason`, reason, NO_REASON);
+    if (reason?.length > LONGEST_REASON) errors.tooLong(`${at}.reason`, LONGEST_REASON);
+    if (Buffer.byteLength(message) > LONGEST_MESSAGE) errors.tooLong(`${at}.message`, LONGEST_MESSAGE);
+  });
+}

@@ -1,0 +1,50 @@
+// What controllers count in a status. Autoscalers, rollouts and people reckon with it.
+import type { Errors } from "./errors.ts";
+
+type Name<T> = { [K in keyof T]-?: T[K] extends number | undefined ? K : never }[keyof T] & string;
+
+interface Counted<T> {
+  readonly status?: T;
+}
+
+/** None of them is below zero. */
+export function counts<T>({ status }: Counted<T>, names: readonly Name<T>[], errors: Errors): void {
+  for (const name of names) errors.nonNegative(`status.${name}`, status?.[name] as number | undefined);
+}
+
+interface Replicas {
+  readonly replicas?: number;
+  readonly readyReplicas?: number;
+  readonly availableReplicas?: number;
+}
+
+/**
+ * Parts are no more than the whole, and what is available is ready.
+ * @param parts beside those that are ready or available
+ * @param ready how the kind's error names those that are ready
+ */
+export function replicas<T extends Replicas>(
+  { status }: Counted<T>,
+  parts: readonly Name<T>[],
+  errors: Errors,
+  ready = "readyReplicas",
+): void {
+  const { replicas: all = 0, readyReplicas = 0, availableReplicas = 0 } = status ?? {};
+  errors.nonNegative("status.replicas", all);
+  for (const name of [...parts, "readyReplicas", "availableReplicas"] as const) {
+    const count = (status?.[name] ?? 0) as number;
+    errors.nonNegative(`status.${name}`, count);
+    if (count > all) errors.invalid(`status.${name}`, count, "cannot be greater than status.replicas");
+  }
+  if (availableReplicas > readyReplicas) errors.invalid("status.availableReplicas", availableReplicas, `cannot be greater than ${ready}`);
+}
+
+type Colliding = Counted<{ readonly collisionCount?: number }>;
+
+/** The count goes into the names of revisions: one that came again would bring its collision back. */
+export function collisions({ status }: Colliding, old: Colliding | undefined, errors: Errors): void {
+  const [now, before] = [status?.collisionCount, old?.status?.collisionCount];
+  errors.nonNegative("status.collisionCount", now);
+  if (before !== undefined && (now === undefined || now < before))
+    errors.invalid("status.collisionCount", now ?? 0, "cannot be decremented");
+}

@@ -1,0 +1,89 @@
+import { expect, test } from "bun:test";
+import { kindNamed } from "../kinds/mod.ts";
+import { validate } from "./mod.ts";
+
+type Name = Parameters<typeof kindNamed>[0];
+
+function refused(kind: Name, before: object, status: object, spec: object = {}): string[] {
+  const [next, old] = [status, before].map((status) => ({ metadata: { name: "x", namespace: "n" }, spec, status }));
+  return validate(kindNamed(kind), next!, old, "status").map((e) => `${e.field}: ${e.message}`);
+}
+
+const counters: [kind: Name, before: object, status: object, finding: string][] = [
+  [
+    "apps/v1/Deployment",
+    {},
+    { replicas: 1, updatedReplicas: 2 },
+    "status.updatedReplicas: Invalid value: 2: cannot be greater than status.replicas",
+  ],
+  ["apps/v1/Deployment", { collisionCount: 1 }, {}, "status.collisionCount: Invalid value: 0: cannot be decremented"],
+  [
+    "apps/v1/ReplicaSet",
+    {},
+    { replicas: 1, availableReplicas: 1 },
+    "status.availableReplicas: Invalid value: 1: cannot be greater than readyReplicas",
+  ],
+  ["apps/v1/StatefulSet", {}, { currentReplicas: 1 }, "status.currentReplicas: Invalid value: 1: cannot be greater than status.replicas"],
+  ["apps/v1/DaemonSet", {}, { numberReady: -1 }, "status.numberReady: Invalid value: -1: must be greater than or equal to 0"],
+  ["v1/ReplicationController", {}, { readyReplicas: 1 }, "status.readyReplicas: Invalid value: 1: cannot be greater than status.replicas"],
+  [
+    "autoscaling/v2/HorizontalPodAutoscaler",
+    {},
+    { desiredReplicas: -1 },
+    "status.desiredReplicas: Invalid value: -1: must be greater than or equal to 0",
+  ],
+  ["policy/v1/PodDisruptionBudget", {}, { expectedPods: -1 }, "status.expectedPods: Invalid value: -1: must be greater than or equal to 0"],
+  [
+    "policy/v1/PodDisruptionBudget",
+    {},
+    { conditions: [{ type: "A", status: "True", reason: "R" }] },
+    "status.conditions[0].lastTransitionTime: Required value",
+  ],
+];
+
+test.each(counters)("the status of a %s can't go from %j to %j", (kind, before, status, finding) => {
+  expect(refused(kind, before, status)).toEqual([finding]);
+  // An earlier release may have stored it.
+  expect(refused(kind, status, status)).toEqual([]);
+});
+
+const spec = {
+  nodeName: "n",
+  restartPolicy: "OnFailure",
+  containers: [{ name: "a" }, { name: "b" }],
+  initContainers: [{ name: "sidecar", restartPolicy: "Always" }, { name: "init" }],
+};
+const ended = (name: string, exitCode = 0) => ({ name, state: { terminated: { exitCode } } });
+const running = (name: string) => ({ name, state: { running: {} } });
+
+test("a container that has ended for good stays so", () => {
+  const before = {
+    containerStatuses: [ended("a", 1), ended("b")],
+    initContainerStatuses: [ended("sidecar"), ended("init")],
+    ephemeralContainerStatuses: [ended("debug", 1)],
+  };
+  const next = Object.fromEntries(Object.entries(before).map(([list, all]) => [list, all.map(({ name }) => running(name))]));
+  expect(refused("v1/Pod", before, next, spec)).toEqual(
+    ["containerStatuses[1]", "initContainerStatuses[1]", "ephemeralContainerStatuses[0]"].map(
+      (at) => `status.${at}.state: Forbidden: may not be transitioned to non-terminated state`,
+    ),
+  );
+});
+
+const ofPods: [status: object, finding: string][] = [
+  [{ qosClass: "Guaranteed" }, "field is immutable"],
+  [{ nominatedNodeName: "m" }, "may not be set on pods that are already bound to a node"],
+  [{ observedGeneration: -1 }, "must be a non-negative integer"],
+  [{ podIPs: [{ ip: "192.0.2.1" }, { ip: "192.0.2.2" }] }, "may specify no more than one IP for each IP family"],
+  [{ hostIPs: [{ ip: "192.0.2.1" }] }, "must be equal to `hostIP`"],
+  [{ resourceClaimStatuses: [{ name: "gpu" }] }, "must match the name of an entry in `spec.resourceClaims`"],
+];
+
+test.each(ofPods)("a pod's status can't get %j", (status, finding) => {
+  const before = { qosClass: "BestEffort" };
+  expect(refused("v1/Pod", before, { ...before, ...status }, spec)).toEqual([expect.stringContaining(finding)]);
+});
+
+test("a phase can be anything, as tests of controllers have it", () => {
+  expect(refused("v1/Pod", {}, { phase: "Tested", podIPs: [{ ip: "192.0.2.1" }, { ip: "2001:db8::1" }] }, spec)).toEqual([]);
+});
