@@ -139,3 +139,25 @@ test("a PUT that means another object is told so, whether or not there is the on
   });
   expect((await put({ name: "absent" })).code).toBe(404);
 });
+
+test("a deletion is answered as upstream's", async () => {
+  await call("POST", "/api/v1/namespaces", { metadata: { name: "answers" } });
+  const here = "/api/v1/namespaces/answers";
+  await call("POST", `${here}/serviceaccounts`, { metadata: { name: "default" } });
+  const { body: pod } = await call("POST", `${here}/pods`, { metadata: { name: "p" }, spec: template.spec });
+  expect(pod.kind).toBe("Pod");
+  for (const query of ["?dryRun=All", ""])
+    expect((await call("DELETE", `${here}/pods/p${query}`)).body.metadata).toMatchObject({
+      deletionTimestamp: expect.any(String),
+      deletionGracePeriodSeconds: 0,
+    });
+  const { body: held } = await call("POST", `${here}/secrets`, { metadata: { name: "s", finalizers: ["example.com/held"] } });
+  expect((await call("DELETE", `${here}/secrets`)).body.items).toMatchObject([{ metadata: held.metadata }]);
+  expect((await call("DELETE", here)).body.metadata).not.toHaveProperty("deletionGracePeriodSeconds");
+});
+
+test("a field that nothing can be selected by is refused in the server's words, to which kubectl adds its own", async () => {
+  const said = async (plural: string) => (await call("GET", `/api/v1/${plural}?fieldSelector=x%3Dy`)).body.message;
+  expect(await said("pods")).toBe("field label not supported: x");
+  expect(await said("configmaps")).toBe('"x" is not a known field selector: only "metadata.name", "metadata.namespace"');
+});

@@ -1,6 +1,7 @@
 // DELETE as every resource does it: grace periods, finalizers, propagation
 // (k8s.io/apiserver/pkg/registry/rest/delete.go and .../generic/registry/store.go).
 
+import { deepFreeze } from "../../api/equal.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid, notFound } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
@@ -28,7 +29,7 @@ export interface DeleteOptions {
 
 const ORPHAN = "orphan";
 const FOREGROUND = "foregroundDeletion";
-const policies = ["Orphan", "Background", "Foreground"];
+const policies = ["Foreground", "Background", "Orphan"];
 
 /** Nothing is stored where it says "All"; there is no other value. */
 export function checkDryRun(values: readonly string[] | undefined, errors: Errors): void {
@@ -40,7 +41,7 @@ export function checkDeleteOptions({ orphanDependents, propagationPolicy, dryRun
   if (orphanDependents !== undefined && propagationPolicy !== undefined)
     errors.invalid("propagationPolicy", propagationPolicy, "orphanDependents and deletionPropagation cannot be both set");
   if (propagationPolicy !== undefined && !policies.includes(propagationPolicy))
-    errors.notSupported("propagationPolicy", propagationPolicy, [...policies, "nil"]);
+    errors.notSupported("propagationPolicy", propagationPolicy, [...policies, "nil"], true);
   checkDryRun(dryRun, errors);
   if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind: "DeleteOptions" }, "", errors.list);
 }
@@ -70,7 +71,7 @@ function finalizersFor({ info, strategy }: Resource, object: Stored, options: De
 type Step = "gone" | "unchanged" | Fresh;
 
 /** What a request to delete makes of an object. */
-export function deletionStep(resource: Resource, object: Stored, options: DeleteOptions, now: number): Step {
+function deletionStep(resource: Resource, object: Stored, options: DeleteOptions, now: number): Step {
   const { strategy } = resource;
   const meta = object.metadata;
   const finalizers = finalizersFor(resource, object, options);
@@ -99,6 +100,20 @@ export function deletionStep(resource: Resource, object: Stored, options: Delete
   if (!meta.deletionTimestamp && meta.generation) next.metadata.generation = meta.generation + 1;
   strategy.markDeleted?.(next);
   return next;
+}
+
+/** An object that can be given time to end, as it is shown when it got none. */
+function withoutGrace({ strategy }: Resource, entry: Entry, now: number): Entry {
+  const { object, key, revision } = entry;
+  const { deletionTimestamp: until, deletionGracePeriodSeconds: period = 0, generation } = object.metadata;
+  if (!strategy.gracePeriod || (until && period === 0)) return entry;
+  const deletionTimestamp = timestamp(until ? Date.parse(until) - period * 1000 : now);
+  const counted = generation && !until && { generation: generation + 1 };
+  return new Entry(
+    key,
+    revision,
+    deepFreeze({ ...object, metadata: { ...object.metadata, ...counted, deletionTimestamp, deletionGracePeriodSeconds: 0 } }),
+  );
 }
 
 export interface Deleted {
@@ -152,15 +167,15 @@ export async function remove(
     throw error;
   });
   await ending.tell(result.changed);
-  if (context.dryRun && dry) return { entry: await viewed(resource, dry.entry), gone: dry.gone };
-  if (!result.entry) throw notFound(named(resource), name);
-  return { entry: await viewed(resource, result.entry), gone: result.deleted };
+  const { entry, gone } = context.dryRun && dry ? dry : { entry: result.entry, gone: result.deleted };
+  if (!entry) throw notFound(named(resource), name);
+  return { entry: await viewed(resource, gone ? withoutGrace(resource, entry, registry.now()) : entry), gone };
 }
 
 /** Objects deleted at the same time by one DELETE of a collection. */
 const DELETE_WORKERS = 16;
 
-/** Deletes what a list selects; returns the states that were deleted. */
+/** Deletes what a list selects; returns that list. */
 export async function removeCollection(
   registry: Registry,
   resource: Resource,
@@ -171,18 +186,17 @@ export async function removeCollection(
 ): Promise<{ entries: Entry[]; resourceVersion: string }> {
   checkDeleteOptions(options);
   const found = await list(resource, namespace, selection);
-  const entries: Entry[] = [];
   const queue = [...found.entries];
   const worker = async () => {
     for (let e = queue.shift(); e; e = queue.shift()) {
       const { namespace: ns, name = "" } = e.object.metadata;
       try {
-        entries.push((await remove(registry, resource, context, ns, name, options)).entry);
+        await remove(registry, resource, context, ns, name, options);
       } catch (error) {
         if ((error as { reason?: string }).reason !== "NotFound") throw error;
       }
     }
   };
   await Promise.all(Array.from({ length: Math.min(DELETE_WORKERS, queue.length) }, worker));
-  return { entries, resourceVersion: found.resourceVersion };
+  return { entries: [...found.entries], resourceVersion: found.resourceVersion };
 }

@@ -36,31 +36,30 @@ const basic: Readonly<Record<string, Getter>> = {
   "metadata.namespace": (o) => o.metadata.namespace,
 };
 
+/** What a kind says that has no fields of its own to be selected by. */
+export const unknownField = (name: string) =>
+  badRequest(`${JSON.stringify(name)} is not a known field selector: only "metadata.name", "metadata.namespace"`);
+
 /** Reads a selector. Throws 400 on text that is none. */
-export function parse<T>(what: string, read: (text: string) => T, text: string): T {
+export function parse<T>(read: (text: string) => T, text: string): T {
   try {
     return read(text);
   } catch (error) {
-    if (error instanceof SelectorError) throw badRequest(`unable to parse ${what}: ${error.message}`);
+    if (error instanceof SelectorError) throw badRequest(error.message);
     throw error;
   }
 }
 
 /** Reads the selectors of a request. Throws 400 on text that is none, and on fields the resource does not offer. */
 export function select(resource: Resource, namespace: string | undefined, labels = "", fields = "", onlyName?: string): Selection {
-  const label = labels === "" ? undefined : parse("label selector", parseLabelSelector, labels);
-  let field: FieldSelector | undefined = fields === "" ? undefined : parse("field selector", parseFieldSelector, fields);
+  const label = labels === "" ? undefined : parse(parseLabelSelector, labels);
+  let field: FieldSelector | undefined = fields === "" ? undefined : parse(parseFieldSelector, fields);
   if (field?.isEverything) field = undefined;
   const { fields: own } = resource.stored;
   const getter = (name: string): Getter | undefined => basic[name] ?? (Object.hasOwn(own, name) ? own[name] : undefined);
-  if (field) {
-    for (const r of field.requirements)
-      if (!getter(r.field)) {
-        const { group, version, plural } = resource.info;
-        throw badRequest(
-          `Unable to find ${JSON.stringify(`${group ? `${group}/` : ""}${version}, Resource=${plural}`)} that match label selector ${JSON.stringify(labels)}, field selector ${JSON.stringify(fields)}: field label not supported: ${r.field}`,
-        );
-      }
+  for (const { field: name } of field?.requirements ?? []) {
+    if (getter(name)) continue;
+    throw Object.keys(own).length > 0 || resource.info.schema.own ? badRequest(`field label not supported: ${name}`) : unknownField(name);
   }
   const name = onlyName ?? field?.requiresExact("metadata.name");
   const inNamespace = namespace ?? field?.requiresExact("metadata.namespace");

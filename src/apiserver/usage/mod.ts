@@ -8,14 +8,14 @@ import { kindNamed } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { formatQuantity, fromValue } from "../../api/quantity.ts";
 import { parseFieldSelector } from "../../api/rules/selectors.ts";
-import { badRequest, notFound } from "../../api/status.ts";
+import { notFound } from "../../api/status.ts";
 import type { ListOptions, Target } from "../../client/transport.ts";
 import { logger } from "../../platform/log.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { kubeletOrigin } from "../kubelet/location.ts";
 import { get, list } from "../registry/read.ts";
 import type { Resources } from "../registry/registry.ts";
-import { parse } from "../registry/select.ts";
+import { parse, unknownField } from "../registry/select.ts";
 import { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { VirtualResource } from "../verbs/virtual.ts";
@@ -66,9 +66,8 @@ const spanOf = ({ time, window }: Usage) => ({
 
 /** Nodes and pods are selected by what their own objects say, and only by what all kinds have. */
 function checkFields({ fieldSelector = "" }: ListOptions): void {
-  for (const { field } of fieldSelector === "" ? [] : parse("field selector", parseFieldSelector, fieldSelector).requirements)
-    if (field !== "metadata.name" && field !== "metadata.namespace")
-      throw badRequest(`${JSON.stringify(field)} is not a known field selector: only "metadata.name", "metadata.namespace"`);
+  for (const { field } of fieldSelector === "" ? [] : parse(parseFieldSelector, fieldSelector).requirements)
+    if (field !== "metadata.name" && field !== "metadata.namespace") throw unknownField(field);
 }
 
 export function usage(resources: Resources, tls: TlsClientOptions): VirtualResource[] {

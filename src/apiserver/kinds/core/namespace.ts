@@ -16,6 +16,7 @@ export const namespace: Strategy<core.Namespace> = {
   },
   heldBack: (ns) => (ns.spec?.finalizers?.length ?? 0) > 0,
   markDeleted(ns) {
+    delete ns.metadata.deletionGracePeriodSeconds;
     ns.status = { ...ns.status, phase: "Terminating" };
   },
   subresources: {

@@ -49,7 +49,7 @@ export const pod: Strategy<core.Pod> = {
   prepareStatus(next, old) {
     next.metadata.deletionTimestamp = old.metadata.deletionTimestamp;
     next.metadata.ownerReferences = old.metadata.ownerReferences;
-    next.status = { ...next.status, qosClass: old.status?.qosClass ?? next.status?.qosClass };
+    next.status = { ...next.status, qosClass: next.status?.qosClass ?? old.status?.qosClass };
     keepObserved(next.status, old.status ?? {});
   },
   /** A pod that never ran goes at once (podStrategy.CheckGracefulDelete). */
