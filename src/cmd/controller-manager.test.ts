@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coordinationV1 from "../api/gen/coordination/v1.ts";
 import { ApiServer } from "../apiserver/mod.ts";
-import { leases, namespaces, resource, serviceAccounts } from "../client/resources.ts";
+import { configMaps, leases, namespaces, resource, serviceAccounts } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { testPki } from "../testing/certificates.ts";
 import { MemoryStore } from "../testing/memory-store.ts";
@@ -67,17 +67,12 @@ async function until<T>(what: string, look: () => Promise<T | undefined | false>
 }
 
 test("leads by its Lease, works, and lets the lease go at its end", async () => {
-  const p = run(
-    "--kubeconfig",
-    join(dir, "kubeconfig"),
-    "--root-ca-file",
-    join(dir, "ca.crt"),
-    "--secure-port=0",
-    "--controllers=*,-garbage-collector-controller",
-  );
+  const p = run("--kubeconfig", join(dir, "kubeconfig"), "--secure-port=0", "--controllers=*,-garbage-collector-controller");
   try {
     await resource(admin, namespaces).create({ apiVersion: "v1", kind: "Namespace", metadata: { name: "team" }, spec: {} });
     await until("an account", () => resource(admin, serviceAccounts, "team").get("default"));
+    // Without --root-ca-file, that of the kubeconfig: no pod starts without one.
+    await until("the authority", () => resource(admin, configMaps, "team").get("kube-root-ca.crt"));
     const lease = await resource<coordinationV1.Lease>(admin, leases, "kube-system").get("kube-controller-manager");
     expect(lease.spec).toMatchObject({ leaseDurationSeconds: 15, holderIdentity: expect.stringMatching(/_[0-9a-f-]{36}$/) });
     p.kill("SIGTERM");

@@ -27,6 +27,7 @@ const cases: [spec: policyV1.PodDisruptionBudgetSpec, ready: number, unready: nu
   [{ maxUnavailable: 1 }, 2, 1, 3, 0, 2],
   [{ maxUnavailable: "30%" }, 10, 0, 10, 3, 7],
   [{ minAvailable: 0 }, 0, 0, 0, 0, 0],
+  [{}, 3, 0, 3, 0, 0],
 ];
 for (const [spec, ready, unready, scale, allowed, desired] of cases)
   test(`with ${JSON.stringify(spec)}, ${ready} ready and ${unready} not of ${scale}, ${allowed} may be evicted`, () => {

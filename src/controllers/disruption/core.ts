@@ -31,13 +31,15 @@ export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodD
   const { minAvailable, maxUnavailable } = budget.spec;
   const plain = !countsWanted(budget);
   if (!plain && input.scale instanceof Error) return { status: failed(budget, input.scale.message, now) };
-  const expected = plain ? pods.length : (input.scale as number);
+  // One that names neither number expects no pods, and lets none go.
+  const present = minAvailable === undefined ? 0 : pods.length;
+  const expected = plain ? present : (input.scale as number);
   const desired =
     maxUnavailable !== undefined
       ? Math.max(0, expected - scaled(maxUnavailable, expected, true))
       : typeof minAvailable === "string"
         ? scaled(minAvailable, expected, true)
-        : (minAvailable ?? 1);
+        : (minAvailable ?? 0);
 
   const disrupted: Record<string, string> = {};
   let requeueAfter: number | undefined;

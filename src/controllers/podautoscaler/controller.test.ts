@@ -3,6 +3,7 @@ import type * as apps from "../../api/gen/apps/v1.ts";
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeList } from "../../api/object.ts";
+import { conflict } from "../../api/status.ts";
 import { deployments, horizontalPodAutoscalers, pods, resource } from "../../client/resources.ts";
 import type { Target } from "../../client/transport.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
@@ -15,6 +16,8 @@ class ScalingApi extends MemoryApi {
   /** By path. */
   readonly custom = new Map<string, unknown>();
   scaledTo: number[] = [];
+  /** Writes of a scale that somebody else comes before. */
+  conflicts = 0;
 
   override async get<T>(target: Target & { name: string }): Promise<T> {
     const { subresource, ...of } = target;
@@ -27,6 +30,7 @@ class ScalingApi extends MemoryApi {
     const { subresource, ...of } = target;
     if (subresource !== "scale") return super.update<T>(target, object);
     const { replicas } = (object as { spec: { replicas: number } }).spec;
+    if (this.conflicts-- > 0) throw conflict(of, of.name, "the object has been modified");
     this.scaledTo.push(replicas);
     return super.patch<T>(of, "merge", { spec: { replicas } });
   }
@@ -53,8 +57,9 @@ afterEach(async () => {
   for (const m of running.splice(0)) await m.stop();
 });
 
-async function cluster(replicas: number, usage: string[], spec: Partial<autoscaling.HorizontalPodAutoscalerSpec>) {
+async function cluster(replicas: number, usage: string[], spec: Partial<autoscaling.HorizontalPodAutoscalerSpec>, conflicts = 0) {
   const api = new ScalingApi();
+  api.conflicts = conflicts;
   api.resources.push({ group: "apps", version: "v1", resource: "deployments", kind: "Deployment", namespaced: true });
   const template = { spec: { containers: [] } };
   await resource(api, deployments, "default").create({
@@ -143,4 +148,9 @@ test("the metric that asks for most decides", async () => {
   const { api, status } = await cluster(2, ["10m", "10m"], { metrics });
   expect(api.scaledTo).toEqual([4]);
   expect(status.currentMetrics?.[1]).toEqual({ type: "Resource", resource: { name: "memory", current: { averageValue: "104857600" } } });
+});
+
+test("a target that changes meanwhile is scaled in the same look", async () => {
+  const { status } = await cluster(2, ["90m", "110m"], {}, 2);
+  expect(conditions(status).AbleToScale).toBe("True SucceededRescale");
 });

@@ -7,9 +7,11 @@ import type * as core from "../../api/gen/core/v1.ts";
 import { toNumber } from "../../api/quantity.ts";
 import { parseLabelSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { isConflict } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, horizontalPodAutoscalers, keyOf, pods } from "../../client/resources.ts";
+import type { Target } from "../../client/transport.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
@@ -18,6 +20,8 @@ import { updateStatus } from "../framework/write.ts";
 import { History } from "./limits.ts";
 import { type Measured, MetricError, type MetricsSource, measure } from "./measure.ts";
 import { ApiMetrics, referenced } from "./sources.ts";
+
+const ATTEMPTS = 5;
 
 type Autoscaler = autoscaling.HorizontalPodAutoscaler;
 type Scale = autoscalingV1.Scale;
@@ -101,6 +105,19 @@ class PodAutoscaler implements Controller {
     }
   }
 
+  /** The target's own controller writes its status all the time, which is no reason to wait for the next look. */
+  async #rescale(target: Target & { name: string }, seen: Scale, replicas: number): Promise<void> {
+    const { transport } = this.#ctx;
+    for (let attempt = 1, scale = seen; ; attempt++) {
+      try {
+        return void (await transport.update(target, { ...scale, spec: { replicas } }));
+      } catch (error) {
+        if (!isConflict(error) || attempt === ATTEMPTS) throw error;
+        scale = await transport.get<Scale>(target);
+      }
+    }
+  }
+
   async #reconcile(key: string): Promise<{ requeueAfter: number } | undefined> {
     const autoscaler = this.#all.lister.get(key);
     if (!autoscaler) return undefined;
@@ -140,10 +157,7 @@ class PodAutoscaler implements Controller {
     if (decided.replicas !== undefined && decided.replicas !== current) {
       const size = `New size: ${decided.replicas}; reason: ${decided.reason}`;
       try {
-        await this.#ctx.transport.update(
-          { group: of.group, version: of.version, resource: of.resource, ...target },
-          { ...scale, spec: { replicas: decided.replicas } },
-        );
+        await this.#rescale({ group: of.group, version: of.version, resource: of.resource, ...target }, scale, decided.replicas);
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);
         warn("FailedRescale", `${size}; error: ${why}`);
