@@ -6,7 +6,7 @@ import type { PortBitmap } from "./port-bitmap.ts";
 
 type Spec = core.ServiceSpec;
 
-const wantsPorts = (spec: Spec): boolean =>
+export const wantsPorts = (spec: Spec): boolean =>
   spec.type === "NodePort" || (spec.type === "LoadBalancer" && spec.allocateLoadBalancerNodePorts !== false);
 export const wantsHealthPort = (spec: Spec): boolean => spec.type === "LoadBalancer" && spec.externalTrafficPolicy === "Local";
 

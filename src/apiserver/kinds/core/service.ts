@@ -1,7 +1,9 @@
 // What an update of a Service leaves out is what was allocated for it before
 // (pkg/registry/core/service/strategy.go, patchAllocatedValues).
+
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";
+import { wantsPorts } from "../../services/port-plan.ts";
 
 type Spec = core.ServiceSpec;
 
@@ -9,17 +11,17 @@ const hasPorts = ({ type }: Spec) => type === "NodePort" || type === "LoadBalanc
 
 function keepAllocated(spec: Spec, before: Spec): void {
   if (spec.type !== "ExternalName" && before.type !== "ExternalName") {
-    if (!spec.clusterIP && before.clusterIP !== "None") spec.clusterIP = before.clusterIP;
+    spec.clusterIP ||= before.clusterIP;
     if (!spec.clusterIPs?.length && spec.clusterIP === before.clusterIP) spec.clusterIPs = before.clusterIPs;
     spec.ipFamilies ??= before.ipFamilies;
     spec.ipFamilyPolicy ??= before.ipFamilyPolicy;
   }
   const ports = spec.ports ?? [];
   const had = before.ports ?? [];
-  if (hasPorts(spec) && hasPorts(before)) {
+  if (wantsPorts(spec) && wantsPorts(before)) {
     const used = new Set(ports.map((p) => p.nodePort).filter(Boolean));
     for (const p of ports) {
-      const same = had.find((b) => b.port === p.port && (b.protocol ?? "TCP") === (p.protocol ?? "TCP"));
+      const same = had.find((b) => b.name === p.name);
       if (!p.nodePort && same?.nodePort && !used.has(same.nodePort)) p.nodePort = same.nodePort;
     }
   }
