@@ -103,7 +103,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     user: request.user,
     audit,
     warn: (text) => {
-      if (!warnings.includes(text)) warnings.push(text);
+      if (text && !warnings.includes(text)) warnings.push(text);
     },
   };
   const writing = (...[kind, patch]: [Parameters<typeof writeOptions>[0], PatchType?]): RequestContext => ({

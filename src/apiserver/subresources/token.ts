@@ -19,18 +19,16 @@ async function boundTo(
   account: KubeObject,
   ref: authn.BoundObjectReference,
 ): Promise<BoundObject> {
-  const { kind = "", name = "", apiVersion } = ref;
-  const plural = plurals[kind];
-  if (!plural || apiVersion !== "v1")
-    throw badRequest(
-      `cannot bind token for serviceaccount ${JSON.stringify(account.metadata.name)} to object of type /${apiVersion}, Kind=${kind}`,
-    );
+  const { kind = "", name = "", apiVersion = "" } = ref;
+  const plural = Object.hasOwn(plurals, kind) ? plurals[kind] : undefined;
+  const [version, group = ""] = apiVersion.split("/").reverse();
+  if (!plural || group) throw badRequest(`cannot bind token to object of type ${group}/${version}, Kind=${kind}`);
   const resource = registry.resources.need("", "v1", plural);
   const { object } = await get(resource, kind === "Node" ? undefined : namespace, name);
   const uid = object.metadata.uid ?? "";
   if (ref.uid && ref.uid !== uid)
     throw conflict(
-      { resource: plural },
+      { resource: kind },
       name,
       `the UID in the bound object reference (${ref.uid}) does not match the UID in record. The object might have been deleted and then recreated`,
     );

@@ -1,4 +1,5 @@
 // What webhooks and policies that change objects have in common.
+import { decodeManagers } from "../../../api/apply/managers.ts";
 import { copy, deepEqual } from "../../../api/equal.ts";
 import { kindOf } from "../../../api/kinds/mod.ts";
 import type { Kind } from "../../../api/kinds/model/kind.ts";
@@ -7,6 +8,9 @@ import { decodeBody } from "../../registry/body.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";
 import { checkNamespace } from "../../registry/steps.ts";
 import { returned } from "./review.ts";
+
+const SPOILT_MANAGERS =
+  ".metadata.managedFields was in an invalid state after admission; this could be caused by an outdated mutating admission controller; please fix your requests";
 
 /** What the first round leaves for the second: who has seen an object that has changed since, and is willing to see it again. */
 export class Round<Who> {
@@ -50,6 +54,10 @@ export async function replaceObject(request: AdmissionRequest, as: Resource, sho
   if (request.generated) object.metadata.name ??= metadata.name;
   // These are the server's.
   for (const field of ["uid", "creationTimestamp"] as const) if (metadata[field]) object.metadata[field] = metadata[field];
+  if (!decodeManagers(object.metadata.managedFields)) {
+    request.context.warn?.(SPOILT_MANAGERS);
+    object.metadata.managedFields = metadata.managedFields;
+  }
   request.object = object;
   return true;
 }

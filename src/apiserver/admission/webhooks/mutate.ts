@@ -1,9 +1,11 @@
 // Mutating webhooks are asked one after the other, each with what the ones
 // before it made of the object; and some once more where it has changed since.
+
 import type { KubeObject } from "../../../api/object.ts";
 import { PatchError } from "../../../api/patch/errors.ts";
 import { applyJsonPatch } from "../../../api/patch/json.ts";
 import { internalError } from "../../../api/status.ts";
+import { Undecodable } from "../../registry/body.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource, Admitted } from "../model/admission.ts";
 import { Round, replaceObject } from "../model/mutation.ts";
@@ -70,5 +72,8 @@ async function patch(request: AdmissionRequest, { hook, as, question }: Invocati
     if (error instanceof PatchError || error instanceof SyntaxError) throw internalError(error.message);
     throw error;
   }
-  return replaceObject(request, as, question.object, next);
+  // The client's body was right: it is the webhook that has made something else of it.
+  return replaceObject(request, as, question.object, next).catch((error: unknown) => {
+    throw error instanceof Undecodable ? internalError(error.why) : error;
+  });
 }

@@ -318,3 +318,13 @@ test("the audit log has what webhooks did, and what they had to say", async () =
     "patch.webhook.admission.k8s.io/round_0_index_1": JSON.stringify({ ...of("change"), patch: [change], patchType: "JSONPatch" }),
   });
 });
+
+test("what a webhook spoils is not blamed on the client, and spoilt managers are not stored", async () => {
+  await configure("mutating", "spoils", webhook("spoils"));
+  answers["/spoils"] = () => patch({ op: "add", path: "/data", value: 1 });
+  expect((await s.call("POST", MAPS, { metadata: { name: "spoilt" } })).code).toBe(500);
+  answers["/spoils"] = () => patch({ op: "add", path: "/metadata/managedFields", value: [{ manager: "x" }] });
+  const { body, headers } = await s.call("POST", `${MAPS}?dryRun=All&fieldManager=me`, { metadata: { name: "spoilt" }, data: { a: "" } });
+  expect(body.metadata.managedFields).toMatchObject([{ manager: "me", operation: "Update" }]);
+  expect(headers.get("warning")).toContain("invalid state after admission");
+});
