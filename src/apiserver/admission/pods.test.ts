@@ -14,3 +14,15 @@ test("a pod that is written without what it was given keeps it", async () => {
   expect([body.spec.priority, body.spec.preemptionPolicy]).toEqual([priority, preemptionPolicy]);
   expect(body.metadata.generation).toBe(2);
 });
+
+test("a pod preempts as its class does, whatever it says itself", async () => {
+  await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
+  await s.call("POST", "/apis/scheduling.k8s.io/v1/priorityclasses", { metadata: { name: "polite" }, value: 9, preemptionPolicy: "Never" });
+  const create = (preemptionPolicy?: string) => {
+    const spec = { priorityClassName: "polite", preemptionPolicy, containers: [{ name: "c", image: "i" }] };
+    return s.call("POST", "/api/v1/namespaces/default/pods?dryRun=All", { metadata: { name: "p" }, spec });
+  };
+  expect((await create()).body.spec.preemptionPolicy).toBe("Never");
+  expect((await create("Never")).code).toBe(201);
+  expect(await create("PreemptLowerPriority")).toMatchObject({ code: 403, body: { message: expect.stringContaining("computed Never") } });
+});

@@ -71,7 +71,15 @@ export const priority: MakePlugin = (source) => ({
       );
     }
     pod.spec.priority = value;
-    pod.spec.preemptionPolicy ??= found?.preemptionPolicy ?? "PreemptLowerPriority";
+    // Or a pod could take the place of others although its class may not.
+    const policy = found?.preemptionPolicy ?? "PreemptLowerPriority";
+    pod.spec.preemptionPolicy ??= policy;
+    if (pod.spec.preemptionPolicy !== policy)
+      throw forbidden(
+        { resource: "pods" },
+        pod.metadata.name ?? "",
+        `the string value of PreemptionPolicy (${pod.spec.preemptionPolicy}) must not be provided in pod spec; priority admission controller computed ${policy} from the given PriorityClass name`,
+      );
   },
   validate({ operation, kind, object }) {
     if (kind.kind !== "PriorityClass" || kind.group !== "scheduling.k8s.io") return;
