@@ -3,7 +3,7 @@ import type * as metaV1 from "../gen/meta/v1.ts";
 import { qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
 
-const statuses = ["False", "True", "Unknown"];
+export const conditionStatuses = ["False", "True", "Unknown"];
 const REASON = "[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?";
 const isReason = new RegExp(`^${REASON}$`);
 const NO_REASON = `a condition reason must start with alphabetic character, optionally followed by a string of alphanumeric characters or '_,:', and must end with an alphanumeric character or '_' (e.g. 'my_name',  or 'MY_NAME',  or 'MyName',  or 'ReasonA,ReasonB',  or 'ReasonA:ReasonB', regex used for validation is '${REASON}')`;
@@ -17,7 +17,7 @@ export function conditions(list: readonly metaV1.Condition[] | undefined, field:
     if (types.has(type)) errors.duplicate(`${at}.type`, type);
     types.add(type);
     errors.names(`${at}.type`, type, qualifiedName(type));
-    if (!statuses.includes(status)) errors.notSupported(`${at}.status`, status, statuses);
+    if (!conditionStatuses.includes(status)) errors.notSupported(`${at}.status`, status, conditionStatuses);
     if (observedGeneration! < 0) errors.invalid(`${at}.observedGeneration`, observedGeneration, "must be greater than or equal to zero");
     if (!lastTransitionTime) errors.required(`${at}.lastTransitionTime`);
     if (!reason) errors.required(`${at}.reason`);

@@ -7,6 +7,8 @@ interface Place {
   json: string;
   list: boolean;
   map: boolean;
+  /** Go tells an empty value from none here. */
+  pointer: boolean;
   /** The allowed values, or where to look further down. */
   values?: readonly string[];
   below?: readonly Place[];
@@ -36,6 +38,9 @@ const unchecked = new Set([
   "PodStatus.qosClass",
 ]);
 
+/** Upstream lets this one be empty, and charts render it so. */
+const MAY_BE_EMPTY = "StorageClass.reclaimPolicy";
+
 const cache = new WeakMap<MessageSchema, readonly Place[]>();
 
 /** The fields of a message that are of a closed type, or hold one further down. */
@@ -49,7 +54,14 @@ function places(schema: MessageSchema): readonly Place[] {
     for (const f of schema.jsonFields) {
       const name = `${schema.name.split(".").at(-1)}.${f.json}`;
       if (toldElsewhere.has(name) || unchecked.has(name)) continue;
-      const place = { json: f.json, list: f.list === true, map: f.map === true, values: undefined, below: undefined };
+      const place = {
+        json: f.json,
+        list: f.list === true,
+        map: f.map === true,
+        pointer: f.pointer === true && name !== MAY_BE_EMPTY,
+        values: undefined,
+        below: undefined,
+      };
       if (f.values?.closed) found.push({ ...place, values: f.values.values });
       else if (f.message && places(f.message).length > 0) found.push({ ...place, below: places(f.message) });
     }
@@ -81,7 +93,7 @@ function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], ol
   if (object === null || typeof object !== "object") return;
   for (const place of all) {
     const value = (object as Json)[place.json];
-    if (value === undefined || value === null || value === "") continue;
+    if (value === undefined || value === null || (value === "" && !place.pointer)) continue;
     const before = (old as Json | undefined)?.[place.json];
     if (value === before) continue;
     const first = found.length;
@@ -99,7 +111,7 @@ function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], ol
 }
 
 /**
- * Adds NotSupported for each value that its type does not list. Empty values count as not given.
+ * Adds NotSupported for each value that its type does not list. Empty values count as not given, unless the field can be without one.
  * @param old members that it shares with this one are as they were
  */
 export function enums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {

@@ -1,6 +1,8 @@
 // The spec of Jobs, which CronJobs have too (k8s.io/kubernetes/pkg/apis/batch/validation).
+
 import type * as batch from "../gen/batch/v1.ts";
 import { dns1123Subdomain, qualifiedName } from "../names.ts";
+import { conditionStatuses } from "./conditions.ts";
 import type { Errors } from "./errors.ts";
 import { podTemplate } from "./pod.ts";
 
@@ -133,7 +135,11 @@ function podFailurePolicy(spec: Spec, policy: batch.PodFailurePolicy, field: str
       errors.invalid(`${at}.action`, rule.action, "requires the backoffLimitPerIndex to be set");
     if (codes) exitCodes(codes, names, `${at}.onExitCodes`, errors);
     if (conditions.length > 20) errors.tooMany(`${at}.onPodConditions`, conditions.length, 20);
-    for (const [j, c] of conditions.entries()) errors.names(`${at}.onPodConditions[${j}].type`, c.type, qualifiedName(c.type));
+    for (const [j, c] of conditions.entries()) {
+      errors.names(`${at}.onPodConditions[${j}].type`, c.type, qualifiedName(c.type));
+      if (c.status && !conditionStatuses.includes(c.status))
+        errors.notSupported(`${at}.onPodConditions[${j}].status`, c.status, conditionStatuses);
+    }
     if (codes && conditions.length > 0) errors.invalid(at, rule, "specifying both OnExitCodes and OnPodConditions is not supported");
     if (!codes && conditions.length === 0) errors.invalid(at, rule, "specifying one of OnExitCodes and OnPodConditions is required");
   }

@@ -1,6 +1,6 @@
 // Where a volume's data is, and who may have it (pkg/apis/core/validation, ValidatePersistentVolumeSpec).
 import type * as core from "../gen/core/v1.ts";
-import { dns1123Subdomain } from "../names.ts";
+import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import { accessModes, positiveQuantity } from "./claim.ts";
 import type { Errors } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
@@ -16,6 +16,7 @@ export function volumeSpec(spec: core.PersistentVolumeSpec, field: string, error
         errors.forbidden(`${field}.${key}`, "may not be specified in the context of inline volumes");
     if (!spec.csi) errors.required(`${field}.csi`, "has to be specified in the context of inline volumes");
   } else own(spec, field, errors);
+  if (spec.csi) secrets(spec.csi, `${field}.csi`, errors);
   const [first, ...others] = volumeTypes.filter((type) => type in spec);
   if (!first) errors.required(field, "must specify a volume type");
   for (const other of others) errors.forbidden(`${field}.${typeName(other)}`, MORE_TYPES);
@@ -28,6 +29,19 @@ export function volumeSpec(spec: core.PersistentVolumeSpec, field: string, error
   if (attributes === "") errors.required(`${field}.volumeAttributesClassName`, "an empty string is disallowed");
   else errors.names(`${field}.volumeAttributesClassName`, attributes, dns1123Subdomain(attributes));
   if (!spec.csi) errors.required(`${field}.csi`, "has to be specified when using volumeAttributesClassName");
+}
+
+/** A volume is in no namespace, so it has to name that of each Secret. Upstream leaves the one for staging unchecked. */
+function secrets(csi: core.CSIPersistentVolumeSource, field: string, errors: Errors): void {
+  for (const key of ["controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"] as const) {
+    if (!csi[key]) continue;
+    const { name, namespace } = csi[key];
+    if (name) errors.names(`${field}.${key}.name`, name, dns1123Subdomain(name));
+    // The rules that pods' volumes share tell of that one.
+    else if (key !== "nodePublishSecretRef") errors.required(`${field}.${key}.name`);
+    if (namespace) errors.names(`${field}.${key}.namespace`, namespace, dns1123Label(namespace));
+    else errors.required(`${field}.${key}.namespace`);
+  }
 }
 
 function own(spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {

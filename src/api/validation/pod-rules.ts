@@ -49,6 +49,8 @@ function claims(spec: core.PodSpec, field: string, errors: Errors): void {
     const at = `${field}.resourceClaims[${i}]`;
     if (declared.has(c.name)) errors.duplicate(`${at}.name`, c.name);
     declared.add(c.name);
+    for (const key of ["resourceClaimName", "resourceClaimTemplateName"] as const)
+      if (c[key] !== undefined) errors.names(`${at}.${key}`, c[key], dns1123Subdomain(c[key]));
     if ((c.resourceClaimName === undefined) === (c.resourceClaimTemplateName === undefined))
       errors.invalid(at, c, "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`");
   });
@@ -156,6 +158,7 @@ function profiles(spec: core.PodSpec, field: string, errors: Errors): void {
     for (const key of ["seccompProfile", "appArmorProfile"] as const) {
       const profile = s?.[key];
       if (!profile) continue;
+      if (!profile.type) errors.required(`${at}.${key}.type`, `type is required when ${key} is set`);
       const what = key === "seccompProfile" ? "seccomp type" : "AppArmor type";
       if (profile.type === "Localhost" && !profile.localhostProfile)
         errors.required(`${at}.${key}.localhostProfile`, `must be set when ${what} is Localhost`);

@@ -216,3 +216,22 @@ test("an autoscaler's target needs a group, unless it is a ReplicationController
   expect(scaling("ReplicationController")).toEqual([]);
   expect(scaling("Deployment")).toEqual(["spec.scaleTargetRef.apiVersion"]);
 });
+
+test("what is there and empty is not the same as what is left out", () => {
+  const rows: [spec: Loose, field: string][] = [
+    [of({ securityContext: { procMount: "" } }), `${IN_CONTAINER}.securityContext.procMount`],
+    [pod({ securityContext: { seccompProfile: {} } }), "spec.securityContext.seccompProfile.type"],
+    [pod({ topologySpreadConstraints: [{ maxSkew: 1, topologyKey: "zone" }] }), "spec.topologySpreadConstraints[0].whenUnsatisfiable"],
+    [pod({ resourceClaims: [{ name: "gpu", resourceClaimName: "" }] }), "spec.resourceClaims[0].resourceClaimName"],
+  ];
+  for (const [object, field] of rows) expect(wrong("Pod", object)).toEqual([field]);
+  expect(wrong("StorageClass", { provisioner: "p", volumeBindingMode: "", reclaimPolicy: "" })).toEqual(["volumeBindingMode"]);
+});
+
+test("a volume's modes and Secrets", () => {
+  expect(wrong("Pod", volume({ downwardAPI: { defaultMode: 644 } }))).toContain("spec.volumes[0].downwardAPI.defaultMode");
+  const csi = { driver: "d", volumeHandle: "h", controllerPublishSecretRef: { name: "s" } };
+  expect(wrong("PersistentVolume", { spec: { accessModes: ["ReadWriteOnce"], capacity: { storage: "1" }, csi } })).toEqual([
+    "spec.csi.controllerPublishSecretRef.namespace",
+  ]);
+});

@@ -69,6 +69,7 @@ export function spread(list: readonly core.TopologySpreadConstraint[] | undefine
     const at = `${field}[${i}]`;
     if (c.maxSkew <= 0) errors.invalid(`${at}.maxSkew`, c.maxSkew, "must be greater than zero");
     if (!c.topologyKey) errors.required(`${at}.topologyKey`, "can not be empty");
+    if (!c.whenUnsatisfiable) errors.notSupported(`${at}.whenUnsatisfiable`, "", ["DoNotSchedule", "ScheduleAnyway"]);
     if (c.minDomains !== undefined) {
       if (c.minDomains <= 0) errors.invalid(`${at}.minDomains`, c.minDomains, "must be greater than zero");
       if (c.whenUnsatisfiable !== "DoNotSchedule")

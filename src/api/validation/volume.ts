@@ -124,6 +124,7 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
     for (const other of others) errors.forbidden(`${at}.${typeName(other)}`, MORE_TYPES);
     const source = first === undefined ? undefined : (v as unknown as Record<string, Record<string, unknown> | undefined>)[first];
     if (first) missingParts(first, source, `${at}.${first}`, errors);
+    mode(v.downwardAPI?.defaultMode, `${at}.downwardAPI.defaultMode`, errors);
     downwardFiles(v.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
     if (v.emptyDir?.sizeLimit !== undefined && compareQuantity(v.emptyDir.sizeLimit, "0") < 0)
       errors.forbidden(`${at}.emptyDir.sizeLimit`, "SizeLimit field must be a valid resource quantity");

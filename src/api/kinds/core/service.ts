@@ -27,7 +27,7 @@ function ports(s: core.Service, errors: Errors): void {
       names.add(p.name);
     }
     errors.port(`${at}.port`, p.port);
-    if (p.appProtocol) errors.names(`${at}.appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
+    if (p.appProtocol !== undefined) errors.names(`${at}.appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
     if (p.targetPort !== undefined) intOrPort(p.targetPort, `${at}.targetPort`, errors);
     const key = `${p.protocol}/${p.port}`;
     if (taken.has(key)) errors.duplicate(at, { protocol: p.protocol, port: p.port });

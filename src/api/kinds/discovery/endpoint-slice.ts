@@ -43,7 +43,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       if ((e.addresses?.length ?? 0) > 100) errors.tooMany(`${at}.addresses`, e.addresses!.length, 100);
       if (e.nodeName !== undefined) errors.names(`${at}.nodeName`, e.nodeName, dns1123Subdomain(e.nodeName));
       hints(e.hints, `${at}.hints`, errors);
-      if (e.hostname) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
+      if (e.hostname !== undefined) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
       (e.addresses ?? []).forEach((a, j) => {
         if (s.addressType === "FQDN") errors.names(`${at}.addresses[${j}]`, a, dns1123Subdomain(a));
         else if (isAddress(a) && s.addressType !== `IPv${isIP(a)}`)
@@ -56,7 +56,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       if (p.name) errors.names(`ports[${i}].name`, p.name, dns1123Label(p.name));
       if (names.has(p.name ?? "")) errors.duplicate(`ports[${i}].name`, p.name ?? "");
       names.add(p.name ?? "");
-      if (p.appProtocol) errors.names(`ports[${i}].appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
+      if (p.appProtocol !== undefined) errors.names(`ports[${i}].appProtocol`, p.appProtocol, qualifiedName(p.appProtocol));
     });
   },
   warnings: ({ metadata, addressType, endpoints }, old) => [
