@@ -46,6 +46,7 @@ interface FieldPlan {
 
 interface MessagePlan {
   name: string;
+  go: string;
   isKind: boolean;
   fields: FieldPlan[];
   known: Set<string>;
@@ -249,7 +250,13 @@ function planOf(schema: MessageSchema): MessagePlan {
   let plan = plans.get(schema);
   if (plan) return plan;
   const { name } = schema;
-  plan = { name: name.slice(name.lastIndexOf(".") + 1), isKind: schema.isKind, fields: [], known: new Set(schema.byJsonName.keys()) };
+  plan = {
+    name: name.slice(name.lastIndexOf(".") + 1),
+    go: goName(schema),
+    isKind: schema.isKind,
+    fields: [],
+    known: new Set(schema.byJsonName.keys()),
+  };
   plans.set(schema, plan);
   plan.fields = schema.jsonFields.map(planField);
   if (schema.isKind) plan.known.add("kind").add("apiVersion");
@@ -359,7 +366,7 @@ function reportUnknown(d: Decoder, input: Json, plan: MessagePlan): void {
  */
 export function decodeJson(schema: MessageSchema, value: unknown, options: DecodeOptions = {}): Decoded {
   if (schema.own) return schema.own.decode(value, options);
-  const d = new Decoder();
-  const object = decodeMessage(d, value, planOf(schema), goName(schema));
+  const [d, plan] = [new Decoder(), planOf(schema)];
+  const object = decodeMessage(d, value, plan, plan.go);
   return { object, unknown: d.unknown, duplicates: (options.duplicates ?? []).map((p) => `duplicate field "${p}"`) };
 }

@@ -6,17 +6,17 @@ import type { Errors } from "./errors.ts";
 const ANNOTATION_BYTES = 256 * 1024;
 
 export function labels(map: Record<string, string> | undefined, field: string, errors: Errors): void {
-  for (const [key, value] of Object.entries(map ?? {})) {
+  for (const key in map) {
     errors.names(field, key, qualifiedName(key));
-    errors.names(field, value, labelValue(value));
+    errors.names(field, map[key]!, labelValue(map[key]!));
   }
 }
 
 export function annotations(map: Record<string, string> | undefined, field: string, errors: Errors): void {
   let size = 0;
-  for (const [key, value] of Object.entries(map ?? {})) {
+  for (const key in map) {
     errors.names(field, key, qualifiedName(key.toLowerCase()));
-    size += key.length + value.length;
+    size += key.length + map[key]!.length;
   }
   if (size > ANNOTATION_BYTES) errors.tooLong(field, ANNOTATION_BYTES);
 }

@@ -7,7 +7,8 @@ import { containerResourceName, isHugePages, mayOvercommit } from "./resource-na
 
 /** What a node says it has, by whatever name: attachable volumes, for one, can't be asked for. */
 export function nodeResources(list: Record<string, string> | undefined, field: string, errors: Errors): void {
-  for (const [name, quantity] of Object.entries(list ?? {})) {
+  for (const name in list) {
+    const quantity = list[name]!;
     if (compareQuantity(quantity, "0") < 0) errors.invalid(`${field}[${name}]`, quantity, "must be greater than or equal to 0");
     else if (!isNative(name) && toMilli(quantity) % 1000 !== 0) errors.invalid(`${field}[${name}]`, quantity, "must be an integer");
   }
@@ -27,15 +28,16 @@ export function resourceList(
 function hugePages(r: core.ResourceRequirements, field: string, errors: Errors): void {
   let any = false;
   for (const key of ["limits", "requests"] as const)
-    for (const [name, quantity] of Object.entries(r[key] ?? {})) {
+    for (const name in r[key]) {
       if (!isHugePages(name)) continue;
+      const quantity = r[key][name]!;
       any = true;
       const size = sizeOfPage(name);
       if (size === undefined || toValue(quantity) % size !== 0)
         errors.invalid(`${field}.${key}[${name}]`, quantity, `${quantity} is not positive integer multiple of ${name}`);
     }
-  const needed = ["cpu", "memory"].some((name) => r.limits?.[name] !== undefined || r.requests?.[name] !== undefined);
-  if (any && !needed) errors.forbidden(field, "HugePages require cpu or memory");
+  const has = (name: string) => r.limits?.[name] !== undefined || r.requests?.[name] !== undefined;
+  if (any && !has("cpu") && !has("memory")) errors.forbidden(field, "HugePages require cpu or memory");
 }
 
 /** Bytes, by the name of the resource. */
@@ -63,7 +65,8 @@ export function requirements(
   resourceList(r.limits, `${field}.limits`, errors, checkName);
   resourceList(r.requests, `${field}.requests`, errors, checkName);
   hugePages(r, field, errors);
-  for (const [name, request] of Object.entries(r.requests ?? {})) {
+  for (const name in r.requests) {
+    const request = r.requests[name]!;
     const limit = r.limits?.[name];
     const at = `${field}.requests`;
     if (limit === undefined) {

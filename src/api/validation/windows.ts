@@ -37,9 +37,8 @@ function hostProcesses(spec: core.PodSpec, containers: Containers, field: string
 }
 
 export function windows(spec: core.PodSpec, field: string, errors: Errors): void {
-  const containers: Containers = (["containers", "initContainers"] as const).flatMap((key) =>
-    (spec[key] ?? []).map((c, i) => [c, `${field}.${key}[${i}]`] as const),
-  );
+  const containers: [core.Container, string][] = [];
+  for (const key of ["containers", "initContainers"] as const) spec[key]?.forEach((c, i) => containers.push([c, `${field}.${key}[${i}]`]));
   hostProcesses(spec, containers, field, errors);
   const os = spec.os?.name;
   const at = `${field}.securityContext`;

@@ -15,15 +15,12 @@ export const defaultTolerationSeconds: MakePlugin = (_, { notReadyToleration, un
     if (!isPodWrite(request)) return;
     const { spec } = request.object as unknown as core.Pod;
     const tolerations = spec.tolerations ?? [];
-    const seconds = { [nodeTaints.notReady]: notReadyToleration, [nodeTaints.unreachable]: unreachableToleration };
-    const missing = Object.entries(seconds).filter(
-      ([key]) => !tolerations.some((t) => (t.key === key || !t.key) && (t.effect === "NoExecute" || !t.effect)),
-    );
-    if (missing.length === 0) return;
-    spec.tolerations = [
-      ...tolerations,
-      ...missing.map(([key, tolerationSeconds]) => ({ key, operator: "Exists" as const, effect: "NoExecute" as const, tolerationSeconds })),
-    ];
+    const add = (key: string, tolerationSeconds: number) => {
+      if (!tolerations.some((t) => (t.key === key || !t.key) && (t.effect === "NoExecute" || !t.effect)))
+        spec.tolerations = [...(spec.tolerations ?? []), { key, operator: "Exists", effect: "NoExecute", tolerationSeconds }];
+    };
+    add(nodeTaints.notReady, notReadyToleration);
+    add(nodeTaints.unreachable, unreachableToleration);
   },
 });
 

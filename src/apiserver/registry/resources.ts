@@ -21,8 +21,8 @@ const pathOf = ({ group, version, plural }: Kind): string => `${group}/${version
 export class ResourceTable implements Resources {
   readonly #storages: Storages;
   readonly #byPath = new Map<string, Resource>();
-  /** The one that was found last. */
-  #last: Resource | undefined;
+  /** The same by plural, made when it is needed: a request looks for a dozen resources, and putting their paths together cost more than finding them. */
+  #byPlural: Map<string, Resource[]> | undefined;
   readonly #listeners = new Set<() => void>();
   readonly off: ReadonlySet<Kind>;
 
@@ -57,6 +57,7 @@ export class ResourceTable implements Resources {
     }
     const before = this.#byPath.get(pathOf(info));
     this.#byPath.set(pathOf(info), resource);
+    this.#byPlural = undefined;
     if (before) this.#end(before);
     this.#tell();
   }
@@ -65,12 +66,12 @@ export class ResourceTable implements Resources {
     const resource = this.#byPath.get(pathOf(info));
     if (!resource) return;
     this.#byPath.delete(pathOf(info));
+    this.#byPlural = undefined;
     this.#end(resource);
     this.#tell();
   }
 
   #end(resource: Resource): void {
-    this.#last = undefined;
     for (const watcher of [...resource.watchers]) watcher.close();
     this.#release(resource);
   }
@@ -90,11 +91,8 @@ export class ResourceTable implements Resources {
   }
 
   find(group: string, version: string, plural: string): Resource | undefined {
-    // A request looks for its resource several times.
-    const { info } = this.#last ?? {};
-    if (info?.plural === plural && info.group === group && info.version === version) return this.#last;
-    this.#last = this.#byPath.get(`${group}/${version}/${plural}`);
-    return this.#last;
+    this.#byPlural ??= Map.groupBy(this.#byPath.values(), ({ info }) => info.plural);
+    return this.#byPlural.get(plural)?.find(({ info }) => info.group === group && info.version === version);
   }
 
   need(group: string, version: string, plural: string): Resource {

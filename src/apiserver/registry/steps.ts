@@ -1,6 +1,6 @@
 // The steps of a write, in the order of pipeline.ts.
 import { decodeJson } from "../../api/codec/json.ts";
-import { copy, deepEqual } from "../../api/equal.ts";
+import { copy, deepEqual, setKey } from "../../api/equal.ts";
 import { dropDisabled } from "../../api/features/fields.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
@@ -45,8 +45,14 @@ export const fromStored = ({ strategy }: Resource, object: KubeObject): KubeObje
 
 /** kind and apiVersion first, as upstream writes them, and metadata next. */
 function identify(resource: Resource, object: Fresh): Fresh {
-  const { kind: _, apiVersion: __, metadata, ...rest } = object;
-  return { kind: resource.info.kind, apiVersion: apiVersion(resource.info), metadata: metadata ?? {}, ...rest } as Fresh;
+  const named: Record<string, unknown> = {
+    kind: resource.info.kind,
+    apiVersion: apiVersion(resource.info),
+    metadata: object.metadata ?? {},
+  };
+  for (const key in object)
+    if (key !== "kind" && key !== "apiVersion" && key !== "metadata") setKey(named, key, object[key as keyof Fresh]);
+  return named as unknown as Fresh;
 }
 
 /** Throws where a body names another namespace than the path; fills in the path's, which objects of the whole cluster have none of. */
@@ -234,7 +240,7 @@ const kept = { labels: ["labels"], metadata: ["labels", "annotations", "ownerRef
 
 /** A status update changes status, and of metadata what the strategy lets it. */
 function prepareStatus(resource: Resource, next: Fresh, old: Stored): void {
-  for (const key of new Set([...Object.keys(next), ...Object.keys(old)]) as Set<keyof Fresh>) {
+  for (const key of Object.keys(next).concat(Object.keys(old)) as (keyof Fresh)[]) {
     if (key === "kind" || key === "apiVersion" || key === "metadata" || key === "status") continue;
     if (old[key] === undefined) delete next[key];
     else next[key] = old[key];

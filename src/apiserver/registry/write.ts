@@ -68,8 +68,17 @@ async function createNamed(
   generated = false,
 ): Promise<Entry> {
   const write: Write = {
-    ...{ registry, resource, context, subresource: "", ending: new Ending(), options: { tracked } },
-    ...{ operation: "create", kind: resource.info, object: given, generated, ...(name && { name }) },
+    registry,
+    resource,
+    context,
+    subresource: "",
+    ending: new Ending(),
+    options: { tracked },
+    operation: "create",
+    kind: resource.info,
+    object: given,
+    generated,
+    name,
   };
   let stored: boolean | undefined = false;
   try {
@@ -163,8 +172,17 @@ export async function update(
       }
       const old = (await seenBy(resource, current)) as Stored;
       const write: Write & { readonly old: Stored } = {
-        ...{ registry, resource, context, subresource: options.subresource ?? "", ending, options },
-        ...{ operation: "update", kind: info, object: await transform(fromStored(resource, old)), old, name },
+        registry,
+        resource,
+        context,
+        subresource: options.subresource ?? "",
+        ending,
+        options,
+        operation: "update",
+        kind: info,
+        object: await transform(fromStored(resource, old)),
+        old,
+        name,
       };
       const next = await advance(write);
       if (next === "gone") {

@@ -58,14 +58,14 @@ export class Api {
   readonly registry: Registry;
   readonly #authorizer: Authorizer;
   readonly arrival: ApiOptions["arrival"];
-  readonly #virtual: ReadonlyMap<string, VirtualResource>;
+  readonly #virtual: ReadonlyMap<string, readonly VirtualResource[]>;
 
   constructor(options: ApiOptions) {
     this.registry = options.registry;
     this.#authorizer = options.authorizer;
     this.arrival = options.arrival;
     const virtual = options.virtual.filter(({ info }) => !this.registry.resources.off.has(info));
-    this.#virtual = new Map(virtual.map((v) => [`${v.info.group}/${v.info.version}/${v.info.plural}`, v]));
+    this.#virtual = Map.groupBy(virtual, ({ info }) => info.plural);
   }
 
   /**
@@ -126,7 +126,7 @@ export class Api {
   }
 
   virtual(target: Target): VirtualResource | undefined {
-    return this.#virtual.get(`${target.group}/${target.version}/${target.resource}`);
+    return this.#virtual.get(target.resource)?.find(({ info }) => info.group === target.group && info.version === target.version);
   }
 
   /** The subresource of a target. Throws 404 where the resource has none of that name. */
