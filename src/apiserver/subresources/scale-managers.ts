@@ -15,17 +15,18 @@ function setOf(path: readonly string[]): FieldSet {
 
 const managersOf = ({ metadata }: KubeObject): Managers => decodeManagers(metadata.managedFields) ?? new Map<string, Manager>();
 
+const inScale = setOf(["spec", "replicas"]);
+const owning = (set: FieldSet, object: KubeObject) => [...managersOf(object)].filter(([, manager]) => intersects(manager.set, set));
+
 /** The managers of an object's Scale. */
 export function ofScale(object: KubeObject, path: readonly string[]): ManagedFieldsEntry[] {
-  const [own, set] = [setOf(path), setOf(["spec", "replicas"])];
-  const managers = [...managersOf(object)].filter(([, manager]) => intersects(manager.set, own));
-  return encodeManagers(new Map(managers.map(([id, manager]) => [id, { ...manager, set }])));
+  return encodeManagers(new Map(owning(setOf(path), object).map(([id, manager]) => [id, { ...manager, set: inScale }])));
 }
 
 /** The managers of an object after its Scale was applied. */
 export function afterScale(object: KubeObject, path: readonly string[], scale: KubeObject): ManagedFieldsEntry[] {
   const [managers, own] = [managersOf(object), setOf(path)];
-  const now = managersOf(scale);
+  const now = new Map(owning(inScale, scale));
   for (const [id, manager] of managers) if (!now.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
   for (const [id, manager] of now) {
     const before = managers.get(id);
