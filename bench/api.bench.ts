@@ -248,36 +248,49 @@ async function step(what: string, run: () => Promise<void>): Promise<void> {
   await run().catch((error: Error) => say(`left out, as it failed: ${what}: ${error.message}`));
 }
 
+async function withServers(
+  sides: readonly Programs[],
+  start: (server: Server) => Promise<unknown>,
+  use: (servers: readonly Server[]) => Promise<void>,
+): Promise<void> {
+  await using made = new AsyncDisposableStack();
+  const servers: Server[] = [];
+  for (const programs of sides) {
+    const server = made.use(await Server.make(programs, cpus.server));
+    servers.push(server);
+    say(`${programs.name}: starts`);
+    await start(server);
+    for (const request of [requests.createNamespace, requests.createAccount, requests.createHot]) await load(server, request, 1);
+  }
+  await use(servers);
+}
+
 export default async function api({ quick }: BenchOptions): Promise<Row[]> {
   const plan = plans[quick ? "quick" : "whole"];
   using ours = await compiled();
   const theirs = upstream();
   const sides = theirs ? [ours, theirs] : [ours];
   const lines = new Lines("api");
-  const servers: Server[] = [];
-  try {
-    for (const programs of sides) {
-      const server = await Server.make(programs, cpus.server);
-      servers.push(server);
-      say(`${programs.name}: starts`);
-      await starts(server, lines);
-      await load(server, requests.createNamespace, 1);
-      await load(server, requests.createAccount, 1);
-      await load(server, requests.createHot, 1);
-    }
-    const inTurn = async (what: string, run: (server: Server) => Promise<void>) => {
-      for (const server of servers) await step(`${server.name}: ${what}`, () => run(server));
-    };
-    for (const work of few) await measure(servers, work, plan, lines);
-    for (const [watchers, events] of plan.watches)
-      await inTurn(`${watchers} watchers`, (server) => fanOut(server, watchers, events, lines));
-    await inTurn("pods for lists", (server) => createPods(server, plan.pods));
-    for (const work of many) await measure(servers, work, plan, lines);
-    // Upstream's has it behind a feature gate.
-    await measure(servers.slice(0, 1), cbor, { ...plan, rounds: 1 }, lines);
-  } finally {
-    for (const server of servers) await server[Symbol.asyncDispose]();
-  }
+  await withServers(
+    sides,
+    (server) => starts(server, lines),
+    async (servers) => {
+      for (const work of few) await measure(servers, work, plan, lines);
+      for (const [watchers, events] of plan.watches)
+        for (const server of servers) await step(`${server.name}: ${watchers} watchers`, () => fanOut(server, watchers, events, lines));
+    },
+  );
+  // New ones, since the quicker has made more pods by now, and would have more to list.
+  await withServers(
+    sides,
+    (server) => server.up(),
+    async (servers) => {
+      for (const server of servers) await step(`${server.name}: pods for lists`, () => createPods(server, plan.pods));
+      for (const work of many) await measure(servers, work, plan, lines);
+      // Upstream's has it behind a feature gate.
+      await measure(servers.slice(0, 1), cbor, { ...plan, rounds: 1 }, lines);
+    },
+  );
   for (const programs of sides) await step(`${programs.name}: memory with ${plan.held} pods`, () => memory(programs, plan.held, lines));
   return lines.rows(theirs?.name ?? null);
 }
