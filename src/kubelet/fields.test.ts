@@ -30,7 +30,7 @@ const elsewhere: Record<string, string> = {
   IntOrString: "no message in JSON",
 };
 
-const rules = ["pods", "qos", "resources", "host-ports", "node-affinity", "taints"].map((name) => `../api/rules/${name}.ts`);
+const rules = ["pods", "qos", "resources", "host-ports", "node-affinity", "restarts", "taints"].map((name) => `../api/rules/${name}.ts`);
 
 function sources(): string {
   const own = [...new Bun.Glob("**/*.ts").scanSync(import.meta.dirname)].filter(
