@@ -101,6 +101,20 @@ function runtimeApis(sources: ReadonlyMap<string, string>): string[] {
   });
 }
 
+/** Where the control plane starts. It also runs on systems other than Linux. */
+const portable: readonly string[] = ["store", "apiserver", "controllers", "scheduler", "simulation", "client", "library"];
+
+/** Chains of imports from the control plane to platform/linux/. */
+function linuxInControlPlane(edges: Edges): string[] {
+  const chains = new Map([...edges.keys()].filter((file) => portable.includes(roomOf(file)) && !isTest(file)).map((file) => [file, file]));
+  const found: string[] = [];
+  for (const [file, chain] of chains) {
+    if (file.startsWith("src/platform/linux/")) found.push(`${chain}: the control plane must not depend on Linux`);
+    else for (const target of edges.get(file) ?? []) if (!chains.has(target)) chains.set(target, `${chain} → ${target}`);
+  }
+  return found;
+}
+
 /** Packages that an installed kubun would not have: those that only developers get. */
 function developersPackages(sources: ReadonlyMap<string, string>): string[] {
   const names = Object.keys(manifest.devDependencies);
@@ -114,7 +128,13 @@ function developersPackages(sources: ReadonlyMap<string, string>): string[] {
 
 const sources = await read();
 const edges = imports(sources);
-const found = [...wrongWay(edges), ...circles(edges), ...runtimeApis(sources), ...developersPackages(sources)];
+const found = [
+  ...wrongWay(edges),
+  ...circles(edges),
+  ...runtimeApis(sources),
+  ...linuxInControlPlane(edges),
+  ...developersPackages(sources),
+];
 for (const problem of found) console.error(problem);
 if (found.length > 0) process.exit(1);
 console.log("dependencies point the right way");

@@ -1,8 +1,8 @@
 // The entry: `kubun <command>`.
 import { fromBundle } from "./cmd/bundle.ts";
 import { commandOf, wordsOfProcess } from "./cmd/names.ts";
-import { interpretTheStart } from "./platform/jit.ts";
 import { isExecutable } from "./platform/program.ts";
+import { interpretTheStart } from "./platform/runtime/jit.ts";
 
 interpretTheStart();
 const words = wordsOfProcess();

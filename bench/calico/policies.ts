@@ -3,8 +3,8 @@
 
 import { Felix } from "../../src/calico/felix/mod.ts";
 import { networkPolicies, pods } from "../../src/client/resources.ts";
-import { inNamespace } from "../../src/platform/netns.ts";
-import { nftablesGeneration } from "../../src/platform/nft-generation.ts";
+import { inNamespace } from "../../src/platform/linux/netns.ts";
+import { nftablesGeneration } from "../../src/platform/linux/nft-generation.ts";
 import { TestNode } from "../../src/proxy/testing.ts";
 import { MemoryApi } from "../../src/testing/memory-api.ts";
 import { unmet } from "../../src/testing/needs.ts";

@@ -1,7 +1,7 @@
 // Processor time of daemons and all that they start, without the containers:
 // those have cgroups of their own.
 import { writeFileSync } from "node:fs";
-import { cgroupDir, cgroupUsage, createCgroup, killCgroup, removeCgroup } from "../../src/platform/cgroup.ts";
+import { cgroupDir, cgroupUsage, createCgroup, killCgroup, removeCgroup } from "../../src/platform/linux/cgroup.ts";
 
 export class Account implements AsyncDisposable {
   readonly #path = `/kubun-bench-${crypto.getRandomValues(new Uint8Array(4)).toHex()}`;

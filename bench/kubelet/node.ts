@@ -11,7 +11,7 @@ import { removeAllPods } from "../../src/kubelet/remove-all.ts";
 import { busyboxArchive } from "../../src/kubelet/testing/images.ts";
 import { IMAGE } from "../../src/kubelet/testing/node.ts";
 import { writeCniConfig } from "../../src/network/cni.ts";
-import { removeCgroup } from "../../src/platform/cgroup.ts";
+import { removeCgroup } from "../../src/platform/linux/cgroup.ts";
 import { run } from "../../src/platform/process.ts";
 import { connect, createClient } from "../../src/rpc/client.ts";
 import { RuntimeService } from "../../src/rpc/gen/cri/runtime_pb.ts";

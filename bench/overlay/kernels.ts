@@ -7,7 +7,7 @@ import { loadKernel } from "../../src/flannel/udp/kernel.ts";
 import { type KernelTwin, twin } from "../../src/flannel/udp/kernel-twin.ts";
 import { OverlayMemory } from "../../src/flannel/udp/memory.ts";
 import { build, type Packet, tcp, udp } from "../../src/flannel/udp/testing/packets.ts";
-import { socketAddress } from "../../src/platform/datagram-socket.ts";
+import { socketAddress } from "../../src/platform/linux/datagram-socket.ts";
 import * as L from "../../wasm/overlay/layout.ts";
 
 const NET = 10 << 24;

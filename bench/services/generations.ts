@@ -1,6 +1,6 @@
 // Prints the time of each change of this network namespace's nftables, in
 // milliseconds since the epoch.
-import { nftablesGeneration } from "../../src/platform/nft-generation.ts";
+import { nftablesGeneration } from "../../src/platform/linux/nft-generation.ts";
 
 let before = nftablesGeneration();
 for (;;) {

@@ -3,7 +3,7 @@
 // leaves nothing on the real machine.
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { cgroups } from "../../src/platform/cgroup.ts";
+import { cgroups } from "../../src/platform/linux/cgroup.ts";
 import { NETWORK_SETUP } from "../../test/e2e/support/own-machine.ts";
 
 const PREFIX = "tests-";

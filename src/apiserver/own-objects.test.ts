@@ -4,7 +4,7 @@ import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
-import { issue } from "../platform/certificate.ts";
+import { issue } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../testing/memory-store.ts";
 import { proxiedHeaders } from "./aggregation/trust.ts";
 import { ApiServer, type ApiServerOptions } from "./mod.ts";

@@ -7,7 +7,7 @@ import { bridgeName } from "../network/bridge.ts";
 import type { PodNetwork } from "../network/pod-network.ts";
 import type { Component } from "../platform/component.ts";
 import { logger } from "../platform/log.ts";
-import { startFetch } from "../platform/start-fetch.ts";
+import { startFetch } from "../platform/runtime/start-fetch.ts";
 import { ensureAddons } from "./addons.ts";
 import { Renewal } from "./certificates/renewal.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane/single.ts";

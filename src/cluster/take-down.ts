@@ -4,7 +4,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
-import { detachAllUnder } from "../platform/mount.ts";
+import { detachAllUnder } from "../platform/linux/mount.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { removeBridge } from "./machine/bridge.ts";
 import { restoreMachine } from "./machine/machine.ts";
@@ -60,7 +60,7 @@ export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boole
     const [proxy, felix, { removeCgroup }] = await Promise.all([
       import("../proxy/mod.ts"),
       import("../calico/felix/mod.ts"),
-      import("../platform/cgroup.ts"),
+      import("../platform/linux/cgroup.ts"),
     ]);
     await proxy.cleanup(proxyTable(cluster.id));
     await felix.cleanup(policyTable(cluster.id));

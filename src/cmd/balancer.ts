@@ -5,8 +5,8 @@ import { Balancer } from "../cluster/control-plane/balancer.ts";
 import { type BalancerFile, balancerFile, balancerRunDir } from "../cluster/control-plane/balancer-process.ts";
 import { guard } from "../cluster/processes/guard.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
-import { directFetch } from "../platform/direct-fetch.ts";
-import { trusting } from "../platform/trust.ts";
+import { trusting } from "../platform/crypto/trust.ts";
+import { directFetch } from "../platform/runtime/direct-fetch.ts";
 import { partCommand } from "./part.ts";
 
 export default partCommand({

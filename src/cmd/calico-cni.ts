@@ -7,7 +7,7 @@ import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import type { CniCall } from "../network/cni.ts";
-import { directFetch } from "../platform/direct-fetch.ts";
+import { directFetch } from "../platform/runtime/direct-fetch.ts";
 import { command, UsageError } from "./model/flags.ts";
 
 const versions = ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"];

@@ -6,7 +6,7 @@ import { connect } from "node:tls";
 import { proxiedHeaders } from "../apiserver/aggregation/trust.ts";
 import { HttpTransport } from "../client/http.ts";
 import { configMaps } from "../client/resources.ts";
-import { issue, type KeyPair } from "../platform/certificate.ts";
+import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 import { logger } from "../platform/log.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { lacks } from "../testing/needs.ts";

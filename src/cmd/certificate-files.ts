@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { setTimeout as delay } from "node:timers/promises";
-import { certificatesIn, type KeyPair } from "../platform/certificate.ts";
+import { certificatesIn, type KeyPair } from "../platform/crypto/certificate.ts";
 import type { Logger } from "../platform/log.ts";
 import type { CertificateFlags } from "./health-server.ts";
 

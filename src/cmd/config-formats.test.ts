@@ -13,7 +13,7 @@ import { loadKubeconfig } from "../client/kubeconfig.ts";
 import { writeKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
 import { StaticPods } from "../kubelet/config/static-pods.ts";
 import { readProviders } from "../kubelet/images/provider-config.ts";
-import { issue } from "../platform/certificate.ts";
+import { issue } from "../platform/crypto/certificate.ts";
 import type { Logger } from "../platform/log.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { ignoreLines } from "../runtime/build/patterns.ts";

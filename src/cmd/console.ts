@@ -10,7 +10,7 @@ import { sudoUser } from "../cluster/model/owner.ts";
 import { browserCommand } from "../console/local/browser.ts";
 import { type LocalConsole, startLocalConsole } from "../console/local/server.ts";
 import { CODE_LIFETIME } from "../console/local/sessions.ts";
-import { which } from "../platform/which.ts";
+import { which } from "../platform/runtime/which.ts";
 import { bool, command, integer, text, UsageError } from "./model/flags.ts";
 import { clusterDir } from "./model/shared-flags.ts";
 

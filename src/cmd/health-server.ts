@@ -2,9 +2,9 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { issue, type KeyPair } from "../platform/certificate.ts";
+import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 import { writeDurable } from "../platform/files.ts";
-import { serveHttp } from "../platform/serve-http.ts";
+import { serveHttp } from "../platform/runtime/serve-http.ts";
 import { type Flag, integer, text, UsageError } from "./model/flags.ts";
 
 const DAY = 86_400_000;

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeCgroup } from "../platform/cgroup.ts";
+import { removeCgroup } from "../platform/linux/cgroup.ts";
 import { run } from "../platform/process.ts";
 import { TestHost } from "../runtime/testing/host.ts";
 import { ended, logOf, runPod, startContainer } from "../runtime/testing/pods.ts";

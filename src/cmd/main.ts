@@ -1,7 +1,7 @@
 // Runs one command from its words to its exit code.
-import { shrinkWhenIdle } from "../platform/memory.ts";
+import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
-import { extendPath } from "../platform/which.ts";
+import { extendPath } from "../platform/runtime/which.ts";
 import { installPackages, packagesByCommand } from "./doctor/packages.ts";
 import { displayName } from "./model/component-names.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";

@@ -7,7 +7,7 @@ import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { DetachedProgress } from "../cluster/progress/progress.ts";
 import { setVerbosity } from "../platform/log.ts";
-import { startFetch } from "../platform/start-fetch.ts";
+import { startFetch } from "../platform/runtime/start-fetch.ts";
 import { command, integer, UsageError, verbosity } from "./model/flags.ts";
 import { dataDir } from "./model/shared-flags.ts";
 

@@ -1,7 +1,7 @@
 // What the command of a single component does around it.
 import type { Component } from "../platform/component.ts";
-import { startFetch } from "../platform/start-fetch.ts";
-import { notify } from "../platform/systemd.ts";
+import { notify } from "../platform/linux/systemd.ts";
+import { startFetch } from "../platform/runtime/start-fetch.ts";
 
 /** Resolves at SIGINT or SIGTERM. */
 export function untilSignal(): Promise<void> {

@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import type { ManagerSettings } from "../controllers/framework/settings.ts";
-import type { KeyPair } from "../platform/certificate.ts";
+import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { type Flag, text, UsageError } from "./model/flags.ts";
 
 /** What the flags of one signer are called, and the signer. */

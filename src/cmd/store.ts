@@ -55,7 +55,7 @@ export default command({
     if (await Promise.race([store.takesPart, ended.then(() => false)])) {
       const secure = clients.some((u) => u.secure) ? {} : { insecure: true };
       log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...secure });
-      (await import("../platform/systemd.ts")).notify("READY=1");
+      (await import("../platform/linux/systemd.ts")).notify("READY=1");
     }
     clearTimeout(waiting);
     const broken = await ended;

@@ -3,7 +3,7 @@
 import packet, { type Answer, type Packet, type RecordType } from "dns-packet";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
-import type { KeyPair } from "../platform/certificate.ts";
+import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { freePort } from "../testing/ports.ts";
 import { framed } from "./frames.ts";
 

@@ -6,7 +6,7 @@ import type * as nodeV1 from "../api/gen/node/v1.ts";
 import type { EventRecorder } from "../client/events.ts";
 import type { Informer } from "../client/informer.ts";
 import { persistentVolumeClaims, persistentVolumes, runtimeClasses, secrets } from "../client/resources.ts";
-import { hasController } from "../platform/cgroup.ts";
+import { hasController } from "../platform/linux/cgroup.ts";
 import type { Logger } from "../platform/log.ts";
 import type { DeviceDrivers } from "./claims/drivers.ts";
 import { ClaimManager } from "./claims/manager.ts";

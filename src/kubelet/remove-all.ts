@@ -1,10 +1,10 @@
 // Undoes what kubelets did: for `kubun down`, also after a crash.
 
 import { join } from "node:path";
-import { cgroupPids } from "../platform/cgroup.ts";
-import { releaseCgroup } from "../platform/cgroup-limits.ts";
 import { namesIn } from "../platform/files.ts";
-import { detachAllUnder } from "../platform/mount.ts";
+import { cgroupPids } from "../platform/linux/cgroup.ts";
+import { releaseCgroup } from "../platform/linux/cgroup-limits.ts";
+import { detachAllUnder } from "../platform/linux/mount.ts";
 import { isSamePath, realPath } from "../platform/real-path.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
 import { CLAIMS_FILE } from "./claims/checkpoint.ts";

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { issue } from "../platform/certificate.ts";
+import { issue } from "../platform/crypto/certificate.ts";
 import type { ControlPlane } from "./control-plane.ts";
 
 const DAY = 86_400_000;

@@ -7,7 +7,7 @@ import { explainers } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
 import "../controllers/all.ts";
 import { ControllerManager } from "../controllers/mod.ts";
-import { newKeys, privatePem, publicPem } from "../platform/certificate.ts";
+import { newKeys, privatePem, publicPem } from "../platform/crypto/certificate.ts";
 import { Scheduler } from "../scheduler/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 

@@ -3,7 +3,7 @@ import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import type { StoreClient } from "../client/etcd.ts";
-import { newKeys, privatePem, publicPem } from "../platform/certificate.ts";
+import { newKeys, privatePem, publicPem } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 
 const viewer = { name: "viewer", groups: ["system:masters", "system:authenticated"] };

@@ -1,6 +1,6 @@
 // The connections that the kernel keeps track of, by the conntrack program.
 import { bytesOf, type Family, parseAddress } from "../api/rules/ip.ts";
-import { deleteFlows, type FlowTuple } from "../platform/delete-flows.ts";
+import { deleteFlows, type FlowTuple } from "../platform/linux/delete-flows.ts";
 import type { Logger } from "../platform/log.ts";
 import { run } from "../platform/process.ts";
 

@@ -1,6 +1,6 @@
 // Changes of sets and maps as the kernel takes them (linux/netfilter/nf_tables.h),
 // which costs what changes; the nft program reads all elements of a table first. A core.
-import type { NftMessage, NftRefusal } from "../platform/nft-batch.ts";
+import type { NftMessage, NftRefusal } from "../platform/linux/nft-batch.ts";
 import type { NftFamily, SetChange } from "./commands.ts";
 import { bytesOfParts, endsOf, type SetType, setTypeOf } from "./set-type.ts";
 

@@ -1,8 +1,8 @@
 // Carries out what table.ts writes: by the nft program, and elements of sets and maps
 // by messages to the kernel itself.
 import { SystemError } from "../platform/ffi.ts";
-import { inNamespace } from "../platform/netns.ts";
-import { changeNftables } from "../platform/nft-batch.ts";
+import { inNamespace } from "../platform/linux/netns.ts";
+import { changeNftables } from "../platform/linux/nft-batch.ts";
 import { run as runProgram } from "../platform/process.ts";
 import { elementCommands, type SetChange } from "./commands.ts";
 import { type ElementMessage, elementMessages, inWords } from "./element-messages.ts";

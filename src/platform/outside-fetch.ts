@@ -3,7 +3,7 @@
 // (golang.org/x/net/http/httpproxy), so that what holds for containerd holds here.
 import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
-import { certificatesIn, systemCAs, trusting } from "./trust.ts";
+import { certificatesIn, systemCAs, trusting } from "./crypto/trust.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

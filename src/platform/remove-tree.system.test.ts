@@ -2,9 +2,9 @@ import { expect, test } from "bun:test";
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { lacks } from "../testing/needs.ts";
-import { bindMount, detachAllUnder } from "./mount.ts";
+import { bindMount, detachAllUnder } from "./linux/mount.ts";
+import { places } from "./linux/testing.ts";
 import { removeTree } from "./remove-tree.ts";
-import { places } from "./testing.ts";
 
 const place = places("remove-tree-");
 

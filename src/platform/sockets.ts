@@ -1,6 +1,7 @@
 // Sockets for single messages: UDP, and TCP without streams around it.
+
+import { trusting } from "./crypto/trust.ts";
 import { runtime } from "./runtime/runtime.ts";
-import { trusting } from "./trust.ts";
 
 /** An address of this machine, or of another one. */
 export interface HostPort {

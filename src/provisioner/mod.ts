@@ -15,10 +15,10 @@ import { keyOf, nodes, persistentVolumeClaims, persistentVolumes, storageClasses
 import type { ApiTransport } from "../client/transport.ts";
 import { WorkQueue } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
+import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
+import { limitFolder } from "../platform/linux/project-quota.ts";
+import { checkResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { makePrivateDirectory } from "../platform/private-directory.ts";
-import { limitFolder } from "../platform/project-quota.ts";
-import { checkResponsive } from "../platform/remote-mounts.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { growth, isOver, isWanted, projectOf, refusal, volumeFor, volumeName } from "./core.ts";
 

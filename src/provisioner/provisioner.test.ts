@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { coreEvents, nodes, persistentVolumeClaims, persistentVolumes, resource, storageClasses } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
-import { limitFolder } from "../platform/project-quota.ts";
+import { limitFolder } from "../platform/linux/project-quota.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";

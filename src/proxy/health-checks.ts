@@ -2,7 +2,7 @@
 // node has endpoints of it (k8s.io/kubernetes/pkg/proxy/healthcheck).
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
-import { type HttpServer, serveHttp } from "../platform/serve-http.ts";
+import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import { isProxied } from "./service-ports.ts";
 
 export interface HealthCheck {

@@ -2,7 +2,7 @@
 // whether to send to this node, and programs how it works.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Logger } from "../platform/log.ts";
-import { type HttpServer, serveHttp } from "../platform/serve-http.ts";
+import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import type { HostPort } from "../platform/sockets.ts";
 
 export interface Status {

@@ -1,8 +1,8 @@
 // The store: etcd's data model and API, in this process or behind gRPC.
 import { withDefaults } from "../api/options/settings.ts";
 import type { StoreClient } from "../client/etcd.ts";
-import type { KeyPair } from "../platform/certificate.ts";
 import type { Component } from "../platform/component.ts";
+import type { KeyPair } from "../platform/crypto/certificate.ts";
 import type { Address } from "../rpc/model/types.ts";
 import type { RpcListener, RpcServer } from "../rpc/server.ts";
 import { DirectClient } from "./direct.ts";

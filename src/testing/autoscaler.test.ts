@@ -8,7 +8,7 @@ import { json } from "../apiserver/http/reply.ts";
 import { deployments, horizontalPodAutoscalers, pods, resource } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
-import { issue, type KeyPair } from "../platform/certificate.ts";
+import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { until } from "./until.ts";
 

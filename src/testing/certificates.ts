@@ -1,5 +1,5 @@
 // An authority and certificates for tests of TLS, made in memory, good for an hour.
-import { issue, type KeyPair } from "../platform/certificate.ts";
+import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 
 export interface TestPki {
   /** PEM of the authority. */

@@ -9,10 +9,10 @@ import { ACCOUNT_NAME, ACCOUNT_TOKEN, INVALID_SINCE, LAST_USED } from "../api/ru
 import { isNotFound } from "../api/status.ts";
 import { certificateSigningRequests, type Resource, resource, secrets, serviceAccounts } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
-import { newKeys, privatePem } from "../platform/certificate.ts";
-import { signerOf } from "../platform/x509/algorithms.ts";
-import { signedPem, spkiOf } from "../platform/x509/certificate.ts";
-import { der, oid, partsOf, sequence, Tag } from "../platform/x509/der.ts";
+import { newKeys, privatePem } from "../platform/crypto/certificate.ts";
+import { signerOf } from "../platform/crypto/x509/algorithms.ts";
+import { signedPem, spkiOf } from "../platform/crypto/x509/certificate.ts";
+import { der, oid, partsOf, sequence, Tag } from "../platform/crypto/x509/der.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { certificateRequest } from "./certificates.ts";
 import { lacks } from "./needs.ts";

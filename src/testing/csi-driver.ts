@@ -3,7 +3,7 @@
 // where that is strict: calls may come again, and in no other order.
 import { existsSync, mkdirSync, rmdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { bindMount, detachMount } from "../platform/mount.ts";
+import { bindMount, detachMount } from "../platform/linux/mount.ts";
 import {
   Controller,
   ControllerServiceCapability_RPC_Type as ControllerCan,

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { busyboxArchive } from "../kubelet/testing/images.ts";
 import type { TestRuntime } from "../kubelet/testing/node.ts";
-import { removeCgroup } from "../platform/cgroup.ts";
+import { removeCgroup } from "../platform/linux/cgroup.ts";
 import { connect, createClient } from "../rpc/client.ts";
 import { Images } from "../rpc/gen/kubun/runtime/images_pb.ts";
 import { EmbeddedRuntime, removeAll } from "../runtime/mod.ts";

@@ -10,7 +10,7 @@ import { ControllerManager } from "../controllers/mod.ts";
 import { ClientCertificate } from "../kubelet/certificates/client-certificate.ts";
 import { requestCertificate } from "../kubelet/certificates/request.ts";
 import { ServingCertificate } from "../kubelet/certificates/serving-certificate.ts";
-import type { KeyPair } from "../platform/certificate.ts";
+import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
 import { lacks } from "./needs.ts";
 import { until } from "./until.ts";

@@ -18,7 +18,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { container, eventually, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
 import { FOREVER } from "../kubelet/testing/suite/subject.ts";
-import { detachMount, mount } from "../platform/mount.ts";
+import { detachMount, mount } from "../platform/linux/mount.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
 

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { machine } from "../kubelet/node/machine.ts";
 import { container, TestNode, type TestRuntime } from "../kubelet/testing/node.ts";
-import { cgroups } from "../platform/cgroup.ts";
+import { cgroups } from "../platform/linux/cgroup.ts";
 import { startEmbedded } from "./embedded-runtime.ts";
 import { containers, lacks } from "./needs.ts";
 

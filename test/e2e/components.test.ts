@@ -2,7 +2,7 @@
 // store, over Debian's etcd, and with a control plane that runs on Deno.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
-import { issue } from "../../src/platform/certificate.ts";
+import { issue } from "../../src/platform/crypto/certificate.ts";
 import { lacks, type Need } from "../../src/testing/needs.ts";
 import { ok, until } from "./support/cluster.ts";
 import { answerOf } from "./support/component-process.ts";

@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { issue } from "../../src/platform/certificate.ts";
+import { issue } from "../../src/platform/crypto/certificate.ts";
 
 const DAY = 86_400_000;
 const SERVER = "1.3.6.1.5.5.7.3.1";

@@ -7,7 +7,7 @@ import type { StoreClient } from "../../src/client/etcd.ts";
 import type { RestConfig } from "../../src/client/http.ts";
 import { HttpTransport } from "../../src/client/http.ts";
 import type { Target } from "../../src/client/transport.ts";
-import { fetchWith } from "../../src/platform/direct-fetch.ts";
+import { fetchWith } from "../../src/platform/runtime/direct-fetch.ts";
 import { assertLinearizable, type Operation, type Value } from "../../src/store/testing/linearizability.ts";
 import { assertNone, checkRevisions, checkWatch, type Delivery, type Read, type Write } from "../../src/store/testing/revisions.ts";
 import { until } from "../e2e/support/cluster.ts";

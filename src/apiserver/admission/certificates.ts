@@ -5,7 +5,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { forbidden } from "../../api/status.ts";
-import { readRequest } from "../../platform/certificate-request.ts";
+import { readRequest } from "../../platform/crypto/certificate-request.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { AdmissionSource, MakePlugin } from "./model/admission.ts";
 

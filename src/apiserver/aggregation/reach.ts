@@ -1,7 +1,7 @@
 // The way to the API servers that stand behind Services.
 import type { IncomingMessage } from "node:http";
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
-import { trusting } from "../../platform/trust.ts";
+import { trusting } from "../../platform/crypto/trust.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { type Collections, endpointOf } from "../webhooks/client.ts";
 import type { Fields } from "./headers.ts";

@@ -2,8 +2,8 @@
 // to trust, and in which headers the front proxy says who asks.
 
 import type { KubeObject } from "../../api/object.ts";
-import { certificatesIn } from "../../platform/certificate.ts";
-import { endOf } from "../../platform/certificate-request.ts";
+import { certificatesIn } from "../../platform/crypto/certificate.ts";
+import { endOf } from "../../platform/crypto/certificate-request.ts";
 import type { RequestHeaders } from "../model/request-headers.ts";
 
 /** Those that the proxy here sends. */

@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import { StatusError } from "../../api/status.ts";
-import { issue } from "../../platform/certificate.ts";
+import { issue } from "../../platform/crypto/certificate.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
 import { Authenticator, parseTokenFile } from "./authenticator.ts";
 import { bootstrapRbac } from "./bootstrap-roles.ts";

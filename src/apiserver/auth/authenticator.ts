@@ -1,8 +1,8 @@
 // Who sends a request: a client certificate, a bearer token, or nobody known.
 import { createHash } from "node:crypto";
 import { unauthorized } from "../../api/status.ts";
+import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { logger } from "../../platform/log.ts";
-import { subjectOf } from "../../platform/x509/subject.ts";
 import { anonymous, CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
 import type { Reviewed, ServiceAccountTokens } from "./service-account-tokens.ts";
 import type { TokenSource } from "./tokens/source.ts";

@@ -8,7 +8,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { accountUser, INVALID_SINCE, readSecretClaims, SECRET_ISSUER } from "../../api/rules/account-secrets.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid } from "../../api/status.ts";
-import { signingAlgorithm } from "../../platform/jwt.ts";
+import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
 
 type Lookup = (namespace: string, name: string) => KubeObject | undefined;

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { type CertificateSpec, issue, type KeyPair } from "../../platform/certificate.ts";
+import { type CertificateSpec, issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
 import { FrontProxy } from "./front-proxy.ts";

@@ -1,8 +1,8 @@
 // A proxy in front that has found out who asks, and says so in headers
 // (the --requestheader-… flags).
 import { X509Certificate } from "node:crypto";
-import { certificatesIn } from "../../platform/certificate.ts";
-import { subjectOf } from "../../platform/x509/subject.ts";
+import { certificatesIn } from "../../platform/crypto/certificate.ts";
+import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { RequestHeaders } from "../model/request-headers.ts";
 import type { Incoming } from "./incoming.ts";

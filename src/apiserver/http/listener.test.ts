@@ -5,7 +5,7 @@ import { request as httpsRequest } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type KeyPair, Pki } from "../../cluster/certificates/pki.ts";
-import { subjectOf } from "../../platform/x509/subject.ts";
+import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import type { Incoming } from "./incoming.ts";
 import { Listener } from "./listener.ts";
 import { json, Reply, text } from "./reply.ts";

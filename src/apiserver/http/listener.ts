@@ -2,7 +2,7 @@
 // src/rpc's connections, handed to a fetch function that answers with Replies.
 
 import type { Duplex } from "node:stream";
-import type { KeyPair } from "../../platform/certificate.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";

@@ -1,7 +1,7 @@
 // The apiserver's way to the kubelets: HTTPS with its client certificate.
 import { internalError, serviceUnavailable, spoken } from "../../api/status.ts";
-import { directFetch } from "../../platform/direct-fetch.ts";
-import { trusting } from "../../platform/trust.ts";
+import { trusting } from "../../platform/crypto/trust.ts";
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
 import type { KubeletLocation } from "./location.ts";

@@ -3,7 +3,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
-import { directFetch } from "../../platform/direct-fetch.ts";
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { passedOn } from "../aggregation/headers.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ResourcePath } from "../http/path.ts";

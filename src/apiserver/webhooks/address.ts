@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import type { WebhookClientConfig } from "../../api/gen/apiextensions/v1.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
 import type { Errors } from "../../api/validation/errors.ts";
-import { certificatesIn } from "../../platform/certificate.ts";
+import { certificatesIn } from "../../platform/crypto/certificate.ts";
 
 const FORM = "; desired format: https://host[/path]";
 

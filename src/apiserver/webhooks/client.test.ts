@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
-import { issue } from "../../platform/certificate.ts";
+import { issue } from "../../platform/crypto/certificate.ts";
 import { Bucket } from "../storage/bucket.ts";
 import { askWebhook } from "./client.ts";
 

@@ -3,8 +3,8 @@ import { parseExact } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
-import { directFetch } from "../../platform/direct-fetch.ts";
-import { trusting } from "../../platform/trust.ts";
+import { trusting } from "../../platform/crypto/trust.ts";
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { Resource } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
 

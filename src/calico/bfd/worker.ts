@@ -1,6 +1,6 @@
 // The thread that watches neighbours: packets have to leave in time, however long
 // the routing daemon takes for a table of routes.
-import { bindNearUdp } from "../../platform/near-datagrams.ts";
+import { bindNearUdp } from "../../platform/linux/near-datagrams.ts";
 import type { UdpSocket } from "../../platform/sockets.ts";
 import { type BfdNeighbor, BfdSessions } from "./sessions.ts";
 

@@ -3,8 +3,8 @@
 import { deepEqual } from "../../api/equal.ts";
 import { contains, type Network } from "../../api/rules/ip.ts";
 import type { Component } from "../../platform/component.ts";
+import type { RouteEvents } from "../../platform/linux/route-events.ts";
 import { type Logger, logger } from "../../platform/log.ts";
-import type { RouteEvents } from "../../platform/route-events.ts";
 import { Connections } from "./connections.ts";
 import type { Asked } from "./control/asked.ts";
 import { Detection } from "./detection.ts";

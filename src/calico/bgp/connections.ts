@@ -1,9 +1,9 @@
 // The speaker's connections as sockets.
 
 import { bytesOf, parseAddress } from "../../api/rules/ip.ts";
+import { answerWithAllHops, connectPeer, listenForPeers, type PeerListener, setHops, setPassword } from "../../platform/linux/tcp-peers.ts";
 import { logger } from "../../platform/log.ts";
 import type { TcpHandler, TcpSocket } from "../../platform/sockets.ts";
-import { answerWithAllHops, connectPeer, listenForPeers, type PeerListener, setHops, setPassword } from "../../platform/tcp-peers.ts";
 import type { Transport } from "./speaker/config.ts";
 import type { Speaker } from "./speaker/speaker.ts";
 

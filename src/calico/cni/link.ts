@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { existsSync, writeFileSync } from "node:fs";
 import { type Address, formatAddress, widthOf } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
-import { inNamespace } from "../../platform/netns.ts";
+import { inNamespace } from "../../platform/linux/netns.ts";
 
 /** Of the host's end of every link, so that nobody has to look for it. */
 const HOST_MAC = "ee:ee:ee:ee:ee:ee";

@@ -2,7 +2,7 @@
 import type { Family } from "../../api/rules/ip.ts";
 import { KeptTables } from "../../network/kept-tables.ts";
 import { Nft } from "../../network/nft.ts";
-import { nftablesGeneration } from "../../platform/nft-generation.ts";
+import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { type NatOptions, natBase } from "./nat.ts";
 
 const families = { IPv4: "ip", IPv6: "ip6" } as const;

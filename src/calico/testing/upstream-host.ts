@@ -5,7 +5,7 @@ import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { HttpTransport } from "../../client/http.ts";
 import { type Collection, namespaces, networkPolicies, nodes, pods, serviceAccounts } from "../../client/resources.ts";
-import { createNamespaces, linkUp, removeNamespace } from "../../platform/netns.ts";
+import { createNamespaces, linkUp, removeNamespace } from "../../platform/linux/netns.ts";
 import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { install } from "../install.ts";

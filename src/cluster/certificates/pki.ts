@@ -3,7 +3,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { type CertificateSpec, issue, type KeyPair, newKeys, privatePem, publicPem } from "../../platform/certificate.ts";
+import { type CertificateSpec, issue, type KeyPair, newKeys, privatePem, publicPem } from "../../platform/crypto/certificate.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 
 const DAY = 86_400_000;

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { IpRoute } from "../../network/iproute.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { mustRun } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { setSysctl } from "../machine/sysctls.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import { proxyTable } from "../model/node-layout.ts";

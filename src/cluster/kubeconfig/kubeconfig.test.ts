@@ -17,7 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
-import { issue, type KeyPair } from "../../platform/certificate.ts";
+import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import type { ClusterAccess } from "./entries.ts";

@@ -4,8 +4,8 @@ import { closeSync, existsSync, fchmodSync, fchownSync, lstatSync, openSync, rea
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { copyAcl } from "../../platform/acl.ts";
 import { writeAtomic, writeDurable } from "../../platform/files.ts";
+import { copyAcl } from "../../platform/linux/acl.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { isRoot, makeDirectories, type Owner } from "../model/owner.ts";
 

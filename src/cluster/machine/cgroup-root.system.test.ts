@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { cgroups, removeCgroup } from "../../platform/cgroup.ts";
+import { cgroups, removeCgroup } from "../../platform/linux/cgroup.ts";
 import { mustRun } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 

@@ -4,7 +4,7 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { cgroups } from "../../platform/cgroup.ts";
+import { cgroups } from "../../platform/linux/cgroup.ts";
 
 const ROOT = "/sys/fs/cgroup";
 /** Processes may fork while they are moved. */

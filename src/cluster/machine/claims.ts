@@ -3,7 +3,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { runSync } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { type Neighbour, neighbours } from "./neighbours.ts";
 
 export interface Claim {

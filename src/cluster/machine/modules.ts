@@ -2,7 +2,7 @@
 import { closeSync } from "node:fs";
 import { check, libc, ptr } from "../../platform/ffi.ts";
 import { runSync } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 
 const AF_INET = 2;
 const SOCK_DGRAM = 2;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { check, libc } from "../../platform/ffi.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import type { NetworksV6 } from "../model/dual-stack.ts";
 
 const SHARED_DIR = "/run/kubun";

@@ -14,10 +14,10 @@ import {
   statfsSync,
 } from "node:fs";
 import { libc, mknod } from "../../platform/ffi.ts";
-import { detachAllUnder, mount } from "../../platform/mount.ts";
-import { mountTable } from "../../platform/mount-table.ts";
+import { detachAllUnder, mount } from "../../platform/linux/mount.ts";
+import { mountTable } from "../../platform/linux/mount-table.ts";
 import { mustRun } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { RUNTIME_FS } from "../model/node-layout.ts";
 

@@ -6,8 +6,8 @@ import { lacks } from "../../testing/needs.ts";
 async function alone(script: string): Promise<unknown> {
   const program = `import { restoreMachine } from "${join(import.meta.dir, "machine.ts")}";
     import { shareMounts } from "${join(import.meta.dir, "shared-mounts.ts")}";
-    import { mount, MountFlag } from "${join(import.meta.dir, "../../platform/mount.ts")}";
-    import { mountOf } from "${join(import.meta.dir, "../../platform/mount-table.ts")}";
+    import { mount, MountFlag } from "${join(import.meta.dir, "../../platform/linux/mount.ts")}";
+    import { mountOf } from "${join(import.meta.dir, "../../platform/linux/mount-table.ts")}";
     import { mkdirSync } from "node:fs";
     mount("tmpfs", "/run", "tmpfs", 0);
     const propagation = (...paths) => paths.map((path) => mountOf(path)?.propagation);

@@ -2,8 +2,8 @@
 // where the machine's own mounts are shared. systemd makes them so; in a container, or
 // under another init, kubun does while it runs there.
 import { Errno, SystemError } from "../../platform/ffi.ts";
-import { MountFlag, mount } from "../../platform/mount.ts";
-import { mountTable } from "../../platform/mount-table.ts";
+import { MountFlag, mount } from "../../platform/linux/mount.ts";
+import { mountTable } from "../../platform/linux/mount-table.ts";
 import { notes } from "./changes.ts";
 
 const noted = notes("mounts.json");

@@ -6,9 +6,9 @@ import { networkInterfaces } from "node:os";
 import { KeptTables } from "../../network/kept-tables.ts";
 import { Nft } from "../../network/nft.ts";
 import type { NftBase } from "../../network/table.ts";
-import { nftablesGeneration } from "../../platform/nft-generation.ts";
+import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { runSync } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { notes } from "./changes.ts";
 import { valueBeforeKubun } from "./sysctls.ts";
 

@@ -14,7 +14,7 @@ import {
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { detachAllUnder, mount } from "../../platform/mount.ts";
+import { detachAllUnder, mount } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { DataDir, socketFolder } from "./data-dir.ts";
 

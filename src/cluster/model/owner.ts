@@ -2,8 +2,8 @@
 // can use `status`, `logs` and `image` without sudo.
 import { chownSync, existsSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
-import { allowUser } from "../../platform/acl.ts";
-import { openWithoutLinks } from "../../platform/inside.ts";
+import { allowUser } from "../../platform/linux/acl.ts";
+import { openWithoutLinks } from "../../platform/linux/inside.ts";
 import { runSync } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 

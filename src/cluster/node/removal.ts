@@ -2,7 +2,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { detachAllUnder } from "../../platform/mount.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { forgetHost } from "../hosts/hosts.ts";
 import { removeHost } from "../hosts/namespaces.ts";
@@ -16,7 +16,7 @@ import { removeContainers } from "./remove-containers.ts";
 
 /** Takes nodes away from the machine: processes, containers, hosts and data. */
 export async function removeNodes(dir: DataDir, cluster: ClusterFile, homes: readonly NodeHome[]): Promise<void> {
-  const { removeCgroup } = await import("../../platform/cgroup.ts");
+  const { removeCgroup } = await import("../../platform/linux/cgroup.ts");
   await endNodeProcesses(dir, Math.min(...homes.map((h) => h.index)));
   await endPrograms(homes, cluster);
   for (const home of homes) {

@@ -3,8 +3,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
-import { directFetch } from "../../platform/direct-fetch.ts";
-import { serveHttp } from "../../platform/serve-http.ts";
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { VERSION } from "../../platform/version.ts";
 import type { Problem } from "../model/problems.ts";
 

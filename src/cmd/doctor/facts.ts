@@ -10,7 +10,7 @@ import { portOf } from "../../cluster/model/kept-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { CONTAINERD_SOCKET } from "../../cluster/node/runtime.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { sudoCommand } from "../model/sudo.ts";
 import { gatherNodeFacts, type NodeFacts } from "./node-facts.ts";
 import { containerd, missingOf } from "./packages.ts";

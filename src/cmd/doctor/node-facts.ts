@@ -6,9 +6,9 @@ import { isCgroupRootOccupied } from "../../cluster/machine/cgroup-root.ts";
 import { supportsDiskImage } from "../../cluster/machine/runtime-fs.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
-import { cgroups, hasController } from "../../platform/cgroup.ts";
 import { readText } from "../../platform/files.ts";
-import { which } from "../../platform/which.ts";
+import { cgroups, hasController } from "../../platform/linux/cgroup.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { findPackageManager } from "./package-managers.ts";
 import { installCommand, missingOf, packagesByRuntime } from "./packages.ts";
 import {

@@ -1,6 +1,6 @@
 // The package managers that kubun installs missing programs with.
 import { readText } from "../../platform/files.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 
 export type ManagerName = "apt-get" | "dnf" | "pacman" | "apk" | "zypper";
 

@@ -6,9 +6,9 @@ import { policyBase } from "../../calico/felix/rules/base.ts";
 import { PROBE_PREFIX } from "../../cluster/model/data-dir.ts";
 import { Nft } from "../../network/nft.ts";
 import { type NftBase, NftTable } from "../../network/table.ts";
-import { createCgroup, removeCgroup } from "../../platform/cgroup.ts";
+import { createCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { needsChainPerService, proxyBase } from "../../proxy/table.ts";
 import { findOciRuntime } from "../../runtime/oci/runtime.ts";
 

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { constants } from "node:os";
 import { hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { clusterDir } from "../model/shared-flags.ts";
 import { hostNames } from "./arguments.ts";

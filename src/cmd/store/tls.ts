@@ -2,7 +2,7 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { issue, type KeyPair } from "../../platform/certificate.ts";
+import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import { UsageError } from "../model/flags.ts";
 import type { Values } from "./flags.ts";

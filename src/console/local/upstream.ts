@@ -6,7 +6,7 @@ import { connect as connectTcp, isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { RestConfig } from "../../client/http.ts";
-import { trusting } from "../../platform/trust.ts";
+import { trusting } from "../../platform/crypto/trust.ts";
 
 /** All that is passed on of a browser's headers: it cannot choose credentials or impersonate. */
 const forwarded = [

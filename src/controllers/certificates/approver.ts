@@ -3,7 +3,7 @@ import type * as authorization from "../../api/gen/authorization/v1.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { builtin, certificateSigningRequests, keyOf, resource } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { readRequest } from "../../platform/certificate-request.ts";
+import { readRequest } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import type { Write } from "../framework/write.ts";
 import { nodeClient, pemOf } from "./core.ts";

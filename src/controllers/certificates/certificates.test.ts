@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
-import type { Requested } from "../../platform/certificate-request.ts";
+import type { Requested } from "../../platform/crypto/certificate-request.ts";
 import { grant, isOver, signers } from "./core.ts";
 
 const node: Requested = {

@@ -2,7 +2,7 @@
 import type { Timer } from "../../client/clock.ts";
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { endOf } from "../../platform/certificate-request.ts";
+import { endOf } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
 import { isOver } from "./core.ts";

@@ -2,7 +2,7 @@
 // how long requests stay (k8s.io/kubernetes/pkg/controller/certificates).
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { extendedUsages, isExtendedUsage, isKeyUsage, keyUsages } from "../../api/rules/certificate-usages.ts";
-import type { Granted, Requested } from "../../platform/certificate-request.ts";
+import type { Granted, Requested } from "../../platform/crypto/certificate-request.ts";
 
 type Request = certificates.CertificateSigningRequest;
 

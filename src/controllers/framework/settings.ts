@@ -3,7 +3,7 @@ import { planeGates } from "../../api/features/option.ts";
 import { bool, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
-import type { KeyPair } from "../../platform/certificate.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
 
 /** Networks of addresses, with commas between them; an IPv4 and an IPv6 one at most. */
 const networks = (help: string): Option<string> => ({

@@ -5,7 +5,7 @@ import { ACCOUNT_NAME, ACCOUNT_TOKEN, SECRET_ISSUER, secretClaims } from "../../
 import { isConflict, isNotFound } from "../../api/status.ts";
 import { keyOf, resource, secrets, serviceAccounts, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { signingAlgorithm } from "../../platform/jwt.ts";
+import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove, update } from "../framework/write.ts";
 import { filled, isOf } from "./core.ts";

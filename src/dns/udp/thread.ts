@@ -2,11 +2,11 @@
 // of all the rest may be busy with other things, and has a call for each datagram.
 import { closeSync } from "node:fs";
 import { type Address, bytesOf, formatAddress } from "../../api/rules/ip.ts";
-import { sendDatagram } from "../../platform/datagram-batch.ts";
-import { openDatagramSocket, socketAddress } from "../../platform/datagram-socket.ts";
+import { sendDatagram } from "../../platform/linux/datagram-batch.ts";
+import { openDatagramSocket, socketAddress } from "../../platform/linux/datagram-socket.ts";
+import { Wake } from "../../platform/linux/wake.ts";
 import type { Logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
-import { Wake } from "../../platform/wake.ts";
 import type { Answer } from "../model/answer.ts";
 import type { Udp, UdpOptions } from "./plain.ts";
 import { LONGEST, type Question, type WorkerMessage, type WorkerTask } from "./worker.ts";

@@ -1,7 +1,7 @@
 // The thread that answers over UDP what was answered before, while the rest of the
 // process may be busy. What it doesn't know it hands on, a few at a time, and learns the answer.
 import { readSync } from "node:fs";
-import { DatagramBatch, Poll } from "../../platform/datagram-batch.ts";
+import { DatagramBatch, Poll } from "../../platform/linux/datagram-batch.ts";
 import { FairQueue, TURN } from "../model/fair-queue.ts";
 
 export interface WorkerTask {

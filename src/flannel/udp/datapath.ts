@@ -1,7 +1,8 @@
 // The worker that carries packets, and how it is started and ended.
+
+import { Wake } from "../../platform/linux/wake.ts";
 import { logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
-import { Wake } from "../../platform/wake.ts";
 import type { OverlayMemory } from "./memory.ts";
 import type { WorkerTask } from "./worker.ts";
 

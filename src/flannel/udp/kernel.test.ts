@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
-import { socketAddress } from "../../platform/datagram-socket.ts";
+import { socketAddress } from "../../platform/linux/datagram-socket.ts";
 import { firstSupported } from "../../platform/wasm-kernel.ts";
 import { rounds } from "../../testing/seed.ts";
 import builds from "./gen/kernel.ts";

@@ -7,10 +7,10 @@ import { type Address, type Family, parseAddress, widthOf } from "../../api/rule
 import type { IpRoute } from "../../network/iproute.ts";
 import { carryOut } from "../../network/kernel/host.ts";
 import { addressChanges, blackholeChanges, type ListedAddresses, type ListedRoute, routeChanges } from "../../network/kernel/mod.ts";
-import { type DatagramSocket, openDatagramSocket, socketAddress } from "../../platform/datagram-socket.ts";
+import { type DatagramSocket, openDatagramSocket, socketAddress } from "../../platform/linux/datagram-socket.ts";
+import { inNamespace } from "../../platform/linux/netns.ts";
+import { openTun, type Tun } from "../../platform/linux/tun.ts";
 import { logger } from "../../platform/log.ts";
-import { inNamespace } from "../../platform/netns.ts";
-import { openTun, type Tun } from "../../platform/tun.ts";
 import { peersOf, subnetOf } from "../model/peers.ts";
 import { PROTOCOL } from "../model/protocol.ts";
 import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "../model/types.ts";

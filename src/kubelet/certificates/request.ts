@@ -3,8 +3,8 @@ import type { CertificateSigningRequest } from "../../api/gen/certificates/v1.ts
 import { certificateSigningRequests, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { waitFor } from "../../client/wait-for.ts";
-import type { KeyPair } from "../../platform/certificate.ts";
-import { newRequest } from "../../platform/certificate-request.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
+import { newRequest } from "../../platform/crypto/certificate-request.ts";
 import { logger } from "../../platform/log.ts";
 
 /** Milliseconds that somebody has to approve it. */

@@ -5,7 +5,7 @@ import { isIP } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { ApiTransport } from "../../client/transport.ts";
-import { certificatesIn, type KeyPair } from "../../platform/certificate.ts";
+import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { after, duePart, PERIOD, writePrivate } from "./keeping.ts";

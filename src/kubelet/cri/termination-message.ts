@@ -3,7 +3,7 @@
 
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
-import { checkResponsive } from "../../platform/remote-mounts.ts";
+import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { containerInfo } from "../model/labels.ts";
 import { openLog } from "./log-file.ts";

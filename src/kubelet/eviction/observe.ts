@@ -1,8 +1,8 @@
 // What eviction has to know of the node and its pods.
 import { readFileSync, statSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { cgroupUsage } from "../../platform/cgroup.ts";
-import { type DiskUsage, sumOfUsage } from "../../platform/disk-usage.ts";
+import { cgroupUsage } from "../../platform/linux/cgroup.ts";
+import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { podsCgroup } from "../model/cgroup-names.ts";
 import type { Observation, Observations, Signal } from "../model/thresholds.ts";
 import { fileSystem } from "../node/machine.ts";

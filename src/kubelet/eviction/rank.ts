@@ -3,7 +3,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity } from "../../api/quantity.ts";
 import { amount, podRequests } from "../../api/rules/resources.ts";
-import type { DiskUsage } from "../../platform/disk-usage.ts";
+import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
 import { amountOf, type Observations, type Signal, signals, type Threshold, written } from "../model/thresholds.ts";
 
 /** What a pod uses; undefined where it could not be found out. */

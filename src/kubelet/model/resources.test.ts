@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { cpuWeight } from "../../platform/cgroup-limits.ts";
+import { cpuWeight } from "../../platform/linux/cgroup-limits.ts";
 import { makePod } from "../testing/pods.ts";
 import { containerCgroup, podCgroup, rootCgroup } from "./cgroup-names.ts";
 import { containerResources, cpuQuota, cpuShares, oomScoreAdj, podTotals } from "./resources.ts";

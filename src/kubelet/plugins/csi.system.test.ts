@@ -14,8 +14,8 @@ import {
   resource,
   volumeAttachments,
 } from "../../client/resources.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { logger } from "../../platform/log.ts";
-import { detachAllUnder } from "../../platform/mount.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { TestCsiDriver } from "../../testing/csi-driver.ts";
 import { lacks } from "../../testing/needs.ts";

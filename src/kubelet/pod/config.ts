@@ -3,7 +3,7 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
-import { dottedSysctl } from "../../platform/sysctl.ts";
+import { dottedSysctl } from "../../platform/linux/sysctl.ts";
 import { Protocol, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CgroupLayout, podCgroup } from "../model/cgroup-names.ts";
 import { expand, TextBudget } from "../model/expand.ts";

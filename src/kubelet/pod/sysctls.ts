@@ -1,7 +1,7 @@
 // Which kernel parameters pods may set on a node (Kubernetes documentation,
 // "Using sysctls in a Kubernetes Cluster"; upstream's pkg/kubelet/sysctl).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { dottedSysctl } from "../../platform/sysctl.ts";
+import { dottedSysctl } from "../../platform/linux/sysctl.ts";
 
 /** Those that belong to a namespace of the pod's and touch no other pod. */
 const safe = [

@@ -4,7 +4,7 @@
 import type * as authenticationV1 from "../../api/gen/authentication/v1.ts";
 import type * as authorizationV1 from "../../api/gen/authorization/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { subjectOf } from "../../platform/x509/subject.ts";
+import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { HttpError } from "./http.ts";
 
 interface User {

@@ -1,7 +1,7 @@
 // GET /metrics/cadvisor: cAdvisor's names and labels, which Prometheus' dashboards and alerts are written for.
 import { availableParallelism } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { cgroupThrottling, oomKills } from "../../platform/cgroup.ts";
+import { cgroupThrottling, oomKills } from "../../platform/linux/cgroup.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
 import { containerResources } from "../model/resources.ts";
 import type { PodContext } from "../pod/context.ts";

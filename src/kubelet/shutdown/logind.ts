@@ -3,7 +3,7 @@
 import { closeSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { Bus } from "../../platform/dbus/bus.ts";
+import { Bus } from "../../platform/linux/dbus/bus.ts";
 
 const SERVICE = "org.freedesktop.login1";
 const PATH = "/org/freedesktop/login1";

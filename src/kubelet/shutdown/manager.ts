@@ -3,8 +3,8 @@
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { systemBus } from "../../platform/dbus/bus.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
+import { systemBus } from "../../platform/linux/dbus/bus.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Refusal } from "../pod/admission.ts";
 import type { Ended } from "../pod/lifecycle.ts";

@@ -2,8 +2,8 @@
 
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type DiskUsage, diskUsage, sumOfUsage } from "../../platform/disk-usage.ts";
 import { namesIn } from "../../platform/files.ts";
+import { type DiskUsage, diskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { podLogDirectory } from "../pod/config.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";

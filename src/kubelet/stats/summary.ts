@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type DiskUsage, sumOfUsage } from "../../platform/disk-usage.ts";
+import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
 import { podsCgroup } from "../model/cgroup-names.ts";
 import { fileSystem } from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";

@@ -1,8 +1,8 @@
 // What the node, its pods and their containers use of CPU and memory.
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { cgroupUsage } from "../../platform/cgroup.ts";
-import type { DiskUsage } from "../../platform/disk-usage.ts";
+import { cgroupUsage } from "../../platform/linux/cgroup.ts";
+import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
 import { isUnimplemented, millis } from "../cri/client.ts";
 import { podCgroup } from "../model/cgroup-names.ts";
 import { POD_UID_LABEL } from "../model/labels.ts";

@@ -3,8 +3,8 @@
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { removeCgroup } from "../../platform/cgroup.ts";
-import { detachAllUnder } from "../../platform/mount.ts";
+import { removeCgroup } from "../../platform/linux/cgroup.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { busyboxArchive } from "./images.ts";
 import type { TestRuntime } from "./node.ts";
 

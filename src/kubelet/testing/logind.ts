@@ -2,9 +2,9 @@
 import { closeSync, existsSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { Bus, type Received } from "../../platform/dbus/bus.ts";
-import type { Outgoing } from "../../platform/dbus/messages.ts";
 import { tryLock } from "../../platform/ffi.ts";
+import { Bus, type Received } from "../../platform/linux/dbus/bus.ts";
+import type { Outgoing } from "../../platform/linux/dbus/messages.ts";
 import { eventually } from "./node.ts";
 
 const MANAGER = "org.freedesktop.login1.Manager";

@@ -7,7 +7,7 @@ import { closeSync, fchmodSync, fchownSync, openSync, writeFileSync } from "node
 import { chown, lstat, readdir, readFile, readlink, rename, rm, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import { Place } from "../../platform/inside.ts";
+import { Place } from "../../platform/linux/inside.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 
 export interface FileContent {

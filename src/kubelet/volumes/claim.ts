@@ -4,7 +4,7 @@
 import { stat } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { claimOf } from "../../api/rules/pod-references.ts";
-import { checkResponsive } from "../../platform/remote-mounts.ts";
+import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { type Claimed, type ClaimPlugin, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
 
 /** Of a PersistentVolume's spec, what does not say where its data is. */

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { chmodSync, chownSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { detachAllUnder } from "../../platform/mount.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { makePod } from "../testing/pods.ts";
 import { emptyDir, hugePageSize, memorySize } from "./empty-dir.ts";

@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
 import { Errno, SystemError } from "../../platform/ffi.ts";
-import { mount } from "../../platform/mount.ts";
+import { mount } from "../../platform/linux/mount.ts";
 import { hugePagesOf, pageSize } from "../model/huge-pages.ts";
 import { podTotals } from "../model/resources.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";

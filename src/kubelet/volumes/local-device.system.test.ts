@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { detachAllUnder } from "../../platform/mount.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { localDevice } from "./local-device.ts";

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { bindMount, detachAllUnder } from "../../platform/mount.ts";
+import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { removePodDir } from "./manager.ts";
 

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { detachAllUnder, mount, mountsUnder } from "../../platform/mount.ts";
+import { detachAllUnder, mount, mountsUnder } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { makePod } from "../testing/pods.ts";
 import { containerMounts } from "./mount-list.ts";

@@ -4,10 +4,10 @@
 import { chmod, mkdir, open, realpath, stat, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { makeFoldersInside, withPathInside } from "../../platform/inside.ts";
+import { makeFoldersInside, withPathInside } from "../../platform/linux/inside.ts";
+import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
+import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { logger } from "../../platform/log.ts";
-import { bindMount, detachAllUnder } from "../../platform/mount.ts";
-import { checkResponsive } from "../../platform/remote-mounts.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 import { ConfigError } from "../model/config-error.ts";

@@ -2,7 +2,7 @@
 // place there: upstream's pkg/volume/util/nested_volumes.go.
 import { open, stat } from "node:fs/promises";
 import { posix } from "node:path";
-import { makeFoldersInside, withPathInside } from "../../platform/inside.ts";
+import { makeFoldersInside, withPathInside } from "../../platform/linux/inside.ts";
 
 export interface Placed {
   hostPath: string;

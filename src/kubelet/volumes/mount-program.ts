@@ -1,7 +1,7 @@
 // Mounts by mount(8), which knows the options that people write, and each file system's helper.
 import { mkdir } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { mountTable } from "../../platform/mount-table.ts";
+import { mountTable } from "../../platform/linux/mount-table.ts";
 import { run } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { VolumeError } from "./plugin.ts";

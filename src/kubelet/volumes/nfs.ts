@@ -1,6 +1,6 @@
 // Upstream's pkg/volume/nfs.
 import { isIPv6 } from "node:net";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { mountAt } from "./mount-program.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
 import { fileSystemUsage } from "./usage.ts";

@@ -1,5 +1,5 @@
 // Gives a volume to the group of its pod (upstream's pkg/volume/volume_linux.go).
-import { checkResponsive } from "../../platform/remote-mounts.ts";
+import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { Ownership } from "./ownership-worker.ts";
 import { VolumeError } from "./plugin.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { notFound } from "../../api/status.ts";
-import { detachAllUnder } from "../../platform/mount.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { TokenManager } from "../config/tokens.ts";
 import { makePod } from "../testing/pods.ts";

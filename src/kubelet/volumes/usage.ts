@@ -1,7 +1,7 @@
 // How full volumes are (upstream's pkg/volume/metrics_du.go and metrics_statfs.go).
 
-import { type DiskUsage, diskUsage } from "../../platform/disk-usage.ts";
-import { type FileSystemStats, fileSystemStats } from "../../platform/remote-mounts.ts";
+import { type DiskUsage, diskUsage } from "../../platform/linux/disk-usage.ts";
+import { type FileSystemStats, fileSystemStats } from "../../platform/linux/remote-mounts.ts";
 
 /** Bytes and inodes: those of the volume, and what its file system has. */
 export interface VolumeUsage {

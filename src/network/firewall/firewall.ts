@@ -1,9 +1,9 @@
 // Lets a cluster's traffic through the machine's own firewall, such as the
 // FORWARD policy that Docker sets, by rules that carry the cluster's name.
 import { existsSync, readFileSync } from "node:fs";
-import { nftablesGeneration } from "../../platform/nft-generation.ts";
+import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { type Change, changeOf, type FirewallChain, isNetwork } from "./chains.ts";
 import { callsOf, parseChains } from "./legacy.ts";
 import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, type TableId, withAddressTypes } from "./nftables.ts";

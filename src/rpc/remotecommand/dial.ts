@@ -1,6 +1,6 @@
 // Asking a server for an upgrade, over HTTP/1.1 with or without TLS.
 import type { Duplex } from "node:stream";
-import { trusting } from "../../platform/trust.ts";
+import { trusting } from "../../platform/crypto/trust.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
 

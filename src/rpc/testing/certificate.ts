@@ -1,4 +1,4 @@
-import { issue, type KeyPair } from "../../platform/certificate.ts";
+import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 
 /** A self-signed certificate for localhost and 127.0.0.1, good for an hour; it is its own authority. */
 export const selfSigned = (name: string): KeyPair =>

@@ -3,7 +3,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { unlinkSync } from "node:fs";
 import type { Socket, SocketHandler } from "bun";
-import type { KeyPair } from "../../platform/certificate.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Connection } from "../http1/connection.ts";
 import { Connection } from "../http2/connection.ts";

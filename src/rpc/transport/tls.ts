@@ -1,4 +1,4 @@
-import { trusting } from "../../platform/trust.ts";
+import { trusting } from "../../platform/crypto/trust.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../model/types.ts";
 
 /** Protocols as ALPN writes them: a length before each name (RFC 7301, section 3.1). */

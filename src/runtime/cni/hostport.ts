@@ -8,7 +8,7 @@ import { Conntrack, type TrackedFlow } from "../../network/conntrack.ts";
 import { describeClaim, PortClaims } from "../../network/port-claims.ts";
 import { logger } from "../../platform/log.ts";
 import { mustRun, run } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { type HostPort, hostPortRules, parseHostPort, portsOf } from "./hostport-rules.ts";
 import type { PortMapping } from "./invoke.ts";
 

@@ -5,8 +5,8 @@ import net from "node:net";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { connectSeqpacket } from "../../platform/ffi.ts";
-import { spawnWithChannel } from "../../platform/spawn.ts";
-import { which } from "../../platform/which.ts";
+import { spawnWithChannel } from "../../platform/runtime/spawn.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { lastMessage, type OciRuntime } from "../oci/runtime.ts";
 
 export interface ConmonOptions {

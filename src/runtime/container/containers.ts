@@ -3,8 +3,8 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { hasController, killCgroup, oomKills } from "../../platform/cgroup.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
+import { hasController, killCgroup, oomKills } from "../../platform/linux/cgroup.ts";
 import type { Logger } from "../../platform/log.ts";
 import { alive, bootId, identify, signal } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";

@@ -2,8 +2,8 @@
 // sees them as the machine's root does.
 import { mkdirSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { detachAllUnder } from "../../platform/mount.ts";
-import { mountForUsers } from "../../platform/user-namespace.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
+import { mountForUsers } from "../../platform/linux/user-namespace.ts";
 import type { Mount } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 

@@ -2,7 +2,7 @@
 // own below the container's folder, which goes with it.
 import { mkdirSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { detachAllUnder } from "../../platform/mount.ts";
+import { detachAllUnder } from "../../platform/linux/mount.ts";
 import type { ContainerConfig, Mount } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { resolveInside } from "../images/layer.ts";

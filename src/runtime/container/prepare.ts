@@ -3,9 +3,9 @@
 
 import { existsSync, mkdirSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { cgroups } from "../../platform/cgroup.ts";
+import { cgroups } from "../../platform/linux/cgroup.ts";
+import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import type { Logger } from "../../platform/log.ts";
-import { checkResponsive } from "../../platform/remote-mounts.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import {
   type ContainerConfig,

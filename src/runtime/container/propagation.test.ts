@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { mountTable } from "../../platform/mount-table.ts";
+import { mountTable } from "../../platform/linux/mount-table.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 import { checkPropagation } from "./propagation.ts";
 

@@ -1,5 +1,5 @@
 // Whether mounts can pass between a container and its host, as its configuration asks.
-import { type Mounted, mountOf, mountTable } from "../../platform/mount-table.ts";
+import { type Mounted, mountOf, mountTable } from "../../platform/linux/mount-table.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 
 const needed = new Map<MountPropagation, { any: readonly Mounted["propagation"][]; name: string }>([

@@ -1,8 +1,8 @@
 // A container's root: the image's layers below, a layer of its own on top.
 import { chownSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { detachMount, mountOverlay } from "../../platform/mount.ts";
-import { mountForUsers } from "../../platform/user-namespace.ts";
+import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
+import { mountForUsers } from "../../platform/linux/user-namespace.ts";
 
 export const rootfsOf = (dir: string): string => join(dir, "rootfs");
 export const upperOf = (dir: string): string => join(dir, "upper");

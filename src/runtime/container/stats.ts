@@ -1,9 +1,9 @@
 // What containers and pods use.
 import { existsSync } from "node:fs";
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { type CgroupUsage, cgroupUsage } from "../../platform/cgroup.ts";
-import { diskUsage } from "../../platform/disk-usage.ts";
-import { linkCounters } from "../../platform/netns.ts";
+import { type CgroupUsage, cgroupUsage } from "../../platform/linux/cgroup.ts";
+import { diskUsage } from "../../platform/linux/disk-usage.ts";
+import { linkCounters } from "../../platform/linux/netns.ts";
 import type { ContainerStatsSchema, PodSandboxStatsSchema } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { SandboxRecord } from "../sandbox/record.ts";
 import type { ContainerRecord } from "./record.ts";

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type CniProgram, writeCniConfig } from "../../network/cni.ts";
-import { removeCgroup } from "../../platform/cgroup.ts";
+import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
 import { ContainerState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { containers, lacks } from "../../testing/needs.ts";

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } fr
 import { join } from "node:path";
 import type { CniCall, CniPrograms } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
-import { type HttpServer, serveHttp } from "../../platform/serve-http.ts";
+import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
 
 export interface ProgramsOptions {
   /** A folder of their own, below which a socket fits. */

@@ -1,5 +1,5 @@
 // The CRI's ImageService over the image store.
-import { type DiskUsage, diskUsage } from "../../platform/disk-usage.ts";
+import { type DiskUsage, diskUsage } from "../../platform/linux/disk-usage.ts";
 import { ImageService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { Containers } from "../container/containers.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { gzipSync } from "node:zlib";
 import { getXattr } from "../../platform/ffi.ts";
-import { detachMount, mountOverlay } from "../../platform/mount.ts";
+import { detachMount, mountOverlay } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { configOf, dockerArchive, type Entry, type OciParts, ociArchive, ociParts, tarOf } from "../testing/archives.ts";
 import { importArchive } from "./archive.ts";

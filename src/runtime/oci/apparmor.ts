@@ -4,7 +4,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { readText } from "../../platform/files.ts";
 import type { Logger } from "../../platform/log.ts";
 import { mustRun } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import { type SecurityProfile, SecurityProfile_ProfileType as Type } from "../../rpc/gen/cri/runtime_pb.ts";
 
 const FOLDER = "/sys/kernel/security/apparmor";

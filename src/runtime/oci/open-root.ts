@@ -2,7 +2,7 @@
 // root user, who may not pass the folders above a cluster's data, which may well be somebody's home.
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { bindMount, detachAllUnder, mountsUnder } from "../../platform/mount.ts";
+import { bindMount, detachAllUnder, mountsUnder } from "../../platform/linux/mount.ts";
 import { removeEmpty } from "../../platform/remove-tree.ts";
 import type { OciSpec } from "./types.ts";
 

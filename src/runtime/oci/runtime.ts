@@ -2,10 +2,10 @@
 import { closeSync, constants, existsSync, openSync, readSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { cgroups } from "../../platform/cgroup.ts";
 import { writeAtomic } from "../../platform/files.ts";
+import { cgroups } from "../../platform/linux/cgroup.ts";
 import { alive, mustRun, type ProcessId, run } from "../../platform/process.ts";
-import { which } from "../../platform/which.ts";
+import { which } from "../../platform/runtime/which.ts";
 import type { OciResources } from "./types.ts";
 
 /** Milliseconds that a command of the runtime may take. */

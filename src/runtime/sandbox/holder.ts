@@ -2,11 +2,11 @@
 // container of its own, with nothing else in its root.
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { hasController } from "../../platform/cgroup.ts";
+import { hasController } from "../../platform/linux/cgroup.ts";
 import type { Logger } from "../../platform/log.ts";
 import { identify, type ProcessId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { spawnToFiles } from "../../platform/spawn.ts";
+import { spawnToFiles } from "../../platform/runtime/spawn.ts";
 import { oomScoreFloor } from "../oci/oom.ts";
 import { closeRoot, openRoot } from "../oci/open-root.ts";
 import { supported } from "../oci/resources.ts";

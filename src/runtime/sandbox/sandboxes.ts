@@ -4,10 +4,9 @@
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { CniPrograms } from "../../network/cni.ts";
-import { removeCgroup } from "../../platform/cgroup.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
-import type { Logger } from "../../platform/log.ts";
-import { detachMount, MountFlag, mount } from "../../platform/mount.ts";
+import { removeCgroup } from "../../platform/linux/cgroup.ts";
+import { detachMount, MountFlag, mount } from "../../platform/linux/mount.ts";
 import {
   createNamespaces,
   inNamespace,
@@ -16,11 +15,12 @@ import {
   removeNamespace,
   setHostname,
   setSysctls,
-} from "../../platform/netns.ts";
+} from "../../platform/linux/netns.ts";
+import { checkSysctls } from "../../platform/linux/sysctl.ts";
+import { createUserNamespace, isInUserNamespace } from "../../platform/linux/user-namespace.ts";
+import type { Logger } from "../../platform/log.ts";
 import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { checkSysctls } from "../../platform/sysctl.ts";
-import { createUserNamespace, isInUserNamespace } from "../../platform/user-namespace.ts";
 import { ContainerEventType, NamespaceMode, type PodSandboxConfig, Protocol } from "../../rpc/gen/cri/runtime_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { capabilitiesOf } from "../cni/capabilities.ts";

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { release } from "node:os";
 import { readText } from "../../platform/files.ts";
-import type { IdRange } from "../../platform/user-namespace.ts";
+import type { IdRange } from "../../platform/linux/user-namespace.ts";
 import { NamespaceMode, type NamespaceOption } from "../../rpc/gen/cri/runtime_pb.ts";
 
 /** Where a pod's ids begin on the machine; undefined for one that has the machine's. */

@@ -1,5 +1,5 @@
 // A command in a container, between a client's streams and the OCI runtime.
-import { spawnInTerminal, spawnPiped } from "../../platform/spawn.ts";
+import { spawnInTerminal, spawnPiped } from "../../platform/runtime/spawn.ts";
 import type { ExecSession, Sink } from "../../rpc/remotecommand/exec-server.ts";
 import { exitStatus, failureStatus } from "../../rpc/remotecommand/protocol.ts";
 import { type ExecTarget, prepareExec, type Session } from "../container/exec.ts";

@@ -1,6 +1,6 @@
 // Connections to ports of a pod's loopback, from inside its network namespace.
 import net from "node:net";
-import { connectLoopback } from "../../platform/netns.ts";
+import { connectLoopback } from "../../platform/linux/netns.ts";
 import type { acceptPortForward, ByteStream, Upgrade } from "../../rpc/remotecommand/mod.ts";
 
 export interface PortForwardRequest {

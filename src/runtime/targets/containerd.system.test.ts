@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import { detachAllUnder, mountOverlay } from "../../platform/mount.ts";
+import { detachAllUnder, mountOverlay } from "../../platform/linux/mount.ts";
 import { run } from "../../platform/process.ts";
 import { lacks } from "../../testing/needs.ts";
 import { seeded } from "../../testing/seed.ts";

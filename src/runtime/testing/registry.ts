@@ -1,5 +1,5 @@
 // A registry on loopback whose behavior a test can change request by request.
-import type { KeyPair } from "../../platform/certificate.ts";
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { type Descriptor, digestOf, MediaType, type Platform } from "../images/oci.ts";
 import { ociParts, tarOf } from "./archives.ts";
 

@@ -3,8 +3,8 @@
 import { readFileSync } from "node:fs";
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import { directFetch } from "../../platform/direct-fetch.ts";
-import { trusting } from "../../platform/trust.ts";
+import { trusting } from "../../platform/crypto/trust.ts";
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { ExtenderConfig } from "../config/types.ts";
 
 /** Extenders give 0 to 10, and plugins 0 to 100. */

@@ -1,6 +1,6 @@
 // Passwords as etcd keeps them: bcrypt hashes. They are made before a command
 // is proposed, for a hash is salted and every member has to hold the same one.
-import { bcryptHash, bcryptVerify } from "../../platform/bcrypt.ts";
+import { bcryptHash, bcryptVerify } from "../../platform/crypto/bcrypt.ts";
 
 /** etcd's --bcrypt-cost when it isn't given. */
 export const DEFAULT_COST = 10;

@@ -4,7 +4,7 @@
 import { withDefaults } from "../../api/options/settings.ts";
 import type { StoreMember } from "../../client/etcd.ts";
 import { type Logger, logger } from "../../platform/log.ts";
-import { collectGarbage } from "../../platform/memory.ts";
+import { collectGarbage } from "../../platform/runtime/memory.ts";
 import type { Author } from "../auth/types.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { ENVELOPE } from "../consensus/envelope.ts";

@@ -2,7 +2,7 @@
 // once it is compacted. The engine collects when something is allocated, so a
 // store that has become quiet would keep what the last requests took: 85 of 255
 // MiB after 100 000 pairs of 1 KB.
-import { collectGarbage } from "../../platform/memory.ts";
+import { collectGarbage } from "../../platform/runtime/memory.ts";
 
 export interface TidyOptions {
   /** Bytes that were written or freed since the start. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { issue, type KeyPair } from "../../platform/certificate.ts";
+import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { setLogWriter } from "../../platform/log.ts";
 import { type TestPki, testPki } from "../../testing/certificates.ts";
 import { freePort } from "../../testing/ports.ts";

@@ -2,7 +2,7 @@
 // (--peer-cert-allowed-cn and --peer-cert-allowed-hostname).
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
-import { subjectOf } from "../../platform/x509/subject.ts";
+import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 
 /** One of each has to fit, where there are any. */

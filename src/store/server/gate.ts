@@ -1,6 +1,6 @@
 // Who calls: from the token in a call's metadata, or its client certificate.
 // While auth is off, this is one boolean.
-import { subjectOf } from "../../platform/x509/subject.ts";
+import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import type { JwtTokens } from "../auth/jwt.ts";
 import { parseTokenOptions, type TokenOptions } from "../auth/options.ts";

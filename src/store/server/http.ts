@@ -1,6 +1,6 @@
 // What is answered over plain HTTP: on the client port beside the services, and
 // on --listen-metrics-urls.
-import { type HttpServer, serveHttp } from "../../platform/serve-http.ts";
+import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
 import type { Address, TlsServerOptions } from "../../rpc/model/types.ts";
 import { serverTls } from "../../rpc/transport/tls.ts";
 import { VERSION } from "../model/version.ts";

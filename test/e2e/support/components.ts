@@ -13,7 +13,7 @@ import { prepareHost, restoreMachine } from "../../../src/cluster/machine/machin
 import { removeAllPods } from "../../../src/kubelet/mod.ts";
 import { bridge, bridgePlugin, prepareBridge } from "../../../src/network/bridge.ts";
 import { writeCniConfig } from "../../../src/network/cni.ts";
-import { removeCgroup } from "../../../src/platform/cgroup.ts";
+import { removeCgroup } from "../../../src/platform/linux/cgroup.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { ok, type Result, run } from "./cluster.ts";
 import { allPorts, componentSpecs, criFlags, kubun, type Layout, onBun } from "./component-flags.ts";

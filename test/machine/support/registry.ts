@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { issue } from "../../../src/platform/certificate.ts";
+import { issue } from "../../../src/platform/crypto/certificate.ts";
 import { mustRun } from "../../../src/platform/process.ts";
 import { freePort } from "../../../src/testing/ports.ts";
 import { until } from "../../../src/testing/until.ts";

@@ -6,7 +6,7 @@ import { copy, deepEqual } from "../../../api/equal.ts";
 import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
-import { readRequest } from "../../../platform/certificate-request.ts";
+import { readRequest } from "../../../platform/crypto/certificate-request.ts";
 import { nodeOf } from "../../auth/node-identity.ts";
 import type { MakePlugin } from "../model/admission.ts";
 import { type FromNode, type Rule, refusal } from "./asked.ts";

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { AdmissionRequest, AdmissionResponse } from "../../../api/gen/admission/v1.ts";
 import type { MutatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
-import { issue } from "../../../platform/certificate.ts";
+import { issue } from "../../../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { parsePolicy } from "../../audit/mod.ts";
 

@@ -1,9 +1,9 @@
 // Tokens that issuers of others sign, such as those of OpenID Connect.
 import type { JWTVerifyGetKey } from "jose";
 import { Errors } from "../../../api/validation/errors.ts";
-import { directFetch } from "../../../platform/direct-fetch.ts";
+import { trusting } from "../../../platform/crypto/trust.ts";
 import { logger } from "../../../platform/log.ts";
-import { trusting } from "../../../platform/trust.ts";
+import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 import { type ClaimReader, type Claims, claimReader } from "./claims.ts";
 import { type JwtConfig, refuse } from "./config.ts";
 import type { TokenSource, Vouched } from "./source.ts";

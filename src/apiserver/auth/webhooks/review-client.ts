@@ -2,8 +2,8 @@
 // (k8s.io/apiserver/pkg/util/webhook).
 import type { RestConfig } from "../../../client/http.ts";
 import { loadKubeconfig } from "../../../client/kubeconfig.ts";
-import { directFetch } from "../../../platform/direct-fetch.ts";
-import { trusting } from "../../../platform/trust.ts";
+import { trusting } from "../../../platform/crypto/trust.ts";
+import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
 
 /** Milliseconds that an answer may take. */
 const TIMEOUT = 30_000;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { formatNetwork, parseNetwork } from "../../../api/rules/ip.ts";
-import { inNamespace } from "../../../platform/netns.ts";
+import { inNamespace } from "../../../platform/linux/netns.ts";
 import { mustRun, run } from "../../../platform/process.ts";
 import { lacks } from "../../../testing/needs.ts";
 import { Speaker } from "../speaker/speaker.ts";

@@ -1,8 +1,8 @@
 // The kernel's routes: what the speaker wants goes in, and how next hops are
 // reached comes out.
 import { contains, type Network, networkOf } from "../../../api/rules/ip.ts";
-import { Netlink, type Request } from "../../../platform/netlink.ts";
-import { RouteEvents } from "../../../platform/route-events.ts";
+import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
+import { RouteEvents } from "../../../platform/linux/route-events.ts";
 import { type Family, families, names } from "../model/family.ts";
 import type { Fib, RouteChange, Target } from "../rib/fib.ts";
 import type { Way } from "../rib/hops.ts";

@@ -1,6 +1,6 @@
 // What the kernel is told of a pod's link, as rtnetlink(7) has it. A core.
 import { type Address, bytesOf, type Family, type Network, widthOf } from "../../../api/rules/ip.ts";
-import { attribute, type Request } from "../../../platform/netlink.ts";
+import { attribute, type Request } from "../../../platform/linux/netlink.ts";
 
 const RTM_NEWLINK = 16;
 const RTM_DELLINK = 17;

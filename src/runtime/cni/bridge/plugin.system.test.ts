@@ -41,7 +41,7 @@ const PLUGINS = "/usr/lib/cni";
 /** Runs on a network of its own, and tells of each pod what it has. */
 const script = `
   import { addNetwork, delNetwork } from ${JSON.stringify(join(import.meta.dirname, "../invoke.ts"))};
-  import { createNamespaces, linkUp } from ${JSON.stringify(join(import.meta.dirname, "../../../platform/netns.ts"))};
+  import { createNamespaces, linkUp } from ${JSON.stringify(join(import.meta.dirname, "../../../platform/linux/netns.ts"))};
   const [dir, plugin] = [process.env.DIR, JSON.parse(process.env.CONFIG)];
   plugin.ipam.dataDir = dir + "/ipam";
   const json = (argv) => JSON.parse(Bun.spawnSync(argv.split(" ")).stdout.toString() || "[]");

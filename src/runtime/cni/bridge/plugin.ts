@@ -7,8 +7,8 @@ import { type Address, bytesOf, formatAddress, type Network, parseAddress, parse
 import type { CniCall, CniProgram, CniResult } from "../../../network/cni.ts";
 import { IpRoute } from "../../../network/iproute.ts";
 import { Errno, SystemError } from "../../../platform/ffi.ts";
-import { Netlink, type Request } from "../../../platform/netlink.ts";
-import { inNamespace } from "../../../platform/netns.ts";
+import { Netlink, type Request } from "../../../platform/linux/netlink.ts";
+import { inNamespace } from "../../../platform/linux/netns.ts";
 import { gatewayOf, LocalAddresses } from "./addresses.ts";
 import * as messages from "./messages.ts";
 

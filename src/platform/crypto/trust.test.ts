@@ -1,0 +1,116 @@
+import { afterEach, beforeEach, describe, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { rootCertificates } from "node:tls";
+import { HttpTransport } from "../../client/http.ts";
+import { startApiServer } from "../../testing/api-server.ts";
+import { outsideFetch } from "../outside-fetch.ts";
+import { directFetch } from "../runtime/direct-fetch.ts";
+import { connectTls } from "../sockets.ts";
+import { issue } from "./certificate.ts";
+import { systemCAs, trusting } from "./trust.ts";
+
+const times = { notBefore: new Date(Date.now() - 60_000), notAfter: new Date(Date.now() + 3_600_000) };
+
+test("a cluster's authority may be one that a company's has signed, and nobody needs that one's certificate", async () => {
+  const company = issue({ commonName: "company", authority: true, ...times });
+  const authority = issue({ commonName: "cluster", authority: true, ...times }, company);
+  const [serving, admin, other] = await Promise.all([
+    issue({ commonName: "apiserver", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, authority),
+    issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, authority),
+    issue({ commonName: "admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, company),
+  ]);
+  await using s = await startApiServer({ tls: { ...serving, clientCa: authority.cert } });
+  const namespaces = { group: "", version: "v1", resource: "namespaces" };
+  const listed = async (pair: typeof admin, ca = authority.cert) => {
+    const transport = new HttpTransport({ server: s.server, ca, ...pair });
+    try {
+      return (await transport.list(namespaces)).items.length > 0;
+    } finally {
+      transport.close();
+    }
+  };
+  expect(await listed(admin)).toBe(true);
+  // The company's other certificates count for nothing here.
+  await expect(listed(other)).rejects.toThrow("Unauthorized");
+  await expect(listed(admin, admin.cert)).rejects.toThrow();
+});
+
+describe("the machine's CAs", () => {
+  const newCA = (commonName: string) => issue({ commonName, authority: true, ...times });
+  const [a, b, c] = [newCA("a"), newCA("b"), newCA("c")];
+  let undo: DisposableStack;
+  beforeEach(() => {
+    undo = new DisposableStack();
+  });
+  afterEach(() => undo.dispose());
+
+  /** Writes files into a new directory, and returns a function that gives paths in it. */
+  function store(files: Record<string, string>): (name: string) => string {
+    const root = undo.adopt(mkdtempSync(join(tmpdir(), "trust-")), (path) => rmSync(path, { recursive: true }));
+    for (const [name, text] of Object.entries(files)) {
+      mkdirSync(join(root, name, ".."), { recursive: true });
+      writeFileSync(join(root, name), text);
+    }
+    return (name) => join(root, name);
+  }
+
+  function setEnv(name: string, value: string): void {
+    undo.adopt(process.env[name], (before) =>
+      before === undefined ? delete process.env[name] : Object.assign(process.env, { [name]: before }),
+    );
+    process.env[name] = value;
+  }
+
+  const serve = (ca: typeof a) =>
+    Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      tls: issue({ commonName: "server", hosts: ["127.0.0.1"], usages: ["serverAuth"], ...times }, ca),
+      fetch: () => Response.json({ items: [], metadata: {} }),
+    });
+
+  test("are those of the bundle and of every directory, once each, without what is malformed", () => {
+    const malformed = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+    const at = store({ bundle: `# A\n${malformed}${a.cert}`, "one/a.pem": a.cert, "one/sub/c.pem": c.cert, "two/b": b.cert + b.key });
+    const pem = systemCAs({ SSL_CERT_FILE: at("bundle"), SSL_CERT_DIR: `${at("one")}:${at("missing")}:${at("two")}` });
+    expect(pem).toBe(`${a.cert.trim()}\n${b.cert.trim()}`);
+  });
+
+  test("are the runtime's public CAs where there is no trust store, and always include NODE_EXTRA_CA_CERTS", () => {
+    const at = store({ extra: a.cert });
+    const pem = systemCAs({ SSL_CERT_FILE: at("missing"), SSL_CERT_DIR: at("missing"), NODE_EXTRA_CA_CERTS: at("extra") });
+    expect(pem).toBe([...new Set(rootCertificates), a.cert.trim()].join("\n"));
+  });
+
+  test("are trusted by clients without a CA of their own, and replaced by one that is given", async () => {
+    setEnv("SSL_CERT_DIR", store({ "certs/a.crt": a.cert })("certs"));
+    await using server = serve(a);
+    const list = async (ca?: string) => {
+      const transport = new HttpTransport({ server: server.url.origin, ...(ca && { ca }) }, { http1: true });
+      return await transport.list({ group: "", version: "v1", resource: "pods" }).finally(() => transport.close());
+    };
+    expect((await list()).items).toEqual([]);
+    await expect(list(b.cert)).rejects.toThrow();
+    expect((await directFetch(server.url, { tls: trusting(undefined) })).status).toBe(200);
+    const { promise, resolve, reject } = Promise.withResolvers<string>();
+    const handler = { open: () => resolve("verified"), data() {}, close() {}, error: (_: unknown, error: Error) => reject(error) };
+    const socket = await connectTls({ host: "127.0.0.1", port: server.port! }, {}, handler);
+    expect(await promise).toBe("verified");
+    socket.end();
+  });
+
+  test("are extended by a registry's CA, and a CA that is installed later needs no restart", async () => {
+    const at = store({ "certs/a.crt": a.cert, "later/c.crt": c.cert });
+    setEnv("SSL_CERT_DIR", `${at("certs")}:${at("installed")}`);
+    await using ofA = serve(a);
+    await using ofB = serve(b);
+    await using ofC = serve(c);
+    const status = async (url: URL) => (await outsideFetch(url, { hop: () => ({ tls: { ca: [b.cert] } }) })).status;
+    expect([await status(ofA.url), await status(ofB.url)]).toEqual([200, 200]);
+    await expect(status(ofC.url)).rejects.toThrow("unable to");
+    renameSync(at("later"), at("installed"));
+    expect(await status(ofC.url)).toBe(200);
+  });
+});

@@ -1,0 +1,54 @@
+// Gives one more user access to a file, and nobody else (acl(5)).
+import { chmodSync, chownSync, statSync } from "node:fs";
+import { check, cstring, Errno, errno, getXattr, libc, ptr } from "../ffi.ts";
+
+/** From linux/posix_acl.h and posix_acl_xattr.h. */
+const Tag = { owner: 0x01, user: 0x02, group: 0x04, mask: 0x10, other: 0x20 } as const;
+const ACCESS = "system.posix_acl_access";
+const VERSION = 2;
+const NO_ID = 0xffff_ffff;
+
+/** The value of system.posix_acl_access for a file that only its owner and one user can use. Permissions are rwx bits. */
+function encodeAcl(ownerPermissions: number, uid: number, permissions: number): Buffer {
+  const entries = [
+    [Tag.owner, ownerPermissions, NO_ID],
+    [Tag.user, permissions, uid],
+    [Tag.group, 0, NO_ID],
+    [Tag.mask, permissions, NO_ID],
+    [Tag.other, 0, NO_ID],
+  ] as const;
+  const bytes = Buffer.alloc(4 + 8 * entries.length);
+  bytes.writeUInt32LE(VERSION);
+  for (const [i, [tag, allowed, id]] of entries.entries()) {
+    bytes.writeUInt16LE(tag, 4 + 8 * i);
+    bytes.writeUInt16LE(allowed, 6 + 8 * i);
+    bytes.writeUInt32LE(id, 8 + 8 * i);
+  }
+  return bytes;
+}
+
+function setAcl(handle: string, acl: Uint8Array): number {
+  const [path, name] = [cstring(handle), cstring(ACCESS)];
+  return libc().setxattr(ptr(path), ptr(name), ptr(acl), BigInt(acl.length), 0);
+}
+
+/** Gives an open file, /proc/self/fd/N, the ACL of another on the same file system, if that has one. */
+export function copyAcl(from: string, handle: string): void {
+  const acl = getXattr(from, ACCESS);
+  if (acl) check(setAcl(handle, acl), "setting an ACL");
+}
+
+/**
+ * Restricts a file to its owner and one more user. On a file system without ACLs, that user becomes its owner.
+ *
+ * @param handle /proc/self/fd/N of the open file: a name could be replaced by a link meanwhile
+ * @param permissions the user's rwx bits, from 0 to 7
+ */
+export function allowUser(handle: string, uid: number, permissions: number): void {
+  const { mode, uid: owner } = statSync(handle);
+  if (owner === uid) return;
+  const result = setAcl(handle, encodeAcl((mode >> 6) & 7, uid, permissions));
+  if (result === 0 || errno() !== Errno.ENOTSUP) return void check(result, "setting an ACL");
+  chmodSync(handle, mode & 0o1700);
+  chownSync(handle, uid, -1);
+}

@@ -1,0 +1,189 @@
+// A connection to a message bus by which open files come, too: Node's sockets
+// drop them. The socket is asked now and then, which costs a system call.
+import { closeSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { check, Errno, errno, libc, ptr, SystemError } from "../../ffi.ts";
+import { type Call, decode, encode, type Message, type Outgoing, type Value } from "./messages.ts";
+
+const AF_UNIX = 1;
+const SOCK_STREAM = 1;
+const SOCK_NONBLOCK = 0o4000;
+const SOCK_CLOEXEC = 0o2000000;
+const MSG_DONTWAIT = 0x40;
+const MSG_CMSG_CLOEXEC = 0x40000000;
+const SOL_SOCKET = 1;
+const SCM_RIGHTS = 1;
+
+/** Milliseconds between looks while an answer is awaited, and until it must have come. */
+const POLL = 2;
+const PATIENCE = 10_000;
+
+const BUS = "org.freedesktop.DBus";
+
+/** Where the system's bus listens. @throws Error for an address that is no socket file */
+export function systemBus(): string {
+  const address = process.env.DBUS_SYSTEM_BUS_ADDRESS ?? "unix:path=/run/dbus/system_bus_socket";
+  const path = /(?:^|;)unix:path=([^,;]+)/.exec(address)?.[1];
+  if (!path) throw new Error(`DBUS_SYSTEM_BUS_ADDRESS has no unix:path=…: ${address}`);
+  return decodeURIComponent(path);
+}
+
+/** A struct mmsghdr for one message, with room for the numbers of some files. */
+class Envelope {
+  readonly #header = Buffer.alloc(64);
+  readonly #vector = new BigUint64Array(2);
+  readonly #control = Buffer.alloc(64);
+  readonly bytes: Buffer;
+
+  constructor(bytes: Buffer, files: readonly number[] | undefined) {
+    this.bytes = bytes;
+    this.#vector.set([BigInt(ptr(bytes)), BigInt(bytes.length)]);
+    this.#header.writeBigUInt64LE(BigInt(ptr(this.#vector)), 16);
+    this.#header.writeBigUInt64LE(1n, 24);
+    if (files?.length === 0) return;
+    this.#header.writeBigUInt64LE(BigInt(ptr(this.#control)), 32);
+    this.#header.writeBigUInt64LE(BigInt(files ? 16 + 4 * files.length : this.#control.length), 40);
+    if (!files) return;
+    this.#control.writeBigUInt64LE(BigInt(16 + 4 * files.length), 0);
+    this.#control.writeInt32LE(SOL_SOCKET, 8);
+    this.#control.writeInt32LE(SCM_RIGHTS, 12);
+    for (const [i, fd] of files.entries()) this.#control.writeInt32LE(fd, 16 + 4 * i);
+  }
+
+  get at() {
+    return ptr(this.#header);
+  }
+
+  /** What the kernel has written there. */
+  get received(): Buffer {
+    return this.bytes.subarray(0, this.#header.readUInt32LE(56));
+  }
+
+  get files(): number[] {
+    if (this.#header.readBigUInt64LE(40) === 0n) return [];
+    const count = (Number(this.#control.readBigUInt64LE(0)) - 16) / 4;
+    return Array.from({ length: count }, (_, i) => this.#control.readInt32LE(16 + 4 * i));
+  }
+}
+
+export interface Received extends Message {
+  /** Numbers of the files that came with it, which are the caller's to close. */
+  opened: number[];
+}
+
+export class Bus implements Disposable {
+  readonly #fd: number;
+  #rest = Buffer.alloc(0);
+  #files: number[] = [];
+  readonly #signals: Received[] = [];
+  #serial = 0;
+
+  private constructor(fd: number) {
+    this.#fd = fd;
+  }
+
+  /** Connects as this process's user. Rejects where nobody listens. */
+  static async connect(path: string): Promise<Bus> {
+    const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
+    const fd = check(libc().socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), "socket");
+    const bus = new Bus(fd);
+    try {
+      check(libc().connect(fd, ptr(address), address.length), `connect ${path}`);
+      const user = Buffer.from(String(process.getuid?.() ?? 0)).toString("hex");
+      bus.#write(Buffer.from(`\0AUTH EXTERNAL ${user}\r\n`));
+      await bus.#line("OK");
+      bus.#write(Buffer.from("NEGOTIATE_UNIX_FD\r\n"));
+      await bus.#line("AGREE_UNIX_FD");
+      bus.#write(Buffer.from("BEGIN\r\n"));
+      await bus.call({ destination: BUS, path: "/org/freedesktop/DBus", interface: BUS, member: "Hello" });
+      return bus;
+    } catch (error) {
+      bus[Symbol.dispose]();
+      throw error;
+    }
+  }
+
+  async #line(expected: string): Promise<void> {
+    await this.#until(() => this.#rest.includes("\r\n") || undefined);
+    const end = this.#rest.indexOf("\r\n");
+    const line = this.#rest.toString("utf8", 0, end);
+    this.#rest = this.#rest.subarray(end + 2);
+    if (!line.startsWith(expected)) throw new Error(`the message bus rejected authentication: ${line}`);
+  }
+
+  #write(bytes: Buffer, files: readonly number[] = []): void {
+    const sent = libc().sendmmsg(this.#fd, new Envelope(bytes, files).at, 1, MSG_DONTWAIT);
+    check(sent, "write to the message bus");
+  }
+
+  /** Takes what has come. @throws SystemError once the other side is gone */
+  #read(): void {
+    for (;;) {
+      const envelope = new Envelope(Buffer.alloc(65_536), undefined);
+      if (libc().recvmmsg(this.#fd, envelope.at, 1, MSG_DONTWAIT | MSG_CMSG_CLOEXEC, null) < 0) {
+        if (errno() === Errno.EINTR) continue;
+        if (errno() === Errno.EAGAIN) return;
+        throw new SystemError("read of the message bus", errno());
+      }
+      this.#files.push(...envelope.files);
+      if (envelope.received.length === 0) throw new Error("the message bus has closed the connection");
+      this.#rest = Buffer.concat([this.#rest, envelope.received]);
+    }
+  }
+
+  async #until<T>(look: () => T | undefined): Promise<T> {
+    for (const deadline = performance.now() + PATIENCE; ; await delay(POLL)) {
+      this.#read();
+      const found = look();
+      if (found !== undefined) return found;
+      if (performance.now() > deadline) throw new Error("the message bus is not responding");
+    }
+  }
+
+  /** The next message that is whole. */
+  #next(): Received | undefined {
+    const found = decode(this.#rest);
+    if (!found) return undefined;
+    this.#rest = this.#rest.subarray(found.length);
+    return { ...found.message, opened: this.#files.splice(0, found.message.files) };
+  }
+
+  /** Sends a message that nobody answers; returns its number. */
+  send(message: Outgoing, files: readonly number[] = []): number {
+    const serial = ++this.#serial;
+    this.#write(encode(serial, { ...message, files: files.length }), files);
+    return serial;
+  }
+
+  /** What is answered; rejects with the words of an error. A file is there by its number. */
+  async call(call: Call): Promise<Value[]> {
+    const serial = this.send({ type: "call", ...call });
+    const answer = await this.#until(() => {
+      for (let message = this.#next(); message; message = this.#next()) {
+        if (message.replySerial === serial) return message;
+        this.#signals.push(message);
+      }
+      return undefined;
+    });
+    if (answer.type === "error") throw new Error(`${call.member}: ${answer.values[0] ?? answer.error}`);
+    return answer.opened.length > 0 ? answer.opened : answer.values;
+  }
+
+  /** Has the bus pass on the signals that a rule names. */
+  async subscribe(rule: string): Promise<void> {
+    const bus = { destination: BUS, path: "/org/freedesktop/DBus", interface: BUS };
+    await this.call({ ...bus, member: "AddMatch", signature: "s", arguments: [rule] });
+  }
+
+  /** Signals, and calls of ours, since the last look. @throws Error once the bus is gone */
+  received(): Received[] {
+    this.#read();
+    for (let message = this.#next(); message; message = this.#next()) this.#signals.push(message);
+    return this.#signals.splice(0);
+  }
+
+  [Symbol.dispose](): void {
+    for (const fd of this.#files.splice(0)) closeSync(fd);
+    closeSync(this.#fd);
+  }
+}

@@ -1,0 +1,154 @@
+// mount(2), umount2(2) and what is mounted.
+
+import { closeSync, openSync, readFileSync, readlinkSync } from "node:fs";
+import { resolve } from "node:path";
+import { check, cstring, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { O_PATH } from "../files.ts";
+import { runSync } from "../process.ts";
+import { realPath } from "../real-path.ts";
+import { unescaped } from "./mount-table.ts";
+import { isRemoteMountPoint, remoteMountPoints } from "./remote-mounts.ts";
+
+/** mount(2)'s flags, from sys/mount.h. */
+export const MountFlag = {
+  RDONLY: 1,
+  NOSUID: 2,
+  NODEV: 4,
+  NOEXEC: 8,
+  REMOUNT: 32,
+  BIND: 4096,
+  REC: 16384,
+  UNBINDABLE: 1 << 17,
+  PRIVATE: 1 << 18,
+  SLAVE: 1 << 19,
+  SHARED: 1 << 20,
+} as const;
+
+const MNT_DETACH = 2;
+const UMOUNT_NOFOLLOW = 8;
+
+/** mount(2). Throws SystemError naming the target. */
+export function mount(source: string | null, target: string, type: string | null, flags: number, data: string | null = null): void {
+  const texts = [source, target, type, data].map((t) => (t === null ? null : cstring(t)));
+  const [s, t, f, d] = texts.map((b) => (b === null ? null : ptr(b!)));
+  check(libc().mount(s ?? null, t ?? null, f ?? null, BigInt(flags), d ?? null), `mount ${type ?? source ?? ""} on ${target}`);
+}
+
+/** Binds a file or folder to another place. */
+export function bindMount(source: string, target: string, options: { recursive?: boolean; readonly?: boolean } = {}): void {
+  const bind = MountFlag.BIND | (options.recursive ? MountFlag.REC : 0);
+  mount(source, target, null, bind);
+  // A bind ignores MS_RDONLY; only a remount sets it.
+  if (options.readonly) mount(null, target, null, bind | MountFlag.REMOUNT | MountFlag.RDONLY);
+}
+
+/** A path that stands between the separators of overlayfs's options as it is. */
+const PLAIN = /^[^\\,:]+$/;
+/** Mount options fill one page at most; the kernel cuts the rest off silently. */
+const PAGE = 4095;
+/** OVL_MAX_STACK. */
+const MAX_LAYERS = 500;
+
+/**
+ * Mounts an overlay; `lower` goes from the top layer down. Where paths are too
+ * long together, or have characters that kernels split and unescape differently,
+ * descriptors stand for them.
+ */
+export function mountOverlay(target: string, lower: readonly string[], upper: string, work: string): void {
+  if (lower.length > MAX_LAYERS) throw new Error(`too many image layers (${lower.length}): overlayfs takes at most ${MAX_LAYERS}`);
+  const options = (layers: readonly string[], top: string, scratch: string) =>
+    `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}`;
+  const paths = [...lower, upper, work];
+  const direct = options(lower, upper, work);
+  if (paths.every((path) => PLAIN.test(path)) && Buffer.byteLength(direct) <= PAGE) return mount("overlay", target, "overlay", 0, direct);
+  const open: number[] = [];
+  try {
+    for (const path of paths) open.push(openSync(path, O_PATH));
+    const named = (prefix: string) =>
+      options(
+        open.slice(0, -2).map((fd) => prefix + fd),
+        prefix + open.at(-2),
+        prefix + open.at(-1),
+      );
+    const short = named("/proc/self/fd/");
+    if (short.length <= PAGE) return mount("overlay", target, "overlay", 0, short);
+    // Only relative names are short enough, and the working directory is shared by all threads: so a child process mounts.
+    // util-linux 2.39 and newer would use fsconfig(2), which takes 256 bytes per option.
+    const script = 'cd "$0" && LIBMOUNT_FORCE_MOUNT2=always exec mount --no-canonicalize -t overlay -o "$1" overlay "$2"';
+    const { code, stderr } = runSync(["sh", "-c", script, `/proc/${readlinkSync("/proc/self")}/fd`, named(""), resolve(target)]);
+    if (code !== 0) throw new Error(`failed to mount an overlay of ${lower.length} layers: ${stderr.trim()}`);
+  } finally {
+    for (const fd of open) closeSync(fd);
+  }
+}
+
+/** Unmounts lazily. False if nothing was mounted there. */
+export function detachMount(target: string | Buffer): boolean {
+  const name = typeof target === "string" ? cstring(target) : Buffer.concat([target, Buffer.alloc(1)]);
+  if (libc().umount2(ptr(name), MNT_DETACH | UMOUNT_NOFOLLOW) === 0) return true;
+  const e = errno();
+  if (e === Errno.EINVAL || e === Errno.ENOENT) return false;
+  throw new SystemError(`umount ${target}`, e);
+}
+
+/** Mount points at or below a folder, in the order of their mounting, a byte a character. */
+function pointsUnder(path: string): string[] {
+  const folder = Buffer.from(isRemoteMountPoint(path) ? path : realPath(path)).toString("latin1");
+  const points: string[] = [];
+  for (const line of readFileSync("/proc/self/mountinfo", "latin1").split("\n")) {
+    const raw = line.split(" ")[4];
+    if (raw === undefined) continue;
+    const point = unescaped(raw);
+    if (point === folder || point.startsWith(folder === "/" ? folder : `${folder}/`)) points.push(point);
+  }
+  return points;
+}
+
+/** Mount points at or below a path, deepest last mounted first. */
+export const mountsUnder = (path: string): string[] =>
+  pointsUnder(path)
+    .map((point) => Buffer.from(point, "latin1").toString())
+    .reverse();
+
+/** Milliseconds that umount(8) has to take a mount off the table, and between two looks at that. */
+const unmounting = { patience: 5000, pause: 2 };
+
+const isShare = (point: string): boolean => remoteMountPoints().has(point);
+
+/** Who takes the last mount of a share away waits for its server, after the mount is gone: so a program does, which nobody waits for. */
+function detachShare(point: string): boolean {
+  const path = Buffer.from(point, "latin1").toString();
+  runSync(["sh", "-c", 'umount --lazy --internal-only --no-canonicalize "$0" >/dev/null 2>&1 &', path]);
+  const deadline = performance.now() + unmounting.patience;
+  while (isShare(point) && performance.now() < deadline) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, unmounting.pause);
+  return !isShare(point);
+}
+
+/** Unmounts one with all that is mounted in it; false where nothing is, any more. */
+function detachTree(point: string): boolean {
+  const target = Buffer.from(point, "latin1");
+  const name = Buffer.concat([target, Buffer.alloc(1)]);
+  // Where mounts are shared (systemd's default), an unmount within this one would reach the other places that show it.
+  if (libc().mount(null, ptr(name), null, BigInt(MountFlag.REC | MountFlag.PRIVATE), null) !== 0 && errno() !== Errno.EINVAL) {
+    throw new SystemError(`mount --make-rprivate ${target}`, errno());
+  }
+  return isShare(point) ? detachShare(point) : detachMount(target);
+}
+
+/**
+ * Unmounts all at or below a path; returns how many there were. A sub-path of a
+ * user's folder comes with the disks that are mounted in it: those stay where
+ * the user has them.
+ */
+export function detachAllUnder(path: string): number {
+  const found = pointsUnder(path);
+  for (let left = found; left.length > 0; left = pointsUnder(path)) {
+    // The shortest first: what stands below another goes with that one.
+    const outermost = [...new Set(left)]
+      .sort((a, b) => a.length - b.length)
+      .filter((p, i, all) => !all.slice(0, i).some((q) => p.startsWith(`${q}/`)));
+    // What stays is told by who wants to delete the folder.
+    if (!outermost.map(detachTree).includes(true)) break;
+  }
+  return found.length;
+}

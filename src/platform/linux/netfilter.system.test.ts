@@ -1,0 +1,40 @@
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, readlinkSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { lacks } from "../../testing/needs.ts";
+import { withNetfilter } from "./netfilter.ts";
+import { createNamespaces, inNamespace, removeNamespace } from "./netns.ts";
+
+const dir = mkdtempSync(join(tmpdir(), "kubun-netfilter-"));
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+/** Where the system shows a socket, and which one it is. */
+const socket = () => withNetfilter((fd) => ({ at: `/proc/self/fd/${fd}`, is: readlinkSync(`/proc/self/fd/${fd}`) }));
+
+test.skipIf(lacks("root"))("a socket is kept for the next use, but not after a failure, and goes when it is idle", async () => {
+  const pin = join(dir, "net");
+  createNamespaces({ net: pin });
+  try {
+    const own = socket();
+    const other = inNamespace("net", pin, socket);
+    expect(other.is).not.toBe(own.is);
+    expect(socket()).toEqual(own);
+    expect(inNamespace("net", pin, socket)).toEqual(other);
+
+    const fail = () =>
+      withNetfilter(() => {
+        throw new Error("no answer");
+      });
+    expect(fail).toThrow("no answer");
+    expect(socket().is).not.toBe(own.is);
+
+    // A socket would keep the namespace, and all links in it.
+    const isThere = () => existsSync(other.at) && readlinkSync(other.at) === other.is;
+    const deadline = performance.now() + 20_000;
+    while (isThere() && performance.now() < deadline) await Bun.sleep(50);
+    expect(isThere()).toBe(false);
+  } finally {
+    removeNamespace(pin);
+  }
+});

@@ -1,0 +1,151 @@
+// Requests to the kernel's routing tables (rtnetlink(7)): thousands of changes in a
+// system call, where programs would take one for each.
+import { closeSync } from "node:fs";
+import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+
+const AF_NETLINK = 16;
+const SOCK_RAW = 3;
+const SOCK_CLOEXEC = 0o2000000;
+const NETLINK_ROUTE = 0;
+const SOL_NETLINK = 270;
+const NETLINK_GET_STRICT_CHK = 12;
+const SOL_SOCKET = 1;
+const SO_SNDBUFFORCE = 32;
+const SO_RCVBUFFORCE = 33;
+
+const NLMSG_ERROR = 2;
+const NLMSG_DONE = 3;
+const NLM_F_REQUEST = 1;
+const NLM_F_ACK = 4;
+const NLM_F_DUMP = 0x300;
+/** The length of a message's header. */
+const HEADER = 16;
+const BUFFER = 4 << 20;
+
+export interface Request {
+  type: number;
+  flags: number;
+  /** What follows the header. */
+  body: Uint8Array;
+}
+
+export interface Answer {
+  type: number;
+  body: Buffer;
+}
+
+/** An attribute, filled up to a multiple of four bytes. */
+export function attribute(type: number, ...values: Uint8Array[]): Buffer {
+  const length = values.reduce((sum, value) => sum + value.length, 4);
+  const bytes = Buffer.alloc((length + 3) & ~3);
+  bytes.writeUInt16LE(length, 0);
+  bytes.writeUInt16LE(type, 2);
+  let at = 4;
+  for (const value of values) {
+    bytes.set(value, at);
+    at += value.length;
+  }
+  return bytes;
+}
+
+export class Netlink implements Disposable {
+  readonly #fd: number;
+  readonly #buffer = Buffer.alloc(1 << 18);
+  #sequence = 0;
+
+  /** Speaks to the network namespace of the calling thread. */
+  constructor() {
+    this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE), "socket");
+    const set = (level: number, option: number, value: number) => libc().setsockopt(this.#fd, level, option, ptr(Int32Array.of(value)), 4);
+    // An older kernel doesn't choose what it lists: callers have to look anyway.
+    set(SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);
+    for (const option of [SO_SNDBUFFORCE, SO_RCVBUFFORCE]) set(SOL_SOCKET, option, BUFFER);
+  }
+
+  /** By which others are told whose change something was. */
+  get port(): number {
+    const address = Buffer.alloc(12);
+    check(libc().getsockname(this.#fd, ptr(address), ptr(Uint32Array.of(address.length))), "getsockname");
+    return address.readUInt32LE(4);
+  }
+
+  /**
+   * Carries out changes, each whatever becomes of the others. Together they have to
+   * be shorter than a few megabytes.
+   * @returns errno of each that failed, by its place
+   */
+  change(requests: readonly Request[]): Map<number, number> {
+    const failed = new Map<number, number>();
+    if (requests.length === 0) return failed;
+    const first = this.#sequence + 1;
+    // Errors come in any case; the last answer says that there are no more.
+    this.#send(requests.map((r, i) => (i === requests.length - 1 ? { ...r, flags: r.flags | NLM_F_ACK } : r)));
+    this.#receive((type, sequence, body) => {
+      if (type !== NLMSG_ERROR) return false;
+      const why = -body.readInt32LE(0);
+      if (why !== 0) failed.set(sequence - first, why);
+      return sequence === this.#sequence;
+    });
+    return failed;
+  }
+
+  /** Asks for one thing. Undefined: the kernel says that there is none. */
+  ask(request: Request): Answer | undefined {
+    this.#send([request]);
+    let answer: Answer | undefined;
+    this.#receive((type, sequence, body) => {
+      if (sequence !== this.#sequence) return false;
+      if (type !== NLMSG_ERROR) answer = { type, body: Buffer.from(body) };
+      return true;
+    });
+    return answer;
+  }
+
+  /** Lists things; each answer's body is only valid within the call. */
+  list(request: Request, take: (answer: Answer) => void): void {
+    this.#send([{ ...request, flags: request.flags | NLM_F_DUMP }]);
+    this.#receive((type, sequence, body) => {
+      if (sequence !== this.#sequence) return false;
+      if (type === NLMSG_ERROR && body.readInt32LE(0) !== 0) throw new SystemError("listing of rtnetlink", -body.readInt32LE(0));
+      if (type === NLMSG_DONE || type === NLMSG_ERROR) return true;
+      take({ type, body });
+      return false;
+    });
+  }
+
+  #send(requests: readonly Request[]): void {
+    const messages = Buffer.alloc(requests.reduce((sum, { body }) => sum + ((HEADER + body.length + 3) & ~3), 0));
+    let at = 0;
+    for (const { type, flags, body } of requests) {
+      messages.writeUInt32LE(HEADER + body.length, at);
+      messages.writeUInt16LE(type, at + 4);
+      messages.writeUInt16LE(flags | NLM_F_REQUEST, at + 6);
+      this.#sequence = (this.#sequence + 1) >>> 0;
+      messages.writeUInt32LE(this.#sequence, at + 8);
+      messages.set(body, at + HEADER);
+      at += (HEADER + body.length + 3) & ~3;
+    }
+    check(libc().write(this.#fd, ptr(messages), BigInt(messages.length)), "write to rtnetlink");
+  }
+
+  /** Reads answers until `take` says that there are no more to come. */
+  #receive(take: (type: number, sequence: number, body: Buffer) => boolean): void {
+    for (let done = false; !done; ) {
+      const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
+      if (length === -1) {
+        if (errno() === Errno.EINTR) continue;
+        throw new SystemError("read of rtnetlink", errno());
+      }
+      for (let at = 0; at + HEADER <= length; ) {
+        const size = this.#buffer.readUInt32LE(at);
+        const body = this.#buffer.subarray(at + HEADER, at + size);
+        if (take(this.#buffer.readUInt16LE(at + 4), this.#buffer.readUInt32LE(at + 8), body)) done = true;
+        at += Math.max(HEADER, (size + 3) & ~3);
+      }
+    }
+  }
+
+  [Symbol.dispose](): void {
+    closeSync(this.#fd);
+  }
+}

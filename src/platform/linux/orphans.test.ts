@@ -1,0 +1,22 @@
+import { expect, test } from "bun:test";
+import { existsSync } from "node:fs";
+import { run } from "../process.ts";
+import { adoptOrphans } from "./orphans.ts";
+
+test("what children leave behind is reaped, and each child's exit code reaches who started it, however busy the loop", async () => {
+  adoptOrphans();
+  const busy = setInterval(() => {
+    for (const end = performance.now() + 10; performance.now() < end; );
+  }, 10);
+  try {
+    const codes = Array.from({ length: 15 }, (_, i) => i);
+    const ended = await Promise.all(codes.map((code) => run(["sh", "-c", `sleep 0.0${code % 10} >&- 2>&- & echo $!; exit ${code}`])));
+    expect(ended.map(({ code }) => code)).toEqual(codes);
+    const left = ended.map(({ stdout }) => stdout.trim());
+    const end = performance.now() + 20_000;
+    while (left.some((pid) => existsSync(`/proc/${pid}`)) && performance.now() < end) await Bun.sleep(5);
+    expect(left.filter((pid) => existsSync(`/proc/${pid}`))).toEqual([]);
+  } finally {
+    clearInterval(busy);
+  }
+}, 30_000);

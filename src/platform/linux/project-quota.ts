@@ -1,0 +1,77 @@
+// Sizes of folders, held by the project quotas of ext4 and XFS (quotactl(2),
+// ioctl_fsgetxattr(2)): all that is made in a folder counts for its project.
+import { closeSync, openSync } from "node:fs";
+import { check, cstring, libc, ptr, SystemError } from "../ffi.ts";
+import { realPath } from "../real-path.ts";
+import { mountOf } from "./mount-table.ts";
+
+const PRJQUOTA = 2;
+const command = (number: number): number => (number << 8) | PRJQUOTA;
+const getQuota = command(0x800007);
+const setQuota = command(0x800008);
+
+/** struct if_dqblk (linux/quota.h): nine numbers, of which the first is the hard limit in blocks of 1 KiB, and what of them holds. */
+const DQBLK_SIZE = 72;
+const DQBLK_VALID = 64;
+const QIF_BLIMITS = 1;
+const BLOCK = 1024;
+
+const FS_IOC_FSGETXATTR = 0x801c_581fn;
+const FS_IOC_FSSETXATTR = 0x401c_5820n;
+/** struct fsxattr (linux/fs.h): flags first, the project fourth. */
+const FSXATTR_SIZE = 28;
+const PROJECT = 12;
+const FS_XFLAG_PROJINHERIT = 0x200;
+
+function quota(call: number, device: string, project: number, limits: Buffer): void {
+  const special = cstring(device);
+  // The kernel has the project's number without a sign.
+  check(libc().quotactl(call, ptr(special), project | 0, ptr(limits)), `quotactl ${device}`);
+}
+
+const hardLimit = (device: string, project: number): bigint => {
+  const limits = Buffer.alloc(DQBLK_SIZE);
+  quota(getQuota, device, project, limits);
+  return limits.readBigUInt64LE(0);
+};
+
+/** Makes a folder a project: what is made in it from now on counts for that. */
+function setProject(path: string, project: number): void {
+  const fd = openSync(path, "r");
+  try {
+    const attributes = Buffer.alloc(FSXATTR_SIZE);
+    check(libc().ioctl(fd, FS_IOC_FSGETXATTR, ptr(attributes)), `read the project of ${path}`);
+    attributes.writeUInt32LE(attributes.readUInt32LE(0) | FS_XFLAG_PROJINHERIT, 0);
+    attributes.writeUInt32LE(project, PROJECT);
+    check(libc().ioctl(fd, FS_IOC_FSSETXATTR, ptr(attributes)), `set the project of ${path}`);
+  } finally {
+    closeSync(fd);
+  }
+}
+
+const able = ["ext4", "xfs"];
+
+/**
+ * Holds all that is in a folder to so many bytes; 0 is for as many as there
+ * are. `project` is a number that no other folder of the file system has.
+ * Returns why it can't be held to that, or undefined where it is.
+ */
+export function limitFolder(path: string, project: number, bytes: number): string | undefined {
+  const real = realPath(path);
+  const on = mountOf(real);
+  if (on === undefined || !able.includes(on.type)) return `${on?.type ?? "its file system"} has no project quotas`;
+  const { device, type, mountPoint } = on;
+  try {
+    hardLimit(device, project);
+  } catch (error) {
+    if (!(error instanceof SystemError)) throw error;
+    return `${type} on ${mountPoint} is mounted without project quotas (prjquota)`;
+  }
+  const blocks = BigInt(Math.ceil(bytes / BLOCK));
+  const limits = Buffer.alloc(DQBLK_SIZE);
+  limits.writeBigUInt64LE(blocks, 0);
+  limits.writeUInt32LE(QIF_BLIMITS, DQBLK_VALID);
+  setProject(real, project);
+  quota(setQuota, device, project, limits);
+  return hardLimit(device, project) === blocks ? undefined : `${type} on ${mountPoint} did not apply the limit`;
+}

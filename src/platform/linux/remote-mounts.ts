@@ -1,0 +1,102 @@
+// Mounts whose system calls wait for a server: FUSE and network file systems. While the server is
+// silent, a call on one blocks its thread, also one of the few in the pool behind node:fs/promises.
+// So the mount table says where they are, and only a child process finds out whether one answers.
+import { lstatSync, openSync, readFileSync, readlinkSync, type StatsFs } from "node:fs";
+import { statfs } from "node:fs/promises";
+import { dirname, isAbsolute, join, resolve } from "node:path";
+import { libc, ptr } from "../ffi.ts";
+import { run } from "../process.ts";
+import { mountTable } from "./mount-table.ts";
+
+const REMOTE = /^(fuse(blk)?(\..+)?|nfs4?|cifs|smb3|ceph|lustre|9p|virtiofs|afs)$/;
+const POLLPRI = 2;
+/** What the kernel follows in one path before it returns ELOOP. */
+const MAX_LINKS = 40;
+/** Milliseconds that a server has to answer. */
+const TIMEOUT = 3000;
+
+/** The kernel raises POLLPRI on an open mountinfo file after each change of the table (proc(5)). */
+let watch: Int32Array | undefined;
+let points: ReadonlySet<string> = new Set();
+
+/** The mount points, one byte per character. Costs one system call while the table is unchanged. */
+export function remoteMountPoints(): ReadonlySet<string> {
+  if (watch !== undefined && libc().poll(ptr(watch), 1n, 0) === 0) return points;
+  watch ??= Int32Array.of(openSync("/proc/self/mountinfo", "r"), POLLPRI);
+  const remote = mountTable(readFileSync("/proc/self/mountinfo", "latin1")).filter(({ type }) => REMOTE.test(type));
+  // If the root file system hangs, so does this program.
+  points = new Set(remote.map(({ mountPoint }) => mountPoint).filter((point) => point !== "/"));
+  return points;
+}
+
+export function isRemoteMountPoint(path: string | Buffer): boolean {
+  const all = remoteMountPoints();
+  return all.size > 0 && all.has(Buffer.from(path).toString("latin1"));
+}
+
+/** Whether a path leads onto such a mount, also through symbolic links. Touches none. */
+function isRemote(path: string): boolean {
+  if (remoteMountPoints().size === 0) return false;
+  const names = (isAbsolute(path) ? path : resolve(path)).split("/");
+  let [at, links] = ["/", 0];
+  for (let name = names.shift(); name !== undefined; name = names.shift()) {
+    at = join(at, name);
+    if (isRemoteMountPoint(at)) return true;
+    try {
+      if (!lstatSync(at).isSymbolicLink()) continue;
+      const target = readlinkSync(at);
+      if (++links > MAX_LINKS) return false;
+      names.unshift(...target.split("/"));
+      at = isAbsolute(target) ? "/" : dirname(at);
+    } catch {
+      // The caller's own call fails in the same place, and says why.
+      return false;
+    }
+  }
+  return false;
+}
+
+export type FileSystemStats = Pick<StatsFs, "bsize" | "blocks" | "bfree" | "bavail" | "files" | "ffree">;
+
+class NoAnswerError extends Error {
+  override name = "NoAnswerError";
+}
+
+/** By path, until the child has exited: a blocked one may survive SIGKILL, and gets no company. */
+const probes = new Map<string, Promise<FileSystemStats>>();
+
+function probe(path: string): Promise<FileSystemStats> {
+  const running = probes.get(path);
+  if (running !== undefined) return running;
+  const { promise, resolve: answer, reject } = Promise.withResolvers<FileSystemStats>();
+  const timer = setTimeout(
+    () => reject(new NoAnswerError(`the file system of ${path} did not respond within ${TIMEOUT / 1000} s`)),
+    TIMEOUT,
+  );
+  probes.set(path, promise);
+  // Until it is killed, further callers get the error at once.
+  void run(["stat", "-f", "-c", "%S %b %f %a %c %d", "--", path], { timeout: 10 * TIMEOUT })
+    .then(({ code, stdout, stderr }) => {
+      if (code !== 0) throw new Error(stderr.trim());
+      const [bsize = 0, blocks = 0, bfree = 0, bavail = 0, files = 0, ffree = 0] = stdout.split(" ").map(Number);
+      answer({ bsize, blocks, bfree, bavail, files, ffree });
+    })
+    .catch(reject)
+    .finally(() => {
+      clearTimeout(timer);
+      probes.delete(path);
+    });
+  return promise;
+}
+
+/** statfs(2) for a path that may be on such a mount. Rejects if its server does not answer. */
+export const fileSystemStats = (path: string): Promise<FileSystemStats> => (isRemote(path) ? probe(path) : statfs(path));
+
+/** Rejects if a path is on a mount whose server does not answer. Call it before touching a path that a pod controls. */
+export async function checkResponsive(path: string): Promise<void> {
+  if (!isRemote(path)) return;
+  await probe(path).catch((error: unknown) => {
+    // Any other error is an answer.
+    if (error instanceof NoAnswerError) throw error;
+  });
+}

@@ -1,0 +1,52 @@
+// TUN devices: network interfaces whose packets a program reads and writes.
+import { closeSync, constants, openSync } from "node:fs";
+import { Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+
+// linux/if_tun.h
+const TUNSETIFF = 0x400454can;
+const TUNSETOFFLOAD = 0x400454d0n;
+const IFF_TUN = 0x0001;
+const IFF_NO_PI = 0x1000;
+const IFF_VNET_HDR = 0x4000;
+/** Checksums, and segments of TCP over either IP, with ECN too. */
+const OFFLOAD_TCP = 0x01 | 0x02 | 0x04 | 0x08;
+/** Segments of UDP, since Linux 6.2. */
+const OFFLOAD_UDP = 0x20 | 0x40;
+
+export interface Tun {
+  /** Does not block. Closing it removes the device. */
+  fd: number;
+  /** Packets have a virtio-net header, and are segments of TCP where that says so. */
+  segments: boolean;
+  /** The same for many datagrams of UDP. */
+  datagrams: boolean;
+}
+
+/**
+ * Makes a TUN device in the network namespace of the calling thread. It is gone
+ * when its descriptor is closed, by the end of the process too.
+ * @param offload ask for segments where the kernel has them
+ */
+export function openTun(name: string, offload: boolean): Tun {
+  if (Buffer.byteLength(name) > 15) throw new Error(`${name} is longer than the 15 bytes allowed for a device name`);
+  const attach = (flags: number) => {
+    const fd = openSync("/dev/net/tun", constants.O_RDWR | constants.O_NONBLOCK);
+    const request = Buffer.alloc(40);
+    request.write(name, 0, 15);
+    request.writeUInt16LE(flags, 16);
+    if (libc().ioctl(fd, TUNSETIFF, ptr(request)) === 0) return fd;
+    const code = errno();
+    closeSync(fd);
+    if (code === Errno.EBUSY) throw new Error(`device ${name} already exists and is in use by another process`);
+    throw new SystemError(`TUNSETIFF ${name}`, code);
+  };
+  // The argument is the number itself, not where it lies.
+  const takes = (fd: number, features: number) => libc().ioctl(fd, TUNSETOFFLOAD, features as never) === 0;
+  if (offload) {
+    const fd = attach(IFF_TUN | IFF_NO_PI | IFF_VNET_HDR);
+    if (takes(fd, OFFLOAD_TCP | OFFLOAD_UDP)) return { fd, segments: true, datagrams: true };
+    if (takes(fd, OFFLOAD_TCP)) return { fd, segments: true, datagrams: false };
+    closeSync(fd);
+  }
+  return { fd: attach(IFF_TUN | IFF_NO_PI), segments: false, datagrams: false };
+}
