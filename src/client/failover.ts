@@ -1,0 +1,165 @@
+// Client-side failover between the API servers of one cluster, in place of a load balancer.
+
+import { logger } from "../platform/log.ts";
+import { fetchWith } from "../platform/runtime/direct-fetch.ts";
+import { type Clock, realClock, type Timer } from "./clock.ts";
+
+const log = logger("failover");
+
+/** Milliseconds between health checks of the server in use. */
+const CHECK_INTERVAL = 2000;
+/** Milliseconds for a health check. A server without quorum takes 2 s to report that. */
+const CHECK_TIMEOUT = 3000;
+/** Milliseconds that writes may still take on a server that was left, which may only be slow. */
+const WRITE_GRACE = 10_000;
+
+type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+export interface ServerPoolOptions {
+  /** URLs without a path, such as "https://10.0.0.1:6443". The first is used until it fails. */
+  servers: readonly string[];
+  clock?: Clock;
+  fetch?: Fetch;
+}
+
+/** The period for which one server is in use. */
+interface Session {
+  readonly server: string;
+  readonly reads: AbortController;
+  readonly writes: AbortController;
+}
+
+const newSession = (server: string): Session => ({ server, reads: new AbortController(), writes: new AbortController() });
+
+/**
+ * Sends requests to one API server, and moves to another when that one fails `/readyz` and the other passes it.
+ *
+ * Pending reads are then sent again, and watches fail so that their informers resume them.
+ * A write is never sent twice: its caller gets the error, as it may have been applied.
+ * All transports of a process can share one pool: `new HttpTransport(config, { fetch: pool.fetch })`.
+ */
+export class ServerPool implements Disposable {
+  readonly #clock: Clock;
+  readonly #fetch: Fetch;
+  readonly #listeners = new Set<() => void>();
+  #servers: readonly string[];
+  #session: Session;
+  /** Health checks use the credentials and the connection of the latest request. */
+  #latest: RequestInit | undefined;
+  #checking: Promise<void> | undefined;
+  #timer: Timer | undefined;
+  #closed = false;
+
+  constructor({ servers, clock = realClock, fetch = fetchWith }: ServerPoolOptions) {
+    if (servers[0] === undefined) throw new RangeError("a pool needs at least one server");
+    this.#clock = clock;
+    this.#fetch = fetch;
+    this.#servers = [...new Set(servers)];
+    this.#session = newSession(servers[0]);
+  }
+
+  get servers(): readonly string[] {
+    return this.#servers;
+  }
+
+  /** The server that requests go to. */
+  get current(): string {
+    return this.#session.server;
+  }
+
+  /** Replaces the servers. The one in use is left as soon as another is ready, if it is no longer among them. */
+  setServers(servers: readonly string[]): void {
+    const next = [...new Set(servers)];
+    if (next.length === 0 || next.join() === this.#servers.join()) return;
+    this.#servers = next;
+    for (const listener of this.#listeners) listener();
+    this.#schedule();
+  }
+
+  /** Calls `listener` whenever `servers` has changed; returns what removes it. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /** Sends a request to the server in use, whichever server `url` names. */
+  readonly fetch: Fetch = async (url, init) => {
+    const path = url.slice(url.indexOf("/", "https://".length));
+    const isRead = init.method === "GET";
+    this.#latest = init;
+    this.#schedule();
+    for (let attempt = 1; ; attempt++) {
+      const session = this.#session;
+      const left = (isRead ? session.reads : session.writes).signal;
+      try {
+        return await this.#fetch(session.server + path, { ...init, signal: init.signal ? AbortSignal.any([init.signal, left]) : left });
+      } catch (error) {
+        if (init.signal?.aborted) throw error;
+        if (session === this.#session) await this.#check();
+        if (!isRead || session === this.#session || attempt > this.#servers.length) throw error;
+      }
+    }
+  };
+
+  /** Stops the health checks. */
+  [Symbol.dispose](): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+  }
+
+  get #others(): string[] {
+    return this.#servers.filter((server) => server !== this.current);
+  }
+
+  /** A pool of one server has nothing to check. */
+  #schedule(): void {
+    if (this.#timer || this.#closed || !this.#latest || this.#others.length === 0) return;
+    this.#timer = this.#clock.after(CHECK_INTERVAL, async () => {
+      await this.#check();
+      this.#timer = undefined;
+      this.#schedule();
+    });
+  }
+
+  #check(): Promise<void> {
+    this.#checking ??= this.#failOverIfNeeded().finally(() => {
+      this.#checking = undefined;
+    });
+    return this.#checking;
+  }
+
+  async #failOverIfNeeded(): Promise<void> {
+    if (this.#others.length === 0) return;
+    const reason = this.#servers.includes(this.current)
+      ? await this.#probe(this.current).then(
+          () => undefined,
+          (error: Error) => error.message,
+        )
+      : "it is no longer a member of the cluster";
+    if (reason === undefined) return;
+    // If none is ready, the fault may be here, and the server in use is as good as any.
+    const next = await Promise.any(this.#others.map((server) => this.#probe(server))).catch(() => undefined);
+    if (next === undefined || this.#closed) return;
+    const old = this.#session;
+    this.#session = newSession(next);
+    log.warn("Switched to another API server", { from: old.server, to: next, reason });
+    const error = new Error(`switched from the API server ${old.server} to ${next}: ${reason}`);
+    old.reads.abort(error);
+    this.#clock.after(WRITE_GRACE, () => old.writes.abort(error));
+  }
+
+  /** Resolves to the server if it is ready. */
+  async #probe(server: string): Promise<string> {
+    const timeout = new AbortController();
+    const timer = this.#clock.after(CHECK_TIMEOUT, () => timeout.abort(new Error(`no response within ${CHECK_TIMEOUT / 1000} s`)));
+    try {
+      const response = await this.#fetch(`${server}/readyz`, { ...this.#latest, method: "GET", body: undefined, signal: timeout.signal });
+      await response.arrayBuffer();
+      // Refused credentials would be refused everywhere.
+      if (response.status >= 500) throw new Error(`/readyz returned ${response.status}`);
+      return server;
+    } finally {
+      timer.cancel();
+    }
+  }
+}
