@@ -4,8 +4,10 @@ import { readFileSync } from "node:fs";
 import { Balancer } from "../cluster/control-plane/balancer.ts";
 import { type BalancerFile, balancerFile, balancerRunDir } from "../cluster/control-plane/balancer-process.ts";
 import { guard } from "../cluster/processes/guard.ts";
+import { processesOf } from "../cluster/processes/process-group.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
 import { trusting } from "../platform/crypto/trust.ts";
+import { isBusy } from "../platform/process.ts";
 import { directFetch } from "../platform/runtime/direct-fetch.ts";
 import { partCommand } from "./part.ts";
 
@@ -19,6 +21,8 @@ export default partCommand({
     const balancer = new Balancer({
       listen,
       backends,
+      isBusy: ({ name }) =>
+        processesOf(dir, "control-plane").some(({ index, process }) => backends[index]?.name === name && isBusy(process)),
       async look({ host, port }, signal) {
         const response = await directFetch(`https://${host}:${port}/readyz`, { signal, tls: trusting(ca) });
         if (!response.ok) throw new Error(`${response.status}: ${(await response.text()).trim()}`);

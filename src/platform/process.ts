@@ -36,6 +36,12 @@ export function alive(id: ProcessId): boolean {
   return identify(id.pid)?.start === id.start;
 }
 
+/** Whether its main thread is running, or waiting for a CPU or a disk, as opposed to idle, stopped or gone. */
+export function isBusy(id: ProcessId): boolean {
+  const fields = stat(id.pid);
+  return fields?.[19] === id.start && (fields[0] === "R" || fields[0] === "D");
+}
+
 /** Sends a signal to exactly this process; false if it is gone. */
 export function signal(id: ProcessId, name: NodeJS.Signals | number): boolean {
   if (!alive(id)) return false;

@@ -138,6 +138,28 @@ test("a server that is too busy for looks but answers its clients keeps them fou
   expect(missed).toBe(8);
 });
 
+test("a server that is starved of CPU keeps its connections, though it sends nothing, until it is found idle", async () => {
+  const backends = [await apiserver("starved"), await apiserver("other")];
+  let served: Client | undefined;
+  let missed = 0;
+  const b = new Balancer({
+    listen: { host: "127.0.0.1", port: 0 },
+    backends,
+    patience: 60_000,
+    isBusy: () => missed <= 12,
+    async look({ name }) {
+      if (name === "other" || !served || served.over) return;
+      missed++;
+      throw new DOMException("timed out", "TimeoutError");
+    },
+  });
+  await b.start();
+  undo.push(() => b.stop());
+  served = [await client(b), await client(b)].find((c) => c.name === "starved")!;
+  await served.ended;
+  expect(missed).toBe(14);
+});
+
 test("while none answers nothing is cut, and connections are tried all the same", async () => {
   const servers = await Promise.all(["a", "b"].map(apiserver));
   const states: Record<string, State> = { a: "ready", b: "ready" };

@@ -21,6 +21,8 @@ const EAGER_LOOKS = 100;
 const STRIKES = 2;
 /** What a look counts that a server had no time for, while it answered its clients: cut off, they'd not know what became of their writes. */
 const BUSY_STRIKE = 0.25;
+/** What a look counts that a server missed while its process waited for a CPU or a disk: it gets half a minute. */
+const STARVED_STRIKE = 1 / 16;
 /** Milliseconds for a connection to a server. */
 const CONNECT = 2000;
 
@@ -38,6 +40,8 @@ export interface BalancerOptions {
    * an error with the code ECONNREFUSED says that nobody is there.
    */
   look(backend: Backend, signal: AbortSignal): Promise<void>;
+  /** Whether a server's process has work to do right now. One that is frozen or partitioned has none. */
+  isBusy?(backend: Backend): boolean;
   /** Milliseconds that a server has to answer a look. Default 1 000. */
   patience?: number;
 }
@@ -170,15 +174,22 @@ export class Balancer implements Component {
     }
   }
 
+  #strike(backend: Target, error: Error): number {
+    if (this.#options.isBusy?.(backend)) return STARVED_STRIKE;
+    return backend.spoke && error.name === "TimeoutError" ? BUSY_STRIKE : 1;
+  }
+
   #failed(backend: Target, error: NodeJS.ErrnoException, late: boolean): void {
     const refused = error.code === "ECONNREFUSED" || error.code === "ConnectionRefused";
     if (refused) backend.strikes += STRIKES;
-    else if (!late) backend.strikes += backend.spoke && error.name === "TimeoutError" ? BUSY_STRIKE : 1;
+    else if (!late) backend.strikes += this.#strike(backend, error);
     if (backend.ready)
       log.warn("An API server is not ready; sending new connections to the others", { name: backend.name, err: error.message });
     backend.ready = false;
     // Who waits on a connection to it would wait for ever where the network is cut, and is helped where another server answers.
     const others = this.#backends.some((b) => b.ready);
+    // While all fail, the cause is common to them, and the first to recover says nothing against the rest.
+    if (!others && !refused && backend.connections.size > 0) backend.strikes = 0;
     if (backend.strikes < STRIKES || backend.connections.size === 0 || !others) return;
     log.warn("Closing the connections to an unresponsive API server", { name: backend.name, connections: backend.connections.size });
     this.#cut(backend);

@@ -268,7 +268,7 @@ function readMessages(output: Readable, child: Child): Promise<void> {
 }
 
 /** Processes of a cluster, whoever started them, by their command lines. */
-function processesOf(dir: DataDir, command: GroupCommand): { process: ProcessId; index: number }[] {
+export function processesOf(dir: DataDir, command: GroupCommand): { process: ProcessId; index: number }[] {
   return readdirSync("/proc").flatMap((pid) => {
     if (!/^\d+$/.test(pid)) return [];
     try {
