@@ -9,8 +9,10 @@ const root = join(import.meta.dirname, "..");
 /** Pages of a memory that several workers share, which has to have a most; by kernel. */
 const sharedPages: Readonly<Record<string, number>> = { overlay: PAGES };
 
+const homes: Readonly<Record<string, string>> = { overlay: "flannel/udp", proxy: "network/maglev" };
+
 /** Where a kernel's code is committed: the folder below src/ that runs it. */
-export const kernelHome = (name: string): string => (name === "overlay" ? "flannel/udp/gen" : `${name}/gen`);
+export const kernelHome = (name: string): string => `${homes[name] ?? name}/gen`;
 
 /** The names of the kernels. */
 export const kernels = readdirSync(join(root, "wasm"))

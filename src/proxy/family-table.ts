@@ -2,10 +2,10 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { Family } from "../api/rules/ip.ts";
+import type { Maglev } from "../network/maglev/maglev.ts";
 import type { Nft } from "../network/nft.ts";
 import { NftTable } from "../network/table.ts";
 import { networksOf, words } from "./family.ts";
-import type { Maglev } from "./maglev.ts";
 import { servicePiece } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
 import type { SharedPorts } from "./shared-ports.ts";

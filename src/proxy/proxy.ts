@@ -14,6 +14,7 @@ import { endpointSlices, keyOf, nodes, serviceCidrs, services } from "../client/
 import type { ApiTransport } from "../client/transport.ts";
 import { Conntrack } from "../network/conntrack.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
+import { Maglev } from "../network/maglev/maglev.ts";
 import { Nft } from "../network/nft.ts";
 import type { PortClaims } from "../network/port-claims.ts";
 import type { Component } from "../platform/component.ts";
@@ -25,7 +26,6 @@ import { words } from "./family.ts";
 import { FamilyTable } from "./family-table.ts";
 import { udpFrontends } from "./frontends.ts";
 import { HealthChecks, healthCheckOf } from "./health-checks.ts";
-import { Maglev } from "./maglev.ts";
 import { Metrics } from "./metrics.ts";
 import { proxyOptions } from "./settings.ts";
 import { SharedPorts } from "./shared-ports.ts";

@@ -2,9 +2,9 @@
 // as kube-proxy's nftables mode names them.
 import { createHash } from "node:crypto";
 import type { Family } from "../api/rules/ip.ts";
+import type { Maglev } from "../network/maglev/maglev.ts";
 import type { NftPiece } from "../network/table.ts";
 import { hostPort, words } from "./family.ts";
-import type { Maglev } from "./maglev.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";
 
 interface Piece extends NftPiece {

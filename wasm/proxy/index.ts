@@ -1,6 +1,6 @@
 // Maglev consistent hashing (Eisenbud et al., NSDI 2016, section 3.4): each
 // backend prefers the slots of the table in an order of its own, and they take
-// turns. src/proxy/maglev-twin.ts is the same in TypeScript.
+// turns. src/network/maglev/maglev-twin.ts is the same in TypeScript.
 
 /** MurmurHash3, x86, 32 bits. */
 function murmur3(at: usize, length: i32, seed: u32): u32 {

@@ -1,5 +1,5 @@
 // Consistent hashing tables, built by the kernel of wasm/proxy.
-import { firstSupported } from "../platform/wasm-kernel.ts";
+import { firstSupported } from "../../platform/wasm-kernel.ts";
 import builds from "./gen/kernel.ts";
 
 /** Primes: a table about ten times as long as there are backends keeps their shares within a tenth of each other. */
