@@ -16,6 +16,8 @@ import { readPair } from "../cluster/model/dual-stack.ts";
 import { checkRunning, checkRuntime, chooseRuntime, keepSettings } from "../cluster/model/kept-settings.ts";
 import { checkNetwork, networkFlags, networkSettings } from "../cluster/model/network-choice.ts";
 import { isRoot, type Owner, parseOwner, sudoUser } from "../cluster/model/owner.ts";
+import { checkChanges, givenSettings } from "../cluster/model/setting-changes.ts";
+import { specSettings } from "../cluster/model/spec.ts";
 import { etcdFlags, etcdSettings } from "../cluster/model/store-choice.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
 import { markEnding } from "../cluster/processes/guard.ts";
@@ -310,6 +312,7 @@ export default command({
     ["kubun up --control-plane-only", "Run only the control plane, in the foreground and without root"],
   ],
   flags,
+  settings: specSettings,
   async run(values, _args, given) {
     setVerbosity(values.v);
     const checkedValues = checked(values);
@@ -317,7 +320,8 @@ export default command({
     const stored = dir.read();
     const warnings = await gateWarnings(["apiserver", "kubelet"], checkedValues.featureGates ?? {});
     if (!values["detached-child"]) for (const warning of warnings) process.stderr.write(`${warning}\n`);
-    const asked = { ...checkedValues, network: networkSettings(values, given, stored, dir.path) };
+    const settings = givenSettings(specSettings, values, given);
+    const asked = { ...checkedValues, settings, network: networkSettings(values, given, stored, dir.path) };
     const said = new Set<string>(given);
     // Any free port is the one that the cluster has.
     if (asked.port === 0) said.delete("port");
@@ -337,7 +341,9 @@ export default command({
     }
     checkRuntimeAndUser(options);
     checkMayChange(stored);
-    if (isRunning(stored) && (await answers(stored))) {
+    const runs = isRunning(stored) && (await answers(stored));
+    if (stored) checkChanges(specSettings, settings, stored, runs, dir.path);
+    if (runs) {
       checkRunning(options, stored, said, dir.path);
       const wanted = dir.open(options, said).controlPlanes ?? 1;
       const planes = stored.controlPlanes ?? 1;

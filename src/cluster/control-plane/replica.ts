@@ -6,19 +6,16 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import type { StoreClient } from "../../client/etcd.ts";
 import { askStore, storeThere } from "../../client/external-etcd.ts";
-import { serveConsole } from "../../console/mod.ts";
 import type { Component } from "../../platform/component.ts";
-import { createApiServer, followApiServerCertificates } from "../certificates/api-server.ts";
+import { ComponentGroup } from "../../platform/component-group.ts";
+import { followApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { rangesOf } from "../model/dual-stack.ts";
-import { explainers } from "../model/explainers.ts";
-import { storageOptions } from "../model/store-choice.ts";
 import { type ComponentStatus, componentRows } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
-import { LeaderElected } from "./leader-elected.ts";
+import { controlPlane } from "./control-plane.ts";
 import type { PlaneFile } from "./several.ts";
 import { planeDir, planeName } from "./several.ts";
 import { growStore, isGrowing, joinStore } from "./store-growth.ts";
@@ -115,81 +112,34 @@ export async function startPlane(
   progress: Progress,
   ended: Promise<void>,
 ): Promise<Plane> {
-  const components: Component[] = [];
-  const start = async <C extends Component>(c: C): Promise<C> => {
-    components.push(c);
-    await progress.run(c.name, () => c.start());
-    return c;
-  };
+  const group = new ComponentGroup(progress);
   const name = planeName(plane.index);
   const renewal = new Renewal();
-  const stopAll = () => renewal.stop().then(() => stop(components));
+  const stop = () => renewal.stop().then(() => group.stop());
   try {
-    const systems = Promise.all([import("../../apiserver/mod.ts"), import("../../controllers/mod.ts"), import("../../scheduler/mod.ts")]);
-    systems.catch(() => {});
+    void Promise.allSettled([import("../../apiserver/mod.ts"), import("../../controllers/mod.ts"), import("../../scheduler/mod.ts")]);
     const { store, grown } = await progress.run("etcd", () => openMember(dir, cluster, plane, renewal, ended));
-    components.push(store);
+    group.adopt(store);
     grown?.catch(() => {});
-    const [, { ControllerManager }, { Scheduler }] = await systems;
-    const pki = Pki.open(dir.file("pki"));
-    const keys = pki.serviceAccountKeys();
     const client = store.client();
     const broken = new Promise<Error>((resolve) => {
       if (store.member) store.member.onBroken = resolve;
     });
-    const running = { broken, stop: stopAll, rows: () => rowsOf(name, components, client) };
+    const running = { broken, stop, rows: () => rowsOf(name, group.members, client) };
     if (!(await storeThere(client, ended))) return running;
-    const api = await createApiServer(followApiServerCertificates(renewal, pki, dir), {
-      store: client,
-      ...storageOptions(cluster),
-      featureGates: plane.featureGates,
-      listen: [
-        { host: plane.hosts[plane.index]!, port: plane.port },
-        { host: "127.0.0.1", port: plane.port },
-      ],
-      advertiseAddress: plane.hosts[plane.index],
-      serviceAccount: {
-        issuer: `https://kubernetes.default.svc.${cluster.clusterDomain}`,
-        signingKeyPem: keys.privateKey,
-        publicKeysPem: [keys.publicKey],
-      },
-      serviceCidr: rangesOf(cluster, "serviceCidr").join(),
-      enabledAdmission: ["NodeRestriction"],
-      explainers,
-      console: serveConsole,
+    const host = plane.hosts[plane.index]!;
+    const pki = followApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
+    await controlPlane({ ...cluster, featureGates: plane.featureGates }, pki, client, {
+      group,
+      dataDir: dir.path,
+      listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
+      advertiseAddress: host,
+      candidate: name,
     });
-    await start(api);
-    const transport = (user: string) => api.transport({ name: user, groups: ["system:authenticated"] });
-    const leading = (component: string, make: () => Component) =>
-      new LeaderElected({ name: component, lease: component, candidate: name, transport: transport(`system:${component}`), make });
-    await start(
-      leading(
-        "kube-controller-manager",
-        () =>
-          new ControllerManager({
-            transport: transport("system:kube-controller-manager"),
-            rootCaPem: pki.ca.cert,
-            tokenKeyPem: keys.privateKey,
-            authorityOf: () => pki.ca,
-            clusterCidr: rangesOf(cluster, "podCidr").join(),
-            loadBalancerCidr: cluster.loadBalancers === false ? "" : rangesOf(cluster, "serviceCidr").join(),
-            featureGates: plane.featureGates,
-          }),
-      ),
-    );
-    await start(
-      leading("kube-scheduler", () => new Scheduler({ transport: transport("system:kube-scheduler"), featureGates: plane.featureGates })),
-    );
     await Promise.race([grown, ended]);
     return running;
   } catch (e) {
-    await stopAll();
+    await stop();
     throw e;
   }
-}
-
-/** What leads gives back its Lease first, side by side: where the other planes end, too, it may have to wait in vain. */
-async function stop(components: readonly Component[]): Promise<void> {
-  await Promise.all(components.map((c) => (c instanceof LeaderElected ? c.stop() : undefined)));
-  for (const c of [...components].reverse()) if (!(c instanceof LeaderElected)) await c.stop();
 }

@@ -88,7 +88,7 @@ export class DataDir {
     wanted: Pick<
       ClusterConfig,
       "podCidr" | "serviceCidr" | "ipv6" | "clusterDomain" | "network" | "etcd" | "controlPlanes" | "storageMediaType" | "featureGates"
-    > & { loadBalancers?: boolean },
+    > & { loadBalancers?: boolean; settings?: Partial<ClusterConfig> },
     given: ReadonlySet<string>,
   ): ClusterFile {
     const flags = { podCidr: "pod-cidr", serviceCidr: "service-cidr", clusterDomain: "cluster-domain" } as const;
@@ -119,6 +119,7 @@ export class DataDir {
         ...(storageMediaType ? { storageMediaType } : {}),
         ...(featureGates ? { featureGates } : {}),
         ...(more > 1 ? { controlPlanes: more } : {}),
+        ...wanted.settings,
       };
     }
     if (Buffer.byteLength(this.path) > MAX_PATH)
@@ -151,6 +152,7 @@ export class DataDir {
       ...(storageMediaType ? { storageMediaType } : {}),
       ...(featureGates ? { featureGates } : {}),
       ...(controlPlanes && controlPlanes > 1 ? { controlPlanes } : {}),
+      ...wanted.settings,
     };
     const cluster: ClusterFile = { format: FORMAT, id, ...made, createdAt: new Date().toISOString(), runDir: runDirOf(id) };
     this.write(cluster);

@@ -8,7 +8,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import type { EtcdSettings } from "./up-options.ts";
+import type { ClusterSpec, EtcdSettings } from "./spec.ts";
 
 /** Without it an etcd gets upstream's own form, since upstream's apiserver may use the same etcd one day. */
 const mediaType: Option<StorageMediaType | undefined> = {
@@ -73,7 +73,7 @@ export function etcdTls(etcd: EtcdSettings): TlsClientOptions {
 }
 
 /** How an apiserver of the cluster uses its store. */
-export function storageOptions({ etcd, storageMediaType }: Pick<ClusterFile, "etcd" | "storageMediaType">): {
+export function storageOptions({ etcd, storageMediaType }: Pick<ClusterSpec, "etcd" | "storageMediaType">): {
   storePrefix?: string;
   storageMediaType: StorageMediaType;
 } {

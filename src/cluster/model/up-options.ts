@@ -3,16 +3,7 @@ import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
 import type { NetworkChoice } from "./network-choice.ts";
 import type { Owner } from "./owner.ts";
-
-/** A store that is not the cluster's own. Files are absolute paths. */
-export interface EtcdSettings {
-  servers: string[];
-  caFile?: string;
-  certFile?: string;
-  keyFile?: string;
-  /** Where objects begin in it. */
-  prefix: string;
-}
+import type { ClusterSpec, EtcdSettings } from "./spec.ts";
 
 /** What a user chose for `up`, after every flag was checked. */
 export interface UpOptions {
@@ -47,6 +38,8 @@ export interface UpOptions {
   storageMediaType?: StorageMediaType;
   /** Undefined for those that the cluster has. */
   featureGates?: GivenGates;
+  /** The rows of `specSettings` that were given; the cluster keeps the others. */
+  settings?: Partial<ClusterSpec>;
   /** What -v asks for. */
   verbosity: number;
 }

@@ -1,0 +1,22 @@
+// The keys and certificates that a control plane needs, wherever they are stored.
+import type { KeyPair } from "../../platform/crypto/certificate.ts";
+
+/** The common name by which extension API servers know the API server. */
+export const PROXY_NAME = "front-proxy-client";
+
+export interface RenewedPair {
+  readonly current: KeyPair;
+  onRenewed(use: (pair: KeyPair) => unknown): void;
+}
+
+export interface PlanePki {
+  ca: KeyPair;
+  /** PEM. They sign and verify service account tokens. */
+  serviceAccountKeys: { privateKey: string; publicKey: string };
+  /** Absent for an API server without sockets. */
+  serving?: RenewedPair;
+  /** Absent without real kubelets. */
+  kubeletClient?: RenewedPair;
+  /** For extension API servers. `ca` is a certificate in PEM. */
+  frontProxy?: { ca: string; client: RenewedPair };
+}

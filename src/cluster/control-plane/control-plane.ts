@@ -1,0 +1,105 @@
+// The API server, controllers and scheduler of a ClusterSpec, joined by direct calls.
+// `up`, each high-availability replica and the library all start this one.
+import type { ApiServer, ApiServerOptions } from "../../apiserver/mod.ts";
+import type { Clock } from "../../client/clock.ts";
+import type { StoreClient } from "../../client/etcd.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { serveConsole } from "../../console/mod.ts";
+import type { Component } from "../../platform/component.ts";
+import type { ComponentGroup } from "../../platform/component-group.ts";
+import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
+import { rangesOf } from "../model/dual-stack.ts";
+import { explainers } from "../model/explainers.ts";
+import { type ClusterSpec, isEnabled } from "../model/spec.ts";
+import { storageOptions } from "../model/store-choice.ts";
+import { LeaderElected } from "./leader-elected.ts";
+
+/** Where and how one instance of the control plane runs. */
+export interface Placement {
+  /** Gets the components. The caller stops it, also after a failed start. */
+  group: ComponentGroup;
+  /** Empty for no sockets. */
+  listen: ApiServerOptions["listen"];
+  advertiseAddress?: string | undefined;
+  /** What relative paths in the spec start from. */
+  dataDir?: string;
+  /** This replica's name in leader elections. Without it, the controllers and the scheduler run unconditionally. */
+  candidate?: string;
+  clock?: Clock;
+  /** Runs once the API server serves, before the controllers start. */
+  serving?(api: ApiServer): Promise<void>;
+}
+
+export interface RunningPlane {
+  api: ApiServer;
+  /** The API as this user sees it, without sockets. */
+  transport(user: string, ...groups: string[]): ApiTransport;
+}
+
+/** Resolves when the API server serves, and the controllers and the scheduler run or stand for election. */
+export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<RunningPlane> {
+  const { group, candidate } = place;
+  const api = await group.start(await createApiServer(spec, pki, store, place), ({ address }) => address ?? "");
+  await place.serving?.(api);
+  const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, "system:authenticated"] });
+  const [controllers, scheduler] = await Promise.all([controllersOf(spec, pki, transport, place), schedulerOf(spec, transport, place)]);
+  const elected = (name: string, make: () => Component): Component =>
+    candidate === undefined ? make() : new LeaderElected({ name, lease: name, candidate, transport: transport(`system:${name}`), make });
+  await group.startTogether([elected("kube-controller-manager", controllers), elected("kube-scheduler", scheduler)]);
+  return { api, transport };
+}
+
+/** An API server that is not started yet. It follows the renewals of its certificates. */
+export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<ApiServer> {
+  // Not a static import: a cluster's start would wait for the whole API server before it makes its first key.
+  const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
+  const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys } = pki;
+  const { listen, advertiseAddress, clock } = place;
+  const api = new ApiServer({
+    store,
+    ...storageOptions(spec),
+    featureGates: spec.featureGates,
+    listen,
+    advertiseAddress,
+    tls: { cert: "", key: "", ...serving?.current, clientCa: pki.ca.cert },
+    kubeletClient: kubeletClient && { ...kubeletClient.current, ca: pki.ca.cert },
+    proxyClient: frontProxy?.client.current,
+    requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
+    serviceAccount: {
+      issuer: `https://kubernetes.default.svc.${spec.clusterDomain}`,
+      signingKeyPem: keys.privateKey,
+      publicKeysPem: [keys.publicKey],
+    },
+    serviceCidr: rangesOf(spec, "serviceCidr").join(),
+    enabledAdmission: ["NodeRestriction"],
+    explainers,
+    console: isEnabled(spec, "console") ? serveConsole : undefined,
+    now: clock && (() => clock.now()),
+  });
+  serving?.onRenewed((pair) => api.useCertificate(pair));
+  kubeletClient?.onRenewed((pair) => api.useClientCertificate("kubelet", pair));
+  frontProxy?.client.onRenewed((pair) => api.useClientCertificate("proxy", pair));
+  return api;
+}
+
+type Transports = RunningPlane["transport"];
+
+async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transports, { clock }: Placement): Promise<() => Component> {
+  const { ControllerManager } = await import("../../controllers/mod.ts");
+  return () =>
+    new ControllerManager({
+      transport: transport("system:kube-controller-manager"),
+      rootCaPem: pki.ca.cert,
+      tokenKeyPem: pki.serviceAccountKeys.privateKey,
+      authorityOf: () => pki.ca,
+      clusterCidr: rangesOf(spec, "podCidr").join(),
+      loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
+      featureGates: spec.featureGates,
+      clock,
+    });
+}
+
+async function schedulerOf(spec: ClusterSpec, transport: Transports, { clock }: Placement): Promise<() => Component> {
+  const { Scheduler } = await import("../../scheduler/mod.ts");
+  return () => new Scheduler({ transport: transport("system:kube-scheduler"), featureGates: spec.featureGates, clock });
+}
