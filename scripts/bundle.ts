@@ -2,28 +2,40 @@
 // sooner, as long as no source is newer. npm runs this when it installs the
 // packages of a checkout, and before it packs one.
 //
-// A process keeps the text and the bytecode of each file that it has loaded. So
-// main.js has only what every cluster runs, in one piece, and each part that is
-// loaded when it is asked for is a file of its own. Bun writes bytecode for
-// CommonJS alone, which it doesn't split: it first splits the sources as
-// modules, and then compiles the pieces.
+// A process keeps the text and the bytecode of each file that it has loaded, in
+// memory that it shares with no other. So what the same kinds of processes always
+// run is one file, and each part that is loaded on demand is a file of its own.
+// Bun writes bytecode for CommonJS alone, which it doesn't split: it first splits
+// the sources as modules, and then compiles the pieces.
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { keepParts } from "./earlier-parts.ts";
 
-/** What a cluster always loads: modules below src/ that are imported when they are needed. With one that is missing here, a start only opens more files. */
-const always = [
-  "cmd/{main,up,doctor/preflight}.ts",
-  "cluster/{start,settle}.ts",
-  "{apiserver,controllers,dns,kubelet,provisioner,proxy,runtime,scheduler,store}/mod.ts",
-  "apiserver/sockets.ts",
-  "calico/felix/mod.ts",
-  "controllers/*/{controller,approver,cleaner,signer}.ts",
-  "kubelet/server/server.ts",
-  "network/{bridge,firewall/keeper}.ts",
-  "rpc/{client,server}.ts",
-  "rpc/model/protobuf-wire.ts",
-].map((pattern) => new Bun.Glob(pattern));
+const front = ["cmd/{main,up,doctor/preflight}.ts", "cluster/settle.ts"];
+
+/** What each kind of process always imports dynamically, below src/. If a module is missing here, a start only opens more files. */
+const always: Readonly<Record<string, readonly string[]>> = {
+  // The `up --detach` that waits for the cluster.
+  front,
+  plane: [
+    ...front,
+    "cluster/start.ts",
+    "{apiserver,controllers,scheduler,store}/mod.ts",
+    "apiserver/sockets.ts",
+    "controllers/*/{controller,approver,cleaner,signer}.ts",
+    "network/{bridge,firewall/keeper}.ts",
+  ],
+  node: [
+    "cmd/{main,node}.ts",
+    "{kubelet,provisioner,proxy,runtime}/mod.ts",
+    "calico/felix/mod.ts",
+    "kubelet/server/server.ts",
+    "network/bridge.ts",
+    "rpc/{client,server}.ts",
+    "rpc/model/protobuf-wire.ts",
+  ],
+  dns: ["cmd/{main,addon}.ts", "cluster/dns/program.ts"],
+};
 
 const root = join(import.meta.dirname, "..");
 const src = join(root, "src");
@@ -61,8 +73,8 @@ async function split(folder: string): Promise<ReadonlyMap<string, Piece>> {
   return new Map(Object.entries(metafile!.outputs).map(([path, piece]) => [basename(path), piece as Piece]));
 }
 
-/** The pieces that a cluster always loads. */
-function core(pieces: ReadonlyMap<string, Piece>): ReadonlySet<string> {
+/** The pieces of these modules, and those that they import statically. */
+function piecesOf(pieces: ReadonlyMap<string, Piece>, modules: readonly string[]): ReadonlySet<string> {
   const found = new Set<string>();
   const add = (name: string) => {
     const piece = pieces.get(name);
@@ -70,52 +82,63 @@ function core(pieces: ReadonlyMap<string, Piece>): ReadonlySet<string> {
     found.add(name);
     for (const { path, kind } of piece.imports) if (kind === "import-statement") add(basename(path));
   };
+  const patterns = modules.map((pattern) => new Bun.Glob(pattern));
   for (const [name, { entryPoint = "" }] of pieces) {
     const source = relative(src, resolve(entryPoint));
-    if (always.some((pattern) => pattern.match(source))) add(name);
+    if (patterns.some((pattern) => pattern.match(source))) add(name);
   }
   return found;
 }
 
-/** Compiles the pieces: the core into main.js, every other into a file of its own, which asks main.js for what both use. */
-async function compile(folder: string, pieces: ReadonlyMap<string, Piece>, outdir: string): Promise<void> {
-  const together = core(pieces);
-  const apart = [...pieces.keys()].filter((name) => !together.has(name));
-  const shared = new Set(
-    apart.flatMap((name) => pieces.get(name)!.imports.map(({ path }) => basename(path))).filter((name) => together.has(name)),
-  );
-  const getters = [...shared].map((name) => `"${name}": () => require("./${name}")`);
-  writeFileSync(join(folder, "main.js"), `export { main } from "./start.js";\nexport const shared = { ${getters.join(", ")} };\n`);
+/** The file that each piece goes into. Only main.js has the same name in every build, so a running process never loads a file of a later one. */
+function filesOf(pieces: ReadonlyMap<string, Piece>): ReadonlyMap<string, string> {
+  const kinds = Object.entries(always).map(([kind, modules]) => ({ kind, loads: piecesOf(pieces, modules) }));
+  const build = Bun.hash.crc32([...pieces.keys()].sort().join()).toString(36);
+  const fileOf = (name: string) => {
+    const users = kinds.filter(({ loads }) => loads.has(name)).map(({ kind }) => kind);
+    return users.length === kinds.length ? "main.js" : `${users.join("_") || basename(name, ".js")}_${build}.js`;
+  };
+  return new Map([...pieces.keys()].map((name) => [name, fileOf(name)]));
+}
 
-  const isCore = (path: string) => together.has(basename(path)) || basename(path) === "main.js";
+/** Compiles the pieces into files. A file exports a getter for each of its pieces that another file uses. */
+async function compile(folder: string, pieces: ReadonlyMap<string, Piece>, outdir: string): Promise<void> {
+  const files = filesOf(pieces);
+  const fileOf = (path: string) => files.get(basename(path)) ?? basename(path);
+  const shared = new Set(
+    [...pieces].flatMap(([name, { imports }]) => imports.map(({ path }) => basename(path)).filter((to) => fileOf(to) !== fileOf(name))),
+  );
+  const entries = Map.groupBy(pieces.keys(), fileOf);
+  for (const [file, names] of entries) {
+    const getters = names.filter((name) => shared.has(name)).map((name) => `"${name}": () => require("./${name}")`);
+    const main = file === "main.js" ? 'export { main } from "./start.js";\n' : "";
+    writeFileSync(join(folder, file), `${main}export const shared = { ${getters.join(", ")} };\n`);
+  }
+
   /** Pieces import each other by `import()`, for which CommonJS has `require`. */
-  const required = (text: string, isWithin: (name: string) => boolean) =>
-    text
+  const required = (path: string) =>
+    readFileSync(path, "utf8")
       .replaceAll("import.meta.require", "require")
       .replace(/\bimport\("\.\/(\w+\.js)"\)/g, (all, name) =>
-        isWithin(name) || !pieces.has(name) ? all : `Promise.resolve().then(()=>require("./${name}"))`,
+        !pieces.has(name) || fileOf(name) === fileOf(path) ? all : `Promise.resolve().then(()=>require("./${name}"))`,
       );
   const linked: Bun.BunPlugin = {
     name: "linked",
     setup(build) {
       build.onResolve({ filter: /^\.\/\w+\.js$/ }, ({ path, importer }) => {
-        if (!importer || (isCore(importer) && isCore(path))) return undefined;
-        return isCore(path) ? { path: basename(path), namespace: "shared" } : { path, external: true };
+        if (importer && entries.has(basename(path))) return { path, external: true };
+        return !importer || fileOf(importer) === fileOf(path) ? undefined : { path: basename(path), namespace: "shared" };
       });
-      build.onResolve({ filter: /^main$/ }, () => ({ path: "./main.js", external: true }));
       build.onLoad({ filter: /./, namespace: "shared" }, ({ path }) => ({
         loader: "js",
-        contents: `module.exports = require("main").shared["${path}"]()`,
+        contents: `module.exports = require("./${fileOf(path)}").shared["${path}"]()`,
       }));
-      build.onLoad({ filter: /\.js$/ }, ({ path }) => ({
-        loader: "js",
-        contents: required(readFileSync(path, "utf8"), (name) => isCore(path) && isCore(name)),
-      }));
+      build.onLoad({ filter: /\.js$/ }, ({ path }) => ({ loader: "js", contents: required(path) }));
     },
   };
   await Bun.build({
     ...common,
-    entrypoints: ["main.js", ...apart].map((name) => join(folder, name)),
+    entrypoints: [...entries.keys()].map((file) => join(folder, file)),
     root: folder,
     format: "cjs",
     bytecode: true,
