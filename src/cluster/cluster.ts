@@ -32,7 +32,6 @@ import type { UpOptions } from "./model/up-options.ts";
 import { type RunningNode, startNode } from "./node/node.ts";
 import type { NodeProcesses } from "./node/processes.ts";
 import { type NodeSpec, nodeSpec } from "./node/spec.ts";
-import { unmarkEnding } from "./processes/guard.ts";
 import type { ClusterStatus } from "./processes/status-socket.ts";
 import type { Progress } from "./progress/progress.ts";
 import { SetupStep } from "./setup-step.ts";
@@ -178,7 +177,6 @@ export async function startComponents(wanted: UpOptions, given: ReadonlySet<stri
   const before = dir.read()?.controlPlanes ?? 1;
   const cluster = await withMtu(dir, noteKubeconfig(dir.open(wanted, given), wanted.kubeconfig), wanted, given);
   const options = { ...wanted, nodes: nodesWanted(wanted, cluster, given), controlPlanes: cluster.controlPlanes ?? 1 };
-  unmarkEnding(cluster);
   const several = options.controlPlanes > 1;
   if (options.controlPlanes > before && !cluster.etcd) {
     const [{ markGrowing }, { planeDir }] = await Promise.all([

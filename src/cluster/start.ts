@@ -16,6 +16,7 @@ import { DataDir, isRunning } from "./model/data-dir.ts";
 import { Access, share } from "./model/owner.ts";
 import type { UpOptions } from "./model/up-options.ts";
 import { type ClusterStatus, controlSocket, serveControl } from "./processes/status-socket.ts";
+import { restartProblems, restartsOf } from "./processes/supervisor.ts";
 import type { Progress, StepEvent } from "./progress/progress.ts";
 import { StartMonitor } from "./progress/start-monitor.ts";
 
@@ -46,7 +47,7 @@ function lockStart(dir: DataDir, cluster: ClusterFile): Disposable {
 }
 
 /** What `status` shows during the start. */
-function startingStatus({ id, server = "" }: ClusterFile, steps: readonly StepEvent[]): ClusterStatus {
+function startingStatus({ id, runDir, server = "" }: ClusterFile, steps: readonly StepEvent[]): ClusterStatus {
   const components = steps.map(({ name, state, note }) => ({
     name,
     node: "",
@@ -57,7 +58,7 @@ function startingStatus({ id, server = "" }: ClusterFile, steps: readonly StepEv
     pid: process.pid,
     memory: process.memoryUsage.rss(),
   }));
-  return { id, ready: false, starting: true, server, components, nodes: [] };
+  return { id, ready: false, starting: true, server, components, nodes: [], problems: restartProblems({ runDir }) };
 }
 
 /** Serves `status` from the beginning, and reports slow steps. */
@@ -106,7 +107,7 @@ export async function startCluster(
   const dir = new DataDir(options.dataDir);
   using _ = lockStart(dir, dir.open(options, given));
   const before = dir.read()!;
-  const keepsPods = hasSurvivors(before);
+  const keepsPods = hasSurvivors(before) || restartsOf(before) > 0;
   const unit = options.controlPlaneOnly ? undefined : stopAtShutdown(before, dir.path);
   try {
     return await startMonitored(before, progress, interrupt, (monitor) => startComponents(options, given, monitor).finally(() => unit));

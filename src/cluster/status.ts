@@ -11,6 +11,7 @@ import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { type Problem, problem } from "./model/problems.ts";
 import { type ClusterStatus, type ComponentStatus, componentRows, type NodeStatus } from "./processes/status-socket.ts";
+import { restartProblems } from "./processes/supervisor.ts";
 
 export interface StatusSources {
   dir: DataDir;
@@ -68,27 +69,40 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources, com
   ];
 }
 
+/** The rows of components in their order; one that stands for other processes has theirs. */
+async function rowsOf(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
+  await Promise.all(components.map((c) => c.refresh?.()));
+  return (await Promise.all(components.map((c) => c.rows?.() ?? componentRows([c], node)))).flat();
+}
+
 const componentProblem = ({ name, node, message }: ComponentStatus): Problem =>
   problem("ComponentUnhealthy", node ? `${name} on ${node}` : name, message);
 
 /** `ready` is about components and nodes; `examineRunning` adds the problems to it. */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
-  const [{ nodes, problems }, further] = await Promise.all([
+  const [{ nodes, problems }, ...rows] = await Promise.all([
     // With several control planes these are HTTPS requests, which fail for the very problems that have to be reported.
     examineNodes(s.api).catch((error: Error) => ({
       nodes: undefined,
       problems: [problem("ComponentUnhealthy", "kube-apiserver", `nodes and pods can't be listed: ${error.message}`)],
     })),
+    rowsOf(s.controlPlane, ""),
+    s.node ? rowsOf(s.node.components, s.node.name) : [],
     s.further(),
-    ...s.controlPlane.map((c) => c.refresh?.()),
   ]);
-  const components = [...componentRows(s.controlPlane, ""), ...(s.node ? componentRows(s.node.components, s.node.name) : []), ...further];
+  const components = rows.flat();
   return {
     id: s.cluster.id,
     ready: components.every((c) => c.healthy) && (nodes?.every((n) => n.ready) ?? false),
     server: s.server,
     components,
     nodes: nodes ?? [],
-    problems: [...fileProblems(s, components), ...components.filter((c) => !c.healthy).map(componentProblem), ...problems],
+    problems: [
+      ...fileProblems(s, components),
+      ...components.filter((c) => !c.healthy).map(componentProblem),
+      ...components.flatMap(({ crashLoop }) => (crashLoop ? [problem("CrashLoop", crashLoop)] : [])),
+      ...restartProblems(s.cluster),
+      ...problems,
+    ],
   };
 }

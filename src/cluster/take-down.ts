@@ -2,7 +2,6 @@
 // the kernel, so that it makes no difference whether kubun still runs, crashed,
 // or had only half started; a second call finds nothing to do.
 
-import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { removeTree } from "../platform/remove-tree.ts";
@@ -11,39 +10,20 @@ import { restoreMachine } from "./machine/machine.ts";
 import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
 import { removeShutdownUnit } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
-import { type DataDir, isRunning, processStartTime } from "./model/data-dir.ts";
+import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
 import { cgroupRootOf, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { type Ending, endPrograms } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
-import { markEnding } from "./processes/guard.ts";
 import { endGroup } from "./processes/process-group.ts";
-
-const GRACE = 15_000;
-
-async function endProcess(cluster: ClusterFile): Promise<void> {
-  if (!isRunning(cluster)) return;
-  const { pid, startTime } = cluster;
-  const there = () => processStartTime(pid) === startTime;
-  process.kill(pid, "SIGTERM");
-  const deadline = Date.now() + GRACE;
-  while (there() && Date.now() < deadline) await delay(10);
-  if (there()) process.kill(pid, "SIGKILL");
-  while (there()) await delay(10);
-}
+import { endMainProcess } from "./processes/supervisor.ts";
 
 /** Returns false where there is no cluster. */
 export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boolean> {
   const cluster = dir.read();
   if (!cluster) return false;
-  markEnding(cluster);
-  if (cluster.pid !== process.pid) await endProcess(cluster);
-  if ((cluster.controlPlanes ?? 1) > 1) {
-    await endGroup(dir, "balancer");
-    // It may have started one in this moment.
-    const now = dir.read();
-    if (now && now.pid !== cluster.pid && now.pid !== process.pid) await endProcess(now);
-  }
+  await endMainProcess(dir, cluster);
+  await Promise.all([endGroup(dir, "addon"), endGroup(dir, "balancer"), endGroup(dir, "node")]);
   const homes = nodeHomes(dir, cluster);
   // Programs in pods may need the network to end well.
   if (process.getuid?.() === 0) await (await import("./hosts/hosts.ts")).heal(cluster);
@@ -53,7 +33,6 @@ export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boole
     if (homes.length < 2) await (await import("./hosts/namespaces.ts")).removeHosts(cluster.id);
   }
   if (process.getuid?.() === 0 && homes.length > 0) {
-    if (homes.length > 1) await endGroup(dir, "node");
     await endPrograms(homes, cluster, ending);
     for (const home of homes) await removeContainers(home, cluster);
     if (homes.length > 1 || cluster.network) await (await import("./hosts/namespaces.ts")).removeHosts(cluster.id);

@@ -3,7 +3,6 @@
 import { readFileSync } from "node:fs";
 import { Balancer } from "../cluster/control-plane/balancer.ts";
 import { type BalancerFile, balancerFile, balancerRunDir } from "../cluster/control-plane/balancer-process.ts";
-import { guard } from "../cluster/processes/guard.ts";
 import { processesOf } from "../cluster/processes/process-group.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
 import { trusting } from "../platform/crypto/trust.ts";
@@ -16,7 +15,7 @@ export default partCommand({
   summary: "Runs the load balancer of a high-availability control plane (used by up --control-planes)",
   index: [0, "index of the load balancer; always 0", [0, 0]],
   async start({ dir, cluster }) {
-    const { listen, backends, restart } = JSON.parse(readFileSync(balancerFile(cluster), "utf8")) as BalancerFile;
+    const { listen, backends } = JSON.parse(readFileSync(balancerFile(cluster), "utf8")) as BalancerFile;
     const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
     const balancer = new Balancer({
       listen,
@@ -31,14 +30,11 @@ export default partCommand({
     });
     await balancer.start();
     const control = serveControl(balancerRunDir(cluster), () => componentRows([balancer], ""));
-    const stop = new AbortController();
-    const guarding = restart && guard(dir, restart, stop.signal);
     return {
       server: balancer.address,
       async stop() {
-        stop.abort();
         control.stop();
-        await Promise.all([balancer.stop(), guarding]);
+        await balancer.stop();
       },
     };
   },

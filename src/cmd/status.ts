@@ -5,6 +5,7 @@ import { noClusterIn } from "../cluster/machine/neighbours.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, problem } from "../cluster/model/problems.ts";
 import type { ClusterStatus } from "../cluster/processes/status-socket.ts";
+import { isRestarting, restartProblems } from "../cluster/processes/supervisor.ts";
 import { rowTitle } from "./model/component-names.ts";
 import { consoleLine } from "./model/console-line.ts";
 import { command } from "./model/flags.ts";
@@ -60,6 +61,12 @@ export default command({
       return 1;
     };
     if (!cluster) return unavailable(noClusterIn(dir.path), []);
+    if (!isRunning(cluster) && isRestarting(cluster))
+      return unavailable(`the cluster in ${dir.path} is not ready`, [
+        problem("Restarting", String(cluster.pid)),
+        ...restartProblems(cluster),
+        ...examineFiles(dir, cluster),
+      ]);
     if (!isRunning(cluster))
       return unavailable(`the cluster in ${dir.path} is not running; 'kubun up' starts it`, examineFiles(dir, cluster));
     const status = await examineRunning(dir, cluster);

@@ -197,6 +197,12 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./node.ts")).default,
       },
       {
+        name: "addon",
+        isLarge: true,
+        summary: "Runs an add-on of a cluster, such as DNS (used by up)",
+        load: async () => (await import("./addon.ts")).default,
+      },
+      {
         name: "balancer",
         summary: "Runs the control plane's load balancer (used by up --control-planes)",
         load: async () => (await import("./balancer.ts")).default,

@@ -1,4 +1,4 @@
-// `kubun up`: a whole cluster in one process, in the foreground or detached.
+// `kubun up`: a whole cluster, in the foreground or detached.
 
 import { spawn } from "node:child_process";
 import { closeSync, writeSync } from "node:fs";
@@ -20,8 +20,8 @@ import { checkChanges, givenSettings } from "../cluster/model/setting-changes.ts
 import { specSettings } from "../cluster/model/spec.ts";
 import { etcdFlags, etcdSettings } from "../cluster/model/store-choice.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
-import { markEnding } from "../cluster/processes/guard.ts";
 import { fetchStatus } from "../cluster/processes/status-socket.ts";
+import { cancelRestart, isRestarting, supervise } from "../cluster/processes/supervisor.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "../cluster/progress/progress.ts";
 import { notify } from "../platform/linux/systemd.ts";
@@ -222,7 +222,7 @@ async function detach(options: UpOptions): Promise<number> {
       for (const line of lines) {
         const message = JSON.parse(line) as DetachedMessage;
         if (message.type === "step") checklist.step(message.step);
-        else done(message);
+        else if (message.type !== "problem") done(message);
       }
     });
     child.on("exit", () => done(undefined));
@@ -273,11 +273,13 @@ async function foreground(options: UpOptions, given: ReadonlySet<string>, progre
     throw inWords(error, options.dataDir);
   });
   if (progress instanceof Checklist) progress.close();
+  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir }) : undefined;
   if (running) {
     keepRotatingLogs(dir);
     announce(running.server, options, progress);
   }
   const signal = await stop;
+  supervised?.[Symbol.dispose]();
   await running?.stop();
   // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
@@ -330,7 +332,6 @@ export default command({
     if (values["detached-child"]) {
       const progress = new DetachedProgress();
       try {
-        options.restart = { command: selfCommand(...process.argv.slice(2)), cwd: process.cwd() };
         await foreground(options, said, progress);
         // Its output went to a process that is long gone, so there is nothing to flush.
         process.exit(0);
@@ -341,7 +342,7 @@ export default command({
     }
     checkRuntimeAndUser(options);
     checkMayChange(stored);
-    const runs = isRunning(stored) && (await answers(stored));
+    const runs = isRunning(stored) && !isRestarting(stored) && (await answers(stored));
     if (stored) checkChanges(specSettings, settings, stored, runs, dir.path);
     if (runs) {
       checkRunning(options, stored, said, dir.path);
@@ -359,11 +360,10 @@ export default command({
     // Before anything is made that would bind the data dir to it.
     const etcd = options.etcd ?? stored?.etcd;
     if (etcd) await (await import("../cluster/control-plane/external-etcd.ts")).lookAt(etcd);
+    if (stored) await cancelRestart(dir, stored);
     const { settle } = await import("../cluster/settle.ts");
     for (const note of settle(options, dir, said)) process.stdout.write(`${note}\n`);
     if (node?.overlay) (await import("../cluster/machine/runtime-fs.ts")).enableRuntimeFs(dir);
-    // What is about to be started here, nobody else starts.
-    if (stored) markEnding(stored);
     if (values.detach) return detach(options);
     const log = dir.openLog("kubun.log");
     setLogWriter((line) => {

@@ -15,6 +15,26 @@ export interface Component {
   readonly elsewhere?: string;
   /** Looks anew, where notReady tells what the last look found. */
   refresh?(): Promise<void>;
+  /** Set for one that stands for other processes: their components, which `status` shows in its place. */
+  rows?(): Promise<ComponentStatus[]>;
   /** Ends it cleanly. Containers keep running. Idempotent. */
   stop(): Promise<void>;
+}
+
+/** A row of `status`. */
+export interface ComponentStatus {
+  name: string;
+  /** The node that it serves; "" for the control plane. */
+  node: string;
+  healthy: boolean;
+  /** Why not, in words. */
+  message: string;
+  version: string;
+  address: string;
+  /** 0 where it runs elsewhere, or not at all. */
+  pid: number;
+  /** Resident bytes of the process it runs in. */
+  memory: number;
+  /** On the first component of a process that keeps exiting: how often, and why. */
+  crashLoop?: string;
 }

@@ -87,6 +87,11 @@ export class Renewal {
     return this.#add(new Certificate(pki.certFile(name), () => pki.stored(name)));
   }
 
+  /** A certificate that another process issues, for one that has no access to the CA. */
+  followFiles(path: string, read: () => KeyPair): Certificate {
+    return this.#add(new Certificate(path, read));
+  }
+
   /** Renews those that are due. */
   async check(): Promise<void> {
     this.#checking ??= Promise.all(this.certificates.map((c) => c.check())).finally(() => {

@@ -1,5 +1,4 @@
-// The process in front of several apiservers: `kubun balancer`, which `up` keeps,
-// and which keeps a detached `up`.
+// The process in front of several apiservers: `kubun balancer`, which `up` keeps.
 import { createServer } from "node:net";
 import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
@@ -14,8 +13,6 @@ import { inUse } from "./single.ts";
 export interface BalancerFile {
   listen: { host: string; port: number };
   backends: Backend[];
-  /** How `up` is started again when it was killed. */
-  restart?: UpOptions["restart"];
 }
 
 export const balancerFile = (cluster: Pick<ClusterFile, "runDir">) => join(cluster.runDir, "balancer.json");
@@ -35,7 +32,7 @@ async function freePort(host: string, port: number): Promise<number> {
 
 export class BalancerProcess implements Component {
   readonly name = "balancer";
-  readonly #options: Pick<UpOptions, "port" | "controlPlaneOnly" | "restart">;
+  readonly #options: Pick<UpOptions, "port" | "controlPlaneOnly">;
   readonly #hosts: readonly { name: string; host: string }[];
   readonly group: ProcessGroup;
   #port: number;
@@ -68,12 +65,11 @@ export class BalancerProcess implements Component {
   }
 
   #file(): BalancerFile {
-    const { controlPlaneOnly, restart } = this.#options;
+    const { controlPlaneOnly } = this.#options;
     const port = this.#port;
     return {
       listen: { host: controlPlaneOnly ? "127.0.0.1" : "0.0.0.0", port },
       backends: this.#hosts.map(({ name, host }) => ({ name, host, port })),
-      ...(restart ? { restart } : {}),
     };
   }
 

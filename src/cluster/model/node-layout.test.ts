@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
-import { restartDelay } from "../processes/process-group.ts";
+import { restartDelay } from "../processes/back-off.ts";
 import { DataDir } from "./data-dir.ts";
 import { nodeHomes, nodeName, podCidrOf } from "./node-layout.ts";
 

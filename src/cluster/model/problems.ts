@@ -26,6 +26,16 @@ export const problemKinds = {
     message: (name, why) => `${name} is not healthy: ${why}`,
     remedy: () => "see 'kubun logs'",
   },
+  Restarting: {
+    severity: "error",
+    message: (pid) => `process ${pid} of the cluster has exited, and is being restarted`,
+    remedy: () => "wait a moment; 'kubun logs' shows why it exited",
+  },
+  CrashLoop: {
+    severity: "warning",
+    message: (what) => `a process is in a crash loop: ${what}`,
+    remedy: () => "see 'kubun logs'; it is restarted with a delay of up to 30 s",
+  },
   KubeconfigUnusable: {
     severity: "error",
     message: (file, why) => `a request with the kubeconfig ${file} failed: ${why}`,

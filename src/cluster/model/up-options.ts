@@ -32,8 +32,6 @@ export interface UpOptions {
   controlPlanes: number;
   /** Undefined for a store of the cluster's own. */
   etcd?: EtcdSettings;
-  /** How this very `up` is started again, where nobody watches it. */
-  restart?: { command: string[]; cwd: string };
   /** Undefined for what is best there. */
   storageMediaType?: StorageMediaType;
   /** Undefined for those that the cluster has. */

@@ -1,25 +1,26 @@
 // Processes of a cluster beside the main one: each is started again when it
 // ends, and found after a crash by its command line.
 import { spawn } from "node:child_process";
-import { closeSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { closeSync, existsSync, mkdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
-import type { Readable } from "node:stream";
+import type { Readable, Writable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
+import { UsageError } from "../../api/options/usage-error.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
-import { alive, identify, type ProcessId, signal } from "../../platform/process.ts";
+import { alive, identify, type ProcessId } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { codeOnDisk } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import type { DetachedMessage } from "../progress/progress.ts";
+import type { DetachedMessage, Progress } from "../progress/progress.ts";
+import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
+import { endProcesses, findProcesses } from "./find.ts";
 import { type ComponentStatus, fetchComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
 /** Milliseconds that a process has to end by itself. */
 const GRACE = 10_000;
-/** Milliseconds after which a process that ended counts as one that had worked. */
-export const SETTLED = 30_000;
 /** How often in a row one is started that a silent store had end. */
 const TRIES = 5;
 /** Milliseconds that the output of a process may take to come after its end. */
@@ -29,13 +30,10 @@ const ADOPT_TIMEOUT = 10_000;
 /** Milliseconds between two looks at a process that is not a child. */
 const FOLLOW = 100;
 
-/** Milliseconds before a process is started again, the n-th time in a row. */
-export const restartDelay = (failures: number): number => Math.min(100 * 2 ** failures, 30_000);
-
 const DATA_DIR = "--data-dir=";
 
 /** The commands that run such processes: `kubun node --data-dir=… --index=…`. */
-export type GroupCommand = "node" | "control-plane" | "balancer";
+export type GroupCommand = "node" | "control-plane" | "balancer" | "addon" | `addon ${string}`;
 
 /** What a process is told, and where it reads that. */
 export interface Settings {
@@ -75,16 +73,26 @@ interface Child {
   since: number;
   /** Settles once it serves, or ended before. */
   serving: PromiseWithResolvers<void>;
+  isReady?: boolean;
   /** Why it could not start, as it says itself. */
-  failure?: string;
-  /** Another start may do, and whoever waits for it waits on. */
-  again?: boolean;
+  failure?: Extract<DetachedMessage, { type: "failed" }>;
+  /** Set while it is preloaded: the pipe on which it waits for its start. */
+  held?: Writable | undefined;
+  /** Gets the steps of its start. */
+  progress?: Progress | undefined;
+}
+
+/** The exits of one process since it last ran for long. */
+interface Exits {
+  count: number;
+  why: string;
 }
 
 export class ProcessGroup {
   readonly #options: ProcessGroupOptions;
   readonly #children = new Map<number, Child>();
-  readonly #failures = new Map<number, number>();
+  readonly #exits = new Map<number, Exits>();
+  readonly #lastRows = new Map<number, ComponentStatus[]>();
   /** What those wait for whose process is started again. */
   readonly #awaited = new Map<number, PromiseWithResolvers<void>>();
   readonly #restarts = new Map<number, ReturnType<typeof setTimeout>>();
@@ -94,9 +102,35 @@ export class ProcessGroup {
     this.#options = options;
   }
 
+  /**
+   * Lets a process load its code while its settings are not known yet; it does nothing
+   * else until `start`. Does nothing if there is a process that may be adopted.
+   */
+  preload(index: number): void {
+    if (this.#found(index).length === 0) this.#spawn(index, true);
+  }
+
   /** Starts one that was not adopted; resolves once it serves, rejects when it can't. */
-  start(index: number): Promise<void> {
-    return (this.#children.get(index) ?? this.#spawn(index)).serving.promise;
+  async start(index: number, progress?: Progress): Promise<void> {
+    const child = this.#children.get(index) ?? this.#spawn(index);
+    if (child.held) {
+      this.#configure(index);
+      child.held.end("\n");
+      child.held = undefined;
+    }
+    child.progress = progress;
+    await child.serving.promise;
+  }
+
+  /** The components of a process as it last reported them. */
+  lastRows(index: number): readonly ComponentStatus[] {
+    return this.#lastRows.get(index) ?? [];
+  }
+
+  #found(index: number): ProcessId[] {
+    const { dir, command, runDir } = this.#options;
+    if (!existsSync(runDir(index))) return [];
+    return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
   }
 
   /** What the process of an index is told now, and the code that it would run. */
@@ -111,21 +145,22 @@ export class ProcessGroup {
    * code that lies here, was told the same and answers; ends it otherwise.
    */
   async adopt(index: number): Promise<boolean> {
-    const { dir, command, runDir } = this.#options;
-    const found = processesOf(dir, command).filter((p) => p.index === index);
+    if (this.#children.has(index)) return false;
+    const found = this.#found(index);
     const [first] = found;
     if (!first) return false;
     const { file, text } = this.#settings(index);
     const same = existsSync(file) && readFileSync(file, "utf8") === text;
-    const rows = same && found.length === 1 ? await fetchComponents(runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
-    if (!rows.some((row) => row.pid === first.process.pid)) {
-      await endProcesses(found.map((p) => p.process));
+    const rows = same && found.length === 1 ? await fetchComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
+    if (!rows.some((row) => row.pid === first.pid)) {
+      await endProcesses(found, GRACE);
       return false;
     }
-    const child: Child = { process: first.process, since: performance.now(), serving: Promise.withResolvers() };
+    const child: Child = { process: first, since: performance.now(), serving: Promise.withResolvers(), isReady: true };
     child.serving.resolve();
     this.#children.set(index, child);
-    void this.#follow(index, child, first.process);
+    this.#lastRows.set(index, rows);
+    void this.#follow(index, child, first);
     return true;
   }
 
@@ -143,46 +178,74 @@ export class ProcessGroup {
 
   /** Components of every process, or what keeps one from telling. */
   async components(of = this.#options.indexes): Promise<ComponentStatus[]> {
-    const { command, name, runDir } = this.#options;
     const rows = await Promise.all(
       of.map(async (index) => {
-        const node = name(index);
-        try {
-          return (await fetchComponents(runDir(index))).map((row) => ({ ...row, node }));
-        } catch (e) {
-          const pid = this.#children.get(index)?.process?.pid;
-          const message = pid ? `does not answer: ${(e as Error).message}` : "restarting";
-          return [{ name: command, node, healthy: false, message, version: "", address: "", pid: pid ?? 0, memory: 0 }];
-        }
+        const node = this.#options.name(index);
+        const [first, ...rest] = (await this.#rows(index)).map((row) => ({ ...row, node }));
+        const crashLoop = this.#crashLoop(index);
+        return first ? [{ ...first, ...(crashLoop ? { crashLoop } : {}) }, ...rest] : [];
       }),
     );
     return rows.flat();
+  }
+
+  async #rows(index: number): Promise<ComponentStatus[]> {
+    const { command, runDir } = this.#options;
+    try {
+      const rows = await fetchComponents(runDir(index));
+      this.#lastRows.set(index, rows);
+      return rows;
+    } catch (e) {
+      const child = this.#children.get(index);
+      const message = child?.isReady ? `does not answer: ${(e as Error).message}` : "restarting";
+      const known = this.#lastRows.get(index) ?? [{ name: command, node: "", version: "", address: "" }];
+      return known.map((row) => ({ ...row, healthy: false, message, pid: child?.process?.pid ?? 0, memory: 0 }));
+    }
+  }
+
+  #title(index: number): string {
+    return `${this.#options.command} ${this.#options.name(index)}`.trim();
+  }
+
+  #crashLoop(index: number): string | undefined {
+    const { count = 0, why } = this.#exits.get(index) ?? {};
+    const child = this.#children.get(index);
+    if (count < CRASH_LOOP || (child && performance.now() - child.since > SETTLED)) return undefined;
+    return `${this.#title(index)} exited ${count} times in a row; the last time: ${why}`;
   }
 
   async stop(): Promise<void> {
     this.#stopping = true;
     for (const timer of this.#restarts.values()) clearTimeout(timer);
     for (const { reject } of this.#awaited.values()) reject(new Error("stopped before it was ready"));
-    await endProcesses([...this.#children.values()].flatMap((c) => c.process ?? []));
+    const children = [...this.#children.values()];
+    for (const { held } of children) held?.end();
+    const processes = children.flatMap((c) => c.process ?? []);
+    await endProcesses(processes, GRACE);
   }
 
-  #spawn(index: number): Child {
-    const { dir, command, name, inside, runDir, logFile, verbosity, prepare } = this.#options;
+  #configure(index: number): void {
+    const { runDir, prepare } = this.#options;
     mkdirSync(runDir(index), { recursive: true, mode: 0o711 });
     const settings = this.#settings(index);
     writeAtomic(settings.file, settings.text, 0o600);
     prepare(index);
+  }
+
+  #spawn(index: number, preload = false): Child {
+    const { dir, command, inside, logFile, verbosity } = this.#options;
+    if (!preload) this.#configure(index);
     const file = dir.file(logFile(index));
     const output = dir.openLog(basename(file));
-    const [program, ...args] = [
-      ...inside(index),
-      ...selfCommand(command, `${DATA_DIR}${dir.path}`, `--index=${index}`, `--v=${verbosity}`),
-    ];
-    const process = spawn(program!, args, { stdio: ["ignore", "pipe", output], detached: true });
+    const flags = [`${DATA_DIR}${dir.path}`, `--index=${index}`, `--v=${verbosity}`, ...(preload ? ["--preload"] : [])];
+    const [program, ...args] = [...inside(index), ...selfCommand(...command.split(" "), ...flags)];
+    const process = spawn(program!, args, { cwd: "/", stdio: [preload ? "pipe" : "ignore", "pipe", output], detached: true });
     const child: Child = {
       process: process.pid === undefined ? undefined : identify(process.pid),
       since: performance.now(),
       serving: this.#awaited.get(index) ?? Promise.withResolvers(),
+      // A write fails only if it has exited, which is handled below.
+      held: process.stdin?.on("error", () => {}),
     };
     this.#awaited.delete(index);
     closeSync(output);
@@ -190,31 +253,45 @@ export class ProcessGroup {
     child.serving.promise.catch(() => {});
     this.#children.set(index, child);
     const ended = (why: string) => {
-      if (child.again && !this.#stopping && (this.#failures.get(index) ?? 0) < TRIES) this.#awaited.set(index, child.serving);
-      else child.serving.reject(new Error(`${[command, name(index)].join(" ").trim()} could not start: ${why} (log: ${file})`));
+      const { again, usage } = child.failure ?? {};
+      if (again && !this.#stopping && (this.#exits.get(index)?.count ?? 0) < TRIES) this.#awaited.set(index, child.serving);
+      else child.serving.reject(new (usage ? UsageError : Error)(`${this.#title(index)} could not start: ${why} (log: ${file})`));
       this.#ended(index, child, why);
     };
     // It has no output where it could not even be started.
     process.on("error", (error) => ended(error.message));
-    const told = process.stdout ? readMessages(process.stdout, child) : undefined;
+    const told = process.stdout ? readMessages(process.stdout, (message) => this.#heard(index, child, message)) : undefined;
     process.on("exit", async (code, signal) => {
       // Its last words may come after its end, and somebody else may hold its output open.
       await Promise.race([told, delay(LAST_WORDS)]);
-      ended(child.failure ?? `exited with ${signal ?? `exit code ${code}`}`);
+      ended(child.failure?.message ?? `exited with ${signal ?? `exit code ${code}`}`);
     });
     return child;
+  }
+
+  #heard(index: number, child: Child, message: DetachedMessage): void {
+    if (message.type === "step") child.progress?.step(message.step);
+    else if (message.type === "problem") child.progress?.problem(message.text);
+    else if (message.type === "failed") child.failure = message;
+    else if (message.type === "ready") {
+      if (message.rows) this.#lastRows.set(index, message.rows);
+      child.isReady = true;
+      child.progress = undefined;
+      child.serving.resolve();
+    }
   }
 
   #ended(index: number, child: Child, why: string): void {
     if (this.#children.get(index) !== child) return;
     this.#children.delete(index);
-    this.#startAgain(index, child.since, why);
+    // `start` replaces one that was only preloaded.
+    if (!child.held) this.#startAgain(index, child.since, why);
   }
 
   #startAgain(index: number, since: number, why: string): void {
     if (this.#stopping) return;
-    const failures = performance.now() - since > SETTLED ? 0 : (this.#failures.get(index) ?? 0);
-    this.#failures.set(index, failures + 1);
+    const failures = performance.now() - since > SETTLED ? 0 : (this.#exits.get(index)?.count ?? 0);
+    this.#exits.set(index, { count: failures + 1, why });
     const delay = restartDelay(failures);
     const { command, name } = this.#options;
     log.warn("A cluster process exited; restarting it", { command, name: name(index), why, milliseconds: delay });
@@ -253,51 +330,32 @@ function messageIn(line: string): DetachedMessage | undefined {
 }
 
 /** Follows what a process tells while it starts; resolves with the end of its output. */
-function readMessages(output: Readable, child: Child): Promise<void> {
+function readMessages(output: Readable, heard: (message: DetachedMessage) => void): Promise<void> {
   let buffered = "";
   output.on("data", (chunk: Buffer) => {
     const lines = (buffered + chunk).split("\n");
     buffered = lines.pop()!;
     for (const line of lines) {
       const message = messageIn(line);
-      if (message?.type === "ready") child.serving.resolve();
-      else if (message?.type === "failed") Object.assign(child, { failure: message.message, again: message.again });
+      if (message) heard(message);
     }
   });
   return new Promise((resolve) => output.once("close", resolve));
 }
 
-/** Processes of a cluster, whoever started them, by their command lines. */
+/** The command "addon" finds every add-on. */
 export function processesOf(dir: DataDir, command: GroupCommand): { process: ProcessId; index: number }[] {
-  return readdirSync("/proc").flatMap((pid) => {
-    if (!/^\d+$/.test(pid)) return [];
-    try {
-      const args = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0");
-      const at = args.findIndex((arg) => arg.startsWith(DATA_DIR));
-      if (at < 1 || args[at - 1] !== command || !isSamePath(args[at]!.slice(DATA_DIR.length), dir.path)) return [];
-      const index = /^--index=(\d+)$/.exec(args[at + 1] ?? "")?.[1];
-      const process = identify(Number(pid));
-      return index && process ? [{ process, index: Number(index) }] : [];
-    } catch (e) {
-      // It ended meanwhile.
-      if (["ENOENT", "ESRCH"].includes((e as NodeJS.ErrnoException).code ?? "")) return [];
-      throw e;
-    }
+  return findProcesses((args) => {
+    const at = args.findIndex((arg) => arg.startsWith(DATA_DIR));
+    const words = args[at - 2] === "addon" ? ["addon", `addon ${args[at - 1]}`] : [args[at - 1]];
+    if (at < 1 || !words.includes(command) || !isSamePath(args[at]!.slice(DATA_DIR.length), dir.path)) return undefined;
+    const index = /^--index=(\d+)$/.exec(args[at + 1] ?? "")?.[1];
+    return index ? { index: Number(index) } : undefined;
   });
 }
 
-async function endProcesses(list: readonly ProcessId[]): Promise<void> {
-  for (const process of list) {
-    signal(process, "SIGTERM");
-    // One that was stopped hears of its end only when it goes on.
-    signal(process, "SIGCONT");
-  }
-  const deadline = performance.now() + GRACE;
-  while (list.some(alive) && performance.now() < deadline) await delay(10);
-  for (const process of list) signal(process, "SIGKILL");
-  while (list.some(alive)) await delay(10);
-}
-
 /** Ends such processes of a cluster whose main process is gone: all, or those from index `from` on. */
-export const endGroup = (dir: DataDir, command: GroupCommand, from = 0): Promise<void> =>
-  endProcesses(processesOf(dir, command).flatMap(({ process, index }) => (index >= from ? [process] : [])));
+export function endGroup(dir: DataDir, command: GroupCommand, from = 0): Promise<void> {
+  const processes = processesOf(dir, command).flatMap(({ process, index }) => (index >= from ? [process] : []));
+  return endProcesses(processes, GRACE);
+}

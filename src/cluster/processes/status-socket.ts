@@ -2,26 +2,13 @@
 // further nodes: HTTP on a unix socket in the run directory.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import type { Component } from "../../platform/component.ts";
+import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { VERSION } from "../../platform/version.ts";
 import type { Problem } from "../model/problems.ts";
 
-export interface ComponentStatus {
-  name: string;
-  /** The node that it serves; "" for the control plane. */
-  node: string;
-  healthy: boolean;
-  /** Why not, in words. */
-  message: string;
-  version: string;
-  address: string;
-  /** 0 where it runs elsewhere, or not at all. */
-  pid: number;
-  /** Resident bytes of the process it runs in. */
-  memory: number;
-}
+export type { ComponentStatus };
 
 export interface NodeStatus {
   name: string;
@@ -40,7 +27,7 @@ export interface ClusterStatus {
   server: string;
   components: ComponentStatus[];
   nodes: NodeStatus[];
-  /** Absent during the start, and from a cluster that an earlier version runs. */
+  /** Absent from a cluster that an earlier version runs. */
   problems?: Problem[];
 }
 

@@ -1,6 +1,8 @@
 // Who is told how the start goes: a checklist on the screen, or the process
 // that waits in front of a detached one.
 
+import type { ComponentStatus } from "../../platform/component.ts";
+
 export interface StepEvent {
   name: string;
   /** "waiting" is a step that still runs after a long time; its note says why. */
@@ -12,6 +14,9 @@ export interface StepEvent {
 
 export abstract class Progress {
   abstract step(event: StepEvent): void;
+
+  /** Takes a warning or an error from the log, which may explain a slow step. */
+  problem(_text: string): void {}
 
   /** Runs a step and tells how it goes; `note` of its result stands behind its name. */
   async run<T>(name: string, work: () => Promise<T>, note?: (result: T) => string): Promise<T> {
@@ -31,11 +36,18 @@ export abstract class Progress {
 /** What a detached `up` tells the one that waits for it, a JSON line each. */
 export type DetachedMessage =
   | { type: "step"; step: StepEvent }
-  | { type: "ready"; server: string; kubeconfig: string }
+  | { type: "problem"; text: string }
+  | { type: "ready"; server: string; kubeconfig: string; rows?: ComponentStatus[] | undefined }
   /** `again`: what it waited for may come yet, so that another start may do. */
   | { type: "failed"; message: string; usage: boolean; again?: boolean };
 
 export class DetachedProgress extends Progress {
+  constructor() {
+    super();
+    // The reader leaves once the start is over, or is killed. This process goes on.
+    process.stdout.on("error", () => {});
+  }
+
   step(step: StepEvent): void {
     this.send({ type: "step", step });
   }

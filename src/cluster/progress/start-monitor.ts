@@ -40,8 +40,7 @@ export class StartMonitor extends Progress {
     this.#next.step(event);
   }
 
-  /** Takes a warning or an error from the log. */
-  problem(text: string): void {
+  override problem(text: string): void {
     this.#problem = { text, at: this.#clock.elapsed() };
   }
 

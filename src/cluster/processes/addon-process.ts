@@ -1,0 +1,70 @@
+// An add-on in a process of its own, so that it neither blocks nor depends on the API server's thread.
+import { join } from "node:path";
+import type { Component } from "../../platform/component.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { ProcessGroup } from "./process-group.ts";
+import type { ComponentStatus } from "./status-socket.ts";
+
+/** The directory of an add-on's socket and settings. */
+export const addonRunDir = (runDir: string, name: string): string => join(runDir, `addon-${name}`);
+export const addonSettingsFile = (runDir: string, name: string): string => join(addonRunDir(runDir, name), "settings.json");
+
+export interface AddonProcessOptions {
+  /** A key of `addonPrograms`. */
+  name: string;
+  dir: DataDir;
+  /** The cluster's. */
+  runDir: string;
+  /** JSON for the program; a function is called at each start. */
+  settings: object | (() => object);
+  verbosity: number;
+}
+
+export class AddonProcess implements Component {
+  readonly name: string;
+  readonly #group: ProcessGroup;
+
+  constructor({ name, dir, runDir, settings, verbosity }: AddonProcessOptions) {
+    this.name = name;
+    this.#group = new ProcessGroup({
+      dir,
+      command: `addon ${name}`,
+      indexes: [0],
+      name: () => "",
+      inside: () => [],
+      runDir: () => addonRunDir(runDir, name),
+      logFile: () => "log/kubun.log",
+      verbosity,
+      settings: () => ({ file: addonSettingsFile(runDir, name), content: typeof settings === "function" ? settings() : settings }),
+      prepare: () => {},
+    });
+  }
+
+  /** That of the program's component, once it has started. */
+  get address(): string {
+    return this.#group.lastRows(0)[0]?.address ?? "";
+  }
+
+  /** See {@link ProcessGroup.preload}. */
+  preload(): void {
+    this.#group.preload(0);
+  }
+
+  /** Adopts the process of an earlier start, or starts one. */
+  async start(): Promise<void> {
+    await this.#group.adopt(0);
+    await this.#group.start(0);
+  }
+
+  notReady(): string | undefined {
+    return this.#group.notReady();
+  }
+
+  rows(): Promise<ComponentStatus[]> {
+    return this.#group.components();
+  }
+
+  stop(): Promise<void> {
+    return this.#group.stop();
+  }
+}

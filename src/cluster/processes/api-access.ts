@@ -1,0 +1,29 @@
+// How one process tells another how to reach the API server.
+import { readFileSync } from "node:fs";
+import { HttpTransport } from "../../client/http.ts";
+import { Renewal } from "../certificates/renewal.ts";
+
+/** The server's URL, and paths of PEM files. */
+export interface ApiAccess {
+  server: string;
+  caFile: string;
+  certFile: string;
+  keyFile: string;
+}
+
+/** @param certificate one that this process renews */
+export const apiAccess = (server: string, caFile: string, { path }: { path: string }): ApiAccess => ({
+  server,
+  caFile,
+  certFile: path,
+  keyFile: path.replace(/\.crt$/, ".key"),
+});
+
+/** A client that follows the renewals of its certificate. */
+export function transportOf({ server, caFile, certFile, keyFile }: ApiAccess): HttpTransport {
+  const read = (file: string) => readFileSync(file, "utf8");
+  const certificate = new Renewal().followFiles(certFile, () => ({ cert: read(certFile), key: read(keyFile) }));
+  const transport = new HttpTransport({ server, ca: read(caFile), ...certificate.current }, { omitsManagers: true });
+  certificate.onRenewed((pair) => transport.useCertificate(pair));
+  return transport;
+}

@@ -1,0 +1,9 @@
+// When a process that exited is started again.
+
+/** Milliseconds after which a process counts as working, so that its next restart is immediate. */
+export const SETTLED = 30_000;
+/** Restarts in a row that are reported as a crash loop. */
+export const CRASH_LOOP = 3;
+
+/** Milliseconds before a restart, after so many restarts in a row. */
+export const restartDelay = (restarts: number): number => Math.min(100 * 2 ** restarts, 30_000);

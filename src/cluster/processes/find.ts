@@ -1,0 +1,48 @@
+// Finds a cluster's processes by their command lines, whoever started them, and stops them.
+import { readdirSync, readFileSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import { logger } from "../../platform/log.ts";
+import { alive, identify, type ProcessId, signal } from "../../platform/process.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds that a process has to exit after SIGKILL. One that waits for a dead file system never does. */
+const KILL_TIMEOUT = 30_000;
+
+/** Every process for whose arguments `match` returns something. */
+export function findProcesses<T extends object>(match: (args: readonly string[]) => T | undefined): (T & { process: ProcessId })[] {
+  return readdirSync("/proc").flatMap((pid) => {
+    if (!/^\d+$/.test(pid)) return [];
+    try {
+      const found = match(readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0"));
+      const process = found && identify(Number(pid));
+      return found && process ? [{ ...found, process }] : [];
+    } catch (e) {
+      // It exited meanwhile.
+      if (["ENOENT", "ESRCH"].includes((e as NodeJS.ErrnoException).code ?? "")) return [];
+      throw e;
+    }
+  });
+}
+
+async function exited(list: readonly ProcessId[], timeout: number): Promise<void> {
+  const deadline = performance.now() + timeout;
+  while (list.some(alive) && performance.now() < deadline) await delay(10);
+}
+
+/**
+ * Sends SIGTERM, and later SIGKILL. Logs the processes that survive both.
+ *
+ * @param grace milliseconds between the two signals
+ */
+export async function endProcesses(list: readonly ProcessId[], grace: number): Promise<void> {
+  for (const process of list) {
+    signal(process, "SIGTERM");
+    // A stopped process handles no signal.
+    signal(process, "SIGCONT");
+  }
+  await exited(list, grace);
+  for (const process of list) signal(process, "SIGKILL");
+  await exited(list, KILL_TIMEOUT);
+  for (const { pid } of list.filter(alive)) log.error("A process is blocked in the kernel and can't be killed", undefined, { pid });
+}

@@ -1,0 +1,100 @@
+import { afterEach, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { readText } from "../../platform/files.ts";
+import { alive, identify } from "../../platform/process.ts";
+import { until } from "../../testing/until.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { CRASH_LOOP } from "./back-off.ts";
+import { findProcesses } from "./find.ts";
+import { endMainProcess, isRestarting, restartProblems, restartsOf } from "./supervisor.ts";
+
+/** A main process that fails to start for as long as the file `broken` exists. */
+const program = `
+import { existsSync, openSync, renameSync, writeFileSync } from "node:fs";
+import { identify } from ${JSON.stringify(join(import.meta.dirname, "../../platform/process.ts"))};
+import { supervise } from ${JSON.stringify(join(import.meta.dirname, "supervisor.ts"))};
+const runDir = import.meta.dirname;
+const file = (name) => runDir + "/" + name;
+if (existsSync(file("broken"))) process.exit(1);
+const dir = { file, openLog: (name) => openSync(file(name), "a") };
+const supervised = supervise({ dir, runDir, command: [process.execPath, import.meta.filename] });
+process.on("SIGTERM", () => { supervised[Symbol.dispose](); process.exit(0); });
+writeFileSync(file("next"), JSON.stringify({ runDir, pid: process.pid, startTime: identify(process.pid).start }));
+renameSync(file("next"), file("cluster.json"));
+setInterval(() => {}, 1000);
+`;
+
+const cleanups: (() => Promise<void>)[] = [];
+afterEach(async () => {
+  for (const cleanup of cleanups.splice(0)) await cleanup();
+});
+
+async function detached() {
+  const root = mkdtempSync(join(tmpdir(), "supervisor-"));
+  const runDir = join(root, "it's a $dir");
+  mkdirSync(runDir);
+  const file = (name: string) => join(runDir, name);
+  writeFileSync(file("main.ts"), program);
+  writeFileSync(file("cluster.json"), JSON.stringify({ runDir }));
+  let last = { runDir } as ClusterFile;
+  const read = () => (last = JSON.parse(readText(file("cluster.json")) ?? JSON.stringify(last)) as ClusterFile);
+  const end = () => endMainProcess({ read } as DataDir, { runDir });
+  cleanups.push(() => end().finally(() => rmSync(root, { recursive: true })));
+  Bun.spawn([process.execPath, file("main.ts")], { stdio: ["ignore", "ignore", "inherit"] });
+  const next = async (before?: number) => (await until("a new main process", () => read().pid !== before && read().pid)) as number;
+  const processes = (word = runDir) =>
+    findProcesses((args) => (args.some((a) => a.startsWith(runDir)) && args.some((a) => a.startsWith(word)) ? {} : undefined)).map(
+      (p) => p.process,
+    );
+  return { runDir, file, read, end, next, processes, pid: await next() };
+}
+
+test("the main process and its supervisor restart each other, and never multiply", async () => {
+  const { pid, next, processes } = await detached();
+  process.kill(pid, "SIGKILL");
+  const second = await next(pid);
+  await until("one process of each kind", () => processes().length === 2);
+  const supervisor = processes("kubun-supervisor")[0]!;
+  process.kill(supervisor.pid, "SIGKILL");
+  await until("another supervisor", () => processes("kubun-supervisor").some((p) => p.pid !== supervisor.pid));
+  process.kill(second, "SIGKILL");
+  await next(second);
+  await until("one process of each kind", () => processes().length === 2);
+});
+
+test("a start that fails is repeated, and reported as a crash loop", async () => {
+  const { pid, runDir, file, read, next } = await detached();
+  expect(isRestarting(read())).toBe(false);
+  writeFileSync(file("broken"), "");
+  process.kill(pid, "SIGKILL");
+  await until("a crash loop", () => restartsOf({ runDir }) >= CRASH_LOOP);
+  expect(isRestarting(read())).toBe(true);
+  await until("the report", () => restartProblems({ runDir })[0]?.code === "CrashLoop");
+  rmSync(file("broken"));
+  await next(pid);
+});
+
+test("SIGTERM ends the main process for good", async () => {
+  const { pid, processes } = await detached();
+  process.kill(pid, "SIGTERM");
+  await until("no process", () => processes().length === 0);
+});
+
+test.each(["SIGKILL", "SIGSTOP"] as const)("nothing is left of a cluster that is stopped right after %s", async (signal) => {
+  const { pid, end, processes } = await detached();
+  const main = identify(pid)!;
+  process.kill(pid, signal);
+  await end();
+  expect(alive(main)).toBe(false);
+  await until("no process", () => processes().length === 0);
+});
+
+test("a cluster whose data directory was deleted is not restarted", async () => {
+  const { pid, file, processes } = await detached();
+  rmSync(file("cluster.json"));
+  process.kill(pid, "SIGKILL");
+  await until("no process", () => processes().length === 0);
+});

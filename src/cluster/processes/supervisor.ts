@@ -1,0 +1,147 @@
+// Restarts the main process of a detached cluster. The supervisor is a shell that blocks on a pipe from that
+// process, so it uses no CPU and almost no memory. The main process in turn restarts the supervisor.
+import { type ChildProcess, spawn } from "node:child_process";
+import { closeSync, existsSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readText } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import { identify, type ProcessId, signal } from "../../platform/process.ts";
+import { selfCommand } from "../../platform/program.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { type Problem, problem } from "../model/problems.ts";
+import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
+import { endProcesses, findProcesses } from "./find.ts";
+import { armWatchdog } from "./watchdog.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds that the main process has to stop. */
+const GRACE = 15_000;
+/** The shell's $0. */
+const NAME = "kubun-supervisor";
+
+/** The delays are those of `restartDelay`. A cluster whose directories were deleted is not started again. */
+const script = [
+  "run=$1 record=$2 n=0; shift 2",
+  'wanted() { [ -d "$run" ] && [ -e "$record" ]; }',
+  "read -r _",
+  '{ read -r n <"$run/restarts"; } 2>/dev/null',
+  "while wanted",
+  "do tenths=$((n > 8 ? 300 : 1 << n)) n=$((n + 1))",
+  'echo $n >"$run/restarts"',
+  "sleep $((tenths / 10)).$((tenths % 10))",
+  'wanted && "$@" && exit',
+  "done",
+].join("; ");
+
+type Cluster = Pick<ClusterFile, "runDir">;
+
+const restartsFile = ({ runDir }: Cluster): string => join(runDir, "restarts");
+
+/** How often in a row the supervisor has restarted the main process. */
+export const restartsOf = (cluster: Cluster): number => Number(readText(restartsFile(cluster)) ?? 0);
+
+/** Reports a crash loop of the main process. */
+export function restartProblems(cluster: Cluster): Problem[] {
+  const restarts = restartsOf(cluster);
+  return restarts < CRASH_LOOP ? [] : [problem("CrashLoop", `the main process exited ${restarts} times in a row`)];
+}
+
+const supervisorsOf = ({ runDir }: Cluster): ProcessId[] =>
+  findProcesses((args) => (args[3] === NAME && args[4] === runDir ? {} : undefined)).map(({ process }) => process);
+
+/** Whether the main process has exited, and the supervisor is starting another that is not ready yet. */
+export function isRestarting(cluster: ClusterFile): boolean {
+  if (cluster.pid === undefined) return false;
+  const supervisors = supervisorsOf(cluster);
+  if (!isRunning(cluster)) return supervisors.length > 0;
+  const parent = Number(/^PPid:\s*(\d+)/m.exec(readText(`/proc/${cluster.pid}/status`) ?? "")?.[1]);
+  return supervisors.some(({ pid }) => pid === parent);
+}
+
+export interface SuperviseOptions extends Cluster {
+  dir: DataDir;
+  /** Starts the process again and runs for as long as it does; by default the command line of this process. */
+  command?: readonly string[];
+}
+
+/** Has this process restarted if it exits or hangs, until the result is disposed. To be called once the process is ready. */
+export function supervise(options: SuperviseOptions): Disposable {
+  const { dir, runDir, command = selfCommand(...process.argv.slice(2)) } = options;
+  let shell: ChildProcess | undefined;
+  let retry: ReturnType<typeof setTimeout> | undefined;
+  const start = (failures: number): void => {
+    const again = (error?: unknown) => {
+      log.warn("The supervisor is not running; restarting it", { err: error });
+      retry = setTimeout(() => start(error ? failures + 1 : 0), restartDelay(failures));
+    };
+    try {
+      const output = dir.openLog("kubun.log");
+      using _ = { [Symbol.dispose]: () => closeSync(output) };
+      const args = ["-c", script, NAME, runDir, dir.file("cluster.json"), ...command];
+      shell = spawn("/bin/sh", args, { detached: true, stdio: ["pipe", "ignore", output] });
+      shell.once("error", again).once("exit", () => again());
+    } catch (error) {
+      again(error);
+    }
+  };
+  const restarts = restartsOf(options);
+  // The supervisor that started this process is its parent, and still waits for it.
+  const earlier = restarts > 0 ? supervisorsOf(options) : [];
+  start(0);
+  for (const supervisor of earlier) signal(supervisor, "SIGKILL");
+  if (restarts > 0) log.warn("The main process was restarted by its supervisor", { restarts });
+  const forget = () => rmSync(restartsFile(options), { force: true });
+  const settled = setTimeout(forget, SETTLED).unref();
+  armWatchdog();
+  return {
+    [Symbol.dispose]() {
+      clearTimeout(retry);
+      clearTimeout(settled);
+      shell?.removeAllListeners("exit").kill("SIGKILL");
+      forget();
+    },
+  };
+}
+
+/** Kills the supervisors together with what they are starting. Returns whether there were any. */
+async function killSupervisors(cluster: Cluster): Promise<boolean> {
+  const supervisors = supervisorsOf(cluster);
+  for (const { pid } of supervisors) {
+    try {
+      process.kill(-pid, "SIGKILL");
+    } catch (error) {
+      // It has exited, or it is a subshell and leads no group.
+      if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
+    }
+  }
+  await endProcesses(supervisors, 0);
+  return supervisors.length > 0;
+}
+
+/** Keeps the load balancer of an earlier release, which supervised the main process, from restarting it. */
+function markEnding({ runDir }: Cluster): void {
+  if (existsSync(runDir)) writeFileSync(join(runDir, "ending"), "");
+}
+
+/** Stops the main process, unless it is this one, so that nothing restarts it. */
+export async function endMainProcess(dir: DataDir, cluster: Cluster): Promise<void> {
+  markEnding(cluster);
+  // Each of the two can start the other at the last moment.
+  for (let again = true; again; ) {
+    again = await killSupervisors(cluster);
+    const now = dir.read();
+    const main = isRunning(now) && now.pid !== process.pid ? identify(now.pid) : undefined;
+    if (main) await endProcesses([main], GRACE);
+    again ||= supervisorsOf(cluster).length > 0;
+  }
+  rmSync(restartsFile(cluster), { force: true });
+}
+
+/** For a user's `up` after a crash, which takes the place of the supervisor's. */
+export async function cancelRestart(dir: DataDir, cluster: ClusterFile): Promise<void> {
+  if (cluster.pid === undefined) return;
+  markEnding(cluster);
+  if (supervisorsOf(cluster).length > 0) await endMainProcess(dir, cluster);
+}

@@ -1,0 +1,44 @@
+// `kubun addon NAME`: the process of an add-on, which `AddonProcess` starts.
+import { readFileSync } from "node:fs";
+import { addonRunDir, addonSettingsFile } from "../cluster/processes/addon-process.ts";
+import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
+import type { Component } from "../platform/component.ts";
+import { UsageError } from "./model/flags.ts";
+import { partCommand } from "./part.ts";
+
+/** Makes the add-on's component from the settings of its `AddonProcess`. */
+type Program = (settings: never) => Component | Promise<Component>;
+
+const addonPrograms: Readonly<Record<string, () => Promise<{ default: Program }>>> = {
+  dns: () => import("../cluster/dns/program.ts"),
+};
+
+function load([name = ""]: readonly string[]): Promise<{ default: Program }> {
+  if (!Object.hasOwn(addonPrograms, name))
+    throw new UsageError(`no add-on ${JSON.stringify(name)}; there are: ${Object.keys(addonPrograms).join(", ")}`);
+  return addonPrograms[name]!();
+}
+
+export default partCommand({
+  name: "addon",
+  summary: "Runs an add-on of a cluster, such as DNS (used by up)",
+  argument: { usage: "NAME", example: "dns" },
+  index: [0, "index of the process; always 0", [0, 0]],
+  load,
+  async start({ cluster: { runDir }, args }) {
+    const name = args[0]!;
+    const settings = JSON.parse(readFileSync(addonSettingsFile(runDir, name), "utf8"));
+    const component = await (await load(args)).default(settings as never);
+    await component.start();
+    const rows = () => componentRows([component], "");
+    const control = serveControl(addonRunDir(runDir, name), rows);
+    return {
+      server: component.address ?? "",
+      rows: rows(),
+      async stop() {
+        control.stop();
+        await component.stop();
+      },
+    };
+  },
+});

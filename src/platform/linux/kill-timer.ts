@@ -1,0 +1,23 @@
+// timer_create(2) as a system call, because glibc before 2.34 has it in another library.
+import { addressOf, check, libc, ptr } from "../ffi.ts";
+
+const calls = process.arch === "arm64" ? { create: 107, settime: 110 } : { create: 222, settime: 223 };
+/** It stands still while the machine is suspended. */
+const CLOCK_MONOTONIC = 1;
+const SIGKILL = 9;
+
+/** Creates a timer that kills this process, even a blocked or stopped one. Returns what sets the seconds until then; 0 disarms it. */
+export function killTimer(): (seconds: number) => void {
+  // struct sigevent, whose sigev_notify of 0 is SIGEV_SIGNAL.
+  const event = new Int32Array(16);
+  event[2] = SIGKILL;
+  const id = new Uint8Array(4);
+  check(Number(libc().syscall(calls.create, CLOCK_MONOTONIC, ptr(event), addressOf(id), null, 0)), "timer_create");
+  const timer = new DataView(id.buffer).getInt32(0, true);
+  // struct itimerspec: the interval, then the first expiry.
+  const times = new Uint8Array(32);
+  return (seconds) => {
+    new DataView(times.buffer).setBigInt64(16, BigInt(seconds), true);
+    check(Number(libc().syscall(calls.settime, timer, null, addressOf(times), null, 0)), "timer_settime");
+  };
+}
