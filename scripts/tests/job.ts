@@ -1,5 +1,7 @@
 // Runs one job and reads its results.
+import { randomUUID } from "node:crypto";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type FileResult, readJunit } from "./junit.ts";
 import type { Job, Tier } from "./plan.ts";
@@ -55,10 +57,12 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
   await using sandbox = job.tier === "system" || job.tier === "e2e" ? new Sandbox(job.cpu === "first" ? 10 : 1) : undefined;
   // A file and not a pipe, which a process that a test left running would hold open.
   const output = openSync(join(root, logFile), "w");
+  const kubunHome = join(tmpdir(), `kubun-home-${randomUUID()}`);
   const started = performance.now();
   const child = Bun.spawn(sandbox?.wrap(command, job.isOnline) ?? [...(job.tier === "unit" ? unprivileged : []), ...command], {
     cwd: root,
-    env: { ...process.env, ...job.env },
+    // Commands that look for a cluster must not find the developer's, or another job's.
+    env: { ...process.env, KUBUN_HOME: kubunHome, ...job.env },
     stdio: ["ignore", output, output],
     signal: AbortSignal.any([signal, AbortSignal.timeout(timeout.job * 1000)]),
     killSignal: "SIGKILL",
@@ -67,6 +71,7 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
   const tail = isVerbose && Bun.spawn(["tail", "-n+1", "-s0.1", "-f", `--pid=${child.pid}`, logFile], { cwd: root, stdout: "inherit" });
   const exitCode = await child.exited;
   const seconds = (performance.now() - started) / 1000;
+  rmSync(kubunHome, { recursive: true, force: true });
   if (tail) await tail.exited;
   return {
     job,

@@ -100,6 +100,11 @@ export async function loadKubeconfig(file: string, options: KubeconfigOptions = 
 
 /** As loadKubeconfig, from the text; `file` is what errors and relative paths refer to. */
 export async function parseKubeconfig(text: string, file: string, options: KubeconfigOptions = {}): Promise<RestConfig> {
+  return resolve(await readKubeconfig(text, file), file, options);
+}
+
+/** The entries of a kubeconfig. Throws an Error that names `file` if it is empty or invalid. */
+export async function readKubeconfig(text: string, file: string): Promise<Kubeconfig> {
   let config: Kubeconfig | undefined;
   try {
     const parsed = parseJson(text) ?? (await import("../api/config/documents.ts")).parseDocument(text, { allowDuplicates: true });
@@ -108,7 +113,7 @@ export async function parseKubeconfig(text: string, file: string, options: Kubec
     throw new Error(`kubeconfig ${file} is not valid: ${(error as Error).message}`, { cause: error });
   }
   if (config === undefined) throw new Error(`kubeconfig ${file} is empty`);
-  return resolve(config, file, options);
+  return config;
 }
 
 /** JSON is the common case for files that programs write, and spares loading the YAML parser. Undefined for anything else. */

@@ -2,14 +2,15 @@
 // and port the cluster gets there.
 import { existsSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
+import { reservedBy } from "./catalog/catalog.ts";
 import { stateProblems } from "./health/data-dir.ts";
 import { faultsFile } from "./hosts/faults.ts";
 import { checkNetworks, chooseNetworks } from "./machine/choose-networks.ts";
 import { choosePort } from "./machine/choose-port.ts";
-import { type Claim, machineClaims } from "./machine/claims.ts";
+import { type Claim, claimsOfNeighbours, machineClaims } from "./machine/claims.ts";
 import { clockBehind, clockProblem, ownAge, validitiesOf } from "./machine/clock-check.ts";
 import { holderOf, listeners, processOf } from "./machine/listeners.ts";
-import { alone, neighbours, tellNeighbours } from "./machine/neighbours.ts";
+import { alone, type Neighbour, neighbours, tellNeighbours } from "./machine/neighbours.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { checkIPv6, checkNodesV6 } from "./model/dual-stack.ts";
@@ -22,9 +23,14 @@ import type { UpOptions } from "./model/up-options.ts";
  * asks. Another one that starts at this moment, or crashed, has its port in name
  * only, which counts unless the user asked for this one.
  */
-function portHolder(own: string | undefined, everywhere: boolean, asked: boolean): (port: number) => string | undefined {
+function portHolder(
+  own: string | undefined,
+  everywhere: boolean,
+  asked: boolean,
+  reserved: readonly Neighbour[],
+): (port: number) => string | undefined {
   const all = listeners();
-  const clusters = neighbours().filter((c) => c.id !== own);
+  const clusters = [...neighbours(), ...reserved].filter((c) => c.id !== own);
   return (port) => {
     const holder = holderOf(port, all, everywhere);
     const cluster = clusters.find((c) => c.port === port);
@@ -53,7 +59,9 @@ export function settle(options: UpOptions, dir: DataDir, given: ReadonlySet<stri
     if (wrongClock) throw new UsageError(wrongClock);
     const damage = stored && stateProblems(dir, stored, false, Date.now()).find(preventsStart);
     if (damage) throw new UsageError(`${damage.message} (${damage.code}): ${damage.remedy}`);
-    const { notes, ...networks } = settleNetworks(options, stored, given, machineClaims(stored?.id));
+    const reserved = stored ? [] : reservedBy(options.name);
+    const avoided = given.has("pod-cidr") || given.has("service-cidr") || options.controlPlaneOnly ? [] : claimsOfNeighbours(reserved);
+    const { notes, ...networks } = settleNetworks(options, stored, given, [...machineClaims(stored?.id), ...avoided]);
     podCidrOf(networks.podCidr, options.nodes - 1);
     const ipv6 = stored ? stored.ipv6 : options.ipv6;
     const others = neighbours().filter((n) => n.id !== stored?.id);
@@ -67,11 +75,16 @@ export function settle(options: UpOptions, dir: DataDir, given: ReadonlySet<stri
     const kept = (stored?.controlPlanes ?? 1) > 1;
     const port = kept
       ? { port: options.port, notes: [] }
-      : choosePort(options.port, asked, portHolder(stored?.id, !options.controlPlaneOnly, asked));
+      : choosePort(options.port, asked, portHolder(stored?.id, !options.controlPlaneOnly, asked, reserved));
     const opened = dir.open({ ...options, ...networks }, given);
     // What else changes goes on record when the start is ready for it, such as another number of control planes.
     const owner = options.owner ?? stored?.owner;
-    const cluster = { ...(stored ?? opened), port: port.port, owner: owner?.uid === 0 ? undefined : owner };
+    const cluster = {
+      ...(stored ?? opened),
+      name: options.name ?? stored?.name,
+      port: port.port,
+      owner: owner?.uid === 0 ? undefined : owner,
+    };
     dir.write(cluster);
     if (!options.controlPlaneOnly)
       tellNeighbours(cluster.runDir, { id: cluster.id, dataDir: dir.path, ...networks, ...(ipv6 ? { ipv6 } : {}), port: port.port });

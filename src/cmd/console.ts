@@ -4,27 +4,31 @@ import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { HttpTransport, type RestConfig } from "../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../client/kubeconfig.ts";
-import { contextName } from "../cluster/kubeconfig/kubeconfig.ts";
-import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
+import { isRunning } from "../cluster/model/data-dir.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { browserCommand } from "../console/local/browser.ts";
 import { type LocalConsole, startLocalConsole } from "../console/local/server.ts";
 import { CODE_LIFETIME } from "../console/local/sessions.ts";
 import { which } from "../platform/runtime/which.ts";
+import { type ClusterChoice, chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
 import { bool, command, integer, text, UsageError } from "./model/flags.ts";
-import { clusterDir } from "./model/shared-flags.ts";
 
 /** Milliseconds. */
 const CONNECT_TIMEOUT = 10_000;
 
 /** A flag decides. Without one it is the cluster that `kubun status` shows if that runs, and otherwise kubectl's. */
-async function clusterConfig(kubeconfig: string, dataDir: string, isDirGiven: boolean): Promise<RestConfig> {
-  if (kubeconfig && isDirGiven) throw new UsageError("--kubeconfig and --data-dir cannot be used together");
+async function clusterConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
+  const isDirGiven = choice.name !== undefined || choice["data-dir"] !== undefined;
+  if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
   if (kubeconfig) return loadKubeconfig(kubeconfig);
-  const dir = new DataDir(dataDir);
+  // Among several running clusters, kubectl's context may still be one that is none of them.
+  const { dir } = await locateCluster(choice).catch(() => chosenCluster(choice));
   const cluster = dir.read();
-  // The file may be one with other clusters in it.
-  if (isRunning(cluster)) return loadKubeconfig(cluster.kubeconfig, { context: contextName(dir.path) });
+  if (isRunning(cluster)) {
+    const { file, context } = await readableKubeconfig(dir, cluster);
+    return loadKubeconfig(file, { context });
+  }
   const notRunning = `no cluster is running in ${dir.path}`;
   if (isDirGiven) throw new Error(`${notRunning}; start it with 'kubun up'`);
   return defaultConfig().catch((error: Error) => {
@@ -67,7 +71,7 @@ export default command({
   name: "console",
   summary: "Opens the web console in a browser, signed in",
   flags: {
-    "data-dir": clusterDir,
+    ...clusterFlags,
     kubeconfig: text(
       "FILE",
       "",
@@ -80,8 +84,8 @@ export default command({
     ["kubun console", "Open the console of the running cluster"],
     ["kubun console --port 8080 --browser=false", "Print a sign-in link, to use through 'ssh -L 8080:127.0.0.1:8080'"],
   ],
-  async run(values, _args, given) {
-    const config = await clusterConfig(values.kubeconfig, values["data-dir"], given.has("data-dir"));
+  async run(values) {
+    const config = await clusterConfig(values.kubeconfig, values);
     await checkConnection(config);
     await using local = await startLocalConsole(config, values.port).catch((error: NodeJS.ErrnoException) => {
       throw error.code ? new UsageError(`cannot listen on 127.0.0.1:${values.port} (${error.code}); choose another --port`) : error;

@@ -1,11 +1,12 @@
 // `kubun doctor`: what this machine has and lacks for a cluster, and what to do.
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
-import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { type DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, preventsStart, problem } from "../cluster/model/problems.ts";
 import { judge } from "./doctor/checks.ts";
 import { gather } from "./doctor/facts.ts";
 import { type Check, canStart, renderChecks } from "./doctor/finding.ts";
-import { command, text } from "./model/flags.ts";
+import { chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
+import { command, optionalText } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 
 const render = (checks: readonly Check[]): string =>
@@ -34,11 +35,13 @@ export default command({
     ["kubun doctor -o json", "Print the results as JSON; the exit code is 1 if no cluster can start"],
   ],
   flags: {
-    "data-dir": text("DIR", ".kubun", "data directory of the cluster to check for; it need not exist"),
+    ...clusterFlags,
+    "data-dir": optionalText("DIR", "data directory of the cluster to check for; it need not exist"),
     output,
   },
   async run(values) {
-    const dir = new DataDir(values["data-dir"]);
+    // The machine can be checked even if it is unclear which cluster is meant.
+    const { dir } = await locateCluster(values).catch(() => chosenCluster(values));
     const checks = [...judge(await gather(dir)), ...(await clusterProblems(dir)).map(asCheck)];
     const ready = canStart(checks);
     process.stdout.write(values.output === "json" ? `${JSON.stringify({ ready, checks }, null, 2)}\n` : render(checks));

@@ -1,13 +1,20 @@
 // `kubun down`: undoes all that `up` did to the machine.
 
+import { hasData, reviveDataDir } from "../cluster/catalog/orphan.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
-import { noClusterIn } from "../cluster/machine/neighbours.ts";
-import { DataDir } from "../cluster/model/data-dir.ts";
+import type { DataDir } from "../cluster/model/data-dir.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { takeDown } from "../cluster/take-down.ts";
-import { bool, command, integer } from "./model/flags.ts";
-import { dataDir } from "./model/shared-flags.ts";
+import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
+import { bool, command, integer, UsageError } from "./model/flags.ts";
 import { checkMayChange } from "./model/sudo.ts";
+
+/** Returns the rest of the sentence that begins with "stopped". */
+async function purge(dir: DataDir): Promise<string> {
+  for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
+  const others = await dir.purge();
+  return `, data deleted${others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : ""}`;
+}
 
 export default command({
   name: "down",
@@ -16,36 +23,42 @@ export default command({
   suggestions: { "-v": "--purge", "--volumes": "--purge", "--timeout": "--grace-period" },
   examples: [
     ["kubun down", "Stop the cluster and keep its data for the next 'kubun up'"],
-    ["kubun down --purge --grace-period 0", "Kill all pods at once and delete the cluster"],
+    ["kubun down --name dev --purge --grace-period 0", "Kill all pods at once and delete the cluster dev"],
   ],
   flags: {
-    "data-dir": dataDir,
+    ...clusterFlags,
     "grace-period": integer(
       "SECONDS",
       -1,
       "maximum number of seconds that pods get to stop; -1 uses each pod's terminationGracePeriodSeconds",
       [-1, 86_400],
     ),
-    purge: bool(false, "also delete the data directory, with all objects, volumes and images"),
+    purge: bool(
+      false,
+      "also delete the data directory, with all objects, volumes and images; needs --name, --data-dir, $KUBUN_CLUSTER or ./.kubun",
+    ),
   },
   async run(values) {
-    const dir = new DataDir(values["data-dir"]);
-    checkMayChange(dir.read());
-    const etcd = dir.read()?.etcd;
+    const located = await locateCluster(values, { stops: true });
+    const { orphan, inferred } = located;
+    const cluster = orphan ?? located.dir.read();
+    if (!cluster) return void process.stdout.write(`${whyMissing(located)}\n`);
+    if (values.purge && inferred)
+      throw new UsageError(`--purge deletes only a cluster that you name; to delete the one in ${located.dir.path}, add ${inferred}`);
+    checkMayChange(cluster);
+    using revived = orphan && (await reviveDataDir(located.dir.path, orphan));
+    const { dir } = revived ?? located;
     const seconds = values["grace-period"];
-    const existed = await takeDown(dir, { ...impatient(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
-    let others: string[] = [];
-    if (values.purge && existed) {
-      for (const problem of await leaveKubeconfigs(dir))
-        process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
-      others = await dir.purge();
+    await takeDown(dir, { ...impatient(), ...(seconds < 0 ? {} : { gracePeriod: seconds }) });
+    let outcome = `; the data stays in ${dir.path}`;
+    if (values.purge) outcome = await purge(dir);
+    else if (orphan && !hasData(dir)) {
+      await dir.purge();
+      outcome = `; its data directory ${located.dir.path} had been deleted or moved`;
     }
-    const kept = others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : "";
-    const outside = existed && etcd ? `; the objects stay in the etcd at ${etcd.servers.join(",")} below ${etcd.prefix}` : "";
+    const { etcd } = cluster;
     process.stdout.write(
-      existed
-        ? `stopped${values.purge ? `, data deleted${kept}` : `; the data stays in ${dir.path}`}${outside}\n`
-        : `${noClusterIn(dir.path)}\n`,
+      `stopped${outcome}${etcd ? `; the objects stay in the etcd at ${etcd.servers.join(",")} below ${etcd.prefix}` : ""}\n`,
     );
   },
 });

@@ -2,14 +2,13 @@
 import { createReadStream, readdirSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
-import { noClusterIn } from "../cluster/machine/neighbours.ts";
-import { DataDir } from "../cluster/model/data-dir.ts";
+import type { DataDir } from "../cluster/model/data-dir.ts";
 import { alsoCalled, components } from "./logs/components.ts";
 import { type LogRecord, last, merged, records } from "./logs/records.ts";
 import { appended } from "./logs/tail.ts";
+import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, duration, integer, UsageError } from "./model/flags.ts";
 import { nearest } from "./model/nearest.ts";
-import { clusterDir } from "./model/shared-flags.ts";
 
 /** Names by which a component's parts log; undefined for all. Throws a UsageError for one that is not there. */
 function partsOf(name: string | undefined): readonly string[] | undefined {
@@ -23,7 +22,6 @@ function partsOf(name: string | undefined): readonly string[] | undefined {
 }
 
 function logFiles(dir: DataDir): string[] {
-  if (!dir.read()) throw new UsageError(noClusterIn(dir.path));
   return readdirSync(dir.file("log"))
     .filter((name) => /\.log(\.1)?$/.test(name))
     .sort()
@@ -39,7 +37,7 @@ export default command({
     ["kubun logs --since 10m", "Print the last ten minutes of all components' logs"],
   ],
   flags: {
-    "data-dir": clusterDir,
+    ...clusterFlags,
     follow: { ...bool(false, "keep printing new log lines"), short: "f" },
     tail: integer("N", -1, "number of most recent lines to print; -1 prints all", [-1, Number.MAX_SAFE_INTEGER]),
     since: duration(0, "print only lines newer than this duration, such as 5s, 2m or 3h"),
@@ -50,7 +48,7 @@ export default command({
     const parts = partsOf(name);
     // A reader that has seen enough, such as head.
     process.stdout.on("error", () => process.exit(0));
-    const files = logFiles(new DataDir(o["data-dir"]));
+    const files = logFiles((await findCluster(o)).dir);
     const now = new Date();
     const since = o.since > 0 ? now.getTime() - o.since : 0;
     const isWanted = ({ component, time }: LogRecord) => time >= since && (parts === undefined || parts.includes(component));

@@ -1,20 +1,20 @@
 // `kubun status`: what runs, how it is, and where it can be reached.
 
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
-import { noClusterIn } from "../cluster/machine/neighbours.ts";
-import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, problem } from "../cluster/model/problems.ts";
 import type { ClusterStatus } from "../cluster/processes/status-socket.ts";
 import { isRestarting, restartProblems } from "../cluster/processes/supervisor.ts";
 import { rowTitle } from "./model/component-names.ts";
 import { consoleLine } from "./model/console-line.ts";
+import { clusterFlags, locateCluster, upCommand, whyMissing } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
-import { clusterDir, output } from "./model/shared-flags.ts";
+import { output } from "./model/shared-flags.ts";
 import { columns } from "./model/text-table.ts";
 
 const mib = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
 
-function render(s: ClusterStatus): string {
+function render(s: ClusterStatus, name: string | undefined): string {
   const components = [
     ["COMPONENT", "NODE", "HEALTH", "VERSION", "ADDRESS", "PID", "MEMORY"],
     ...s.components.map((c) => [
@@ -33,7 +33,7 @@ function render(s: ClusterStatus): string {
   ];
   const processes = new Map(s.components.filter((c) => c.pid > 0).map((c) => [c.pid, c.memory]));
   const total = [...processes.values()].reduce((a, b) => a + b, 0);
-  return `cluster ${s.id}${s.server ? ` at ${s.server}` : ""}: ${s.starting ? "starting" : s.ready ? "ready" : "not ready"}, ${mib(total)} in ${processes.size} process${processes.size === 1 ? "" : "es"}\n${s.server ? consoleLine(s.server) : ""}\n${columns(components)}\n${s.nodes.length ? `\n${columns(nodes)}\n` : ""}`;
+  return `cluster ${name ? `${name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}: ${s.starting ? "starting" : s.ready ? "ready" : "not ready"}, ${mib(total)} in ${processes.size} process${processes.size === 1 ? "" : "es"}\n${s.server ? consoleLine(s.server) : ""}\n${columns(components)}\n${s.nodes.length ? `\n${columns(nodes)}\n` : ""}`;
 }
 
 const renderProblems = (problems: readonly Problem[]): string =>
@@ -49,18 +49,19 @@ export default command({
     ["kubun status -o json", "Print the same as JSON"],
   ],
   flags: {
-    "data-dir": clusterDir,
+    ...clusterFlags,
     output,
   },
   async run(values) {
-    const dir = new DataDir(values["data-dir"]);
-    const cluster = dir.read();
+    const located = await locateCluster(values);
+    const { dir } = located;
+    const cluster = located.orphan ? undefined : dir.read();
     const unavailable = (message: string, problems: readonly Problem[]): number => {
       if (values.output === "json") process.stdout.write(json({ ready: false, message, components: [], nodes: [], problems }));
       else process.stderr.write(`${message}\n${renderProblems(problems)}`);
       return 1;
     };
-    if (!cluster) return unavailable(noClusterIn(dir.path), []);
+    if (!cluster) return unavailable(whyMissing(located), []);
     if (!isRunning(cluster) && isRestarting(cluster))
       return unavailable(`the cluster in ${dir.path} is not ready`, [
         problem("Restarting", String(cluster.pid)),
@@ -68,7 +69,10 @@ export default command({
         ...examineFiles(dir, cluster),
       ]);
     if (!isRunning(cluster))
-      return unavailable(`the cluster in ${dir.path} is not running; 'kubun up' starts it`, examineFiles(dir, cluster));
+      return unavailable(
+        `the cluster in ${dir.path} is not running; '${upCommand(located, cluster)}' starts it`,
+        examineFiles(dir, cluster),
+      );
     const status = await examineRunning(dir, cluster);
     if (!status)
       return unavailable(`the cluster in ${dir.path} is not ready`, [
@@ -76,7 +80,7 @@ export default command({
         ...examineFiles(dir, cluster),
       ]);
     const problems = status.problems.length > 0 ? `\n${renderProblems(status.problems)}` : "";
-    process.stdout.write(values.output === "json" ? json(status) : render(status) + problems);
+    process.stdout.write(values.output === "json" ? json({ name: cluster.name, ...status }) : render(status, cluster.name) + problems);
     return status.ready ? 0 : 1;
   },
 });

@@ -16,6 +16,22 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./down.ts")).default,
       },
       {
+        name: "list",
+        summary: "Lists the clusters of this machine",
+        load: async () => (await import("./list.ts")).default,
+      },
+      {
+        name: "kubeconfig",
+        summary: "Prints the admin kubeconfig of a cluster",
+        load: async () => (await import("./kubeconfig.ts")).default,
+      },
+      {
+        name: "kubectl",
+        needsBun: true,
+        summary: "Runs a kubectl that fits the cluster, and downloads one if the machine has none",
+        load: async () => (await import("./kubectl.ts")).default,
+      },
+      {
         name: "status",
         summary: "Shows the health of a cluster's components and nodes",
         load: async () => (await import("./status.ts")).default,

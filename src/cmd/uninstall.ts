@@ -2,6 +2,7 @@
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
+import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { takeDown } from "../cluster/take-down.ts";
@@ -13,7 +14,7 @@ import { displayName, shortName } from "./model/component-names.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { bool, command, parseFlags, UsageError } from "./model/flags.ts";
 import type { Service } from "./model/row.ts";
-import { DATA, initFlag, rootFlag } from "./model/shared-flags.ts";
+import { initFlag, rootFlag } from "./model/shared-flags.ts";
 import { needsRoot } from "./model/sudo.ts";
 import { services } from "./services.ts";
 
@@ -28,7 +29,7 @@ async function removeData(root: string, name: string): Promise<string[]> {
     }
     removeEmpty(at(root, folderOf(name)));
   } else await removeTree(at(root, folderOf(name)));
-  removeEmpty(at(root, DATA));
+  removeEmpty(at(root, SYSTEM_STATE_DIR));
   return left;
 }
 

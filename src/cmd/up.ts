@@ -5,7 +5,6 @@ import { closeSync, writeSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { type GivenGates, planeGates } from "../api/features/option.ts";
-import { kubeconfigHint } from "../cluster/kubeconfig/hint.ts";
 import { keepRotatingLogs } from "../cluster/log-rotation.ts";
 import { defaultNetworks } from "../cluster/machine/choose-networks.ts";
 import { leaveSession } from "../cluster/machine/systemd.ts";
@@ -31,7 +30,9 @@ import { isDeno } from "../platform/runtime/runtime.ts";
 import { simulationOptions } from "../simulation/settings.ts";
 import type { NodeFacts } from "./doctor/node-facts.ts";
 import { gateWarnings } from "./gate-warnings.ts";
+import { connectKubectl } from "./model/connect-kubectl.ts";
 import { consoleLine } from "./model/console-line.ts";
+import { clusterName, clusterToStart } from "./model/find-cluster.ts";
 import { bool, choice, command, type Flag, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { clusterDomain, dataDir } from "./model/shared-flags.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
@@ -72,6 +73,9 @@ const owner: Flag<Owner | undefined> = {
 };
 
 const flags = {
+  name: clusterName(
+    "name of the cluster; keeps its data outside the current directory, and adds the context kubun-NAME to your kubeconfig",
+  ),
   "data-dir": dataDir,
   kubeconfig: text(
     "FILE",
@@ -163,9 +167,9 @@ function checked(values: { [K in keyof typeof flags]: (typeof flags)[K] extends 
   };
 }
 
-function hint(kubeconfig: string, dataDir: string): string {
-  const { server, runDir } = new DataDir(dataDir).read()!;
-  return `\n${consoleLine(server!)}${kubeconfigHint(kubeconfig, runDir)}`;
+async function hint(kubeconfig: string, dataDir: string): Promise<string> {
+  const dir = new DataDir(dataDir);
+  return `\n${consoleLine(dir.read()!.server!)}${await connectKubectl(dir, kubeconfig)}`;
 }
 
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
@@ -231,7 +235,7 @@ async function detach(options: UpOptions): Promise<number> {
   child.unref();
   child.stdout!.destroy();
   if (outcome?.type === "ready") {
-    process.stdout.write(hint(outcome.kubeconfig, options.dataDir));
+    process.stdout.write(await hint(outcome.kubeconfig, options.dataDir));
     return 0;
   }
   if (outcome?.type === "failed" && outcome.usage) throw new UsageError(outcome.message);
@@ -253,10 +257,10 @@ function inWords(error: Error, dataDir: string): Error {
   return new UsageError(`the disk of ${dataDir} is full: free some space, or choose another --data-dir (${error.message})`);
 }
 
-function announce(server: string, { kubeconfig, dataDir }: UpOptions, progress: Progress): void {
+async function announce(server: string, { kubeconfig, dataDir }: UpOptions, progress: Progress): Promise<void> {
   if (progress instanceof DetachedProgress) return progress.send({ type: "ready", server, kubeconfig });
   notify("READY=1");
-  process.stdout.write(`${hint(kubeconfig, dataDir)}\nCtrl-C stops the cluster and its containers.\n`);
+  process.stdout.write(`${await hint(kubeconfig, dataDir)}\nCtrl-C stops the cluster and its containers.\n`);
 }
 
 async function foreground(options: UpOptions, given: ReadonlySet<string>, progress: Progress): Promise<number> {
@@ -276,7 +280,7 @@ async function foreground(options: UpOptions, given: ReadonlySet<string>, progre
   const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir }) : undefined;
   if (running) {
     keepRotatingLogs(dir);
-    announce(running.server, options, progress);
+    await announce(running.server, options, progress);
   }
   const signal = await stop;
   supervised?.[Symbol.dispose]();
@@ -309,7 +313,7 @@ export default command({
     "--write-kubeconfig": "--kubeconfig",
   },
   examples: [
-    ["kubun up --detach", "Start a cluster with one node in the background; needs sudo"],
+    ["kubun up --name dev --detach", "Start the cluster dev with one node in the background; needs sudo"],
     ["kubun up --detach --nodes 3 --network calico", "Start three nodes with Calico"],
     ["kubun up --control-plane-only", "Run only the control plane, in the foreground and without root"],
   ],
@@ -317,8 +321,8 @@ export default command({
   settings: specSettings,
   async run(values, _args, given) {
     setVerbosity(values.v);
-    const checkedValues = checked(values);
-    const dir = new DataDir(checkedValues.dataDir);
+    const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
+    const checkedValues = { ...checked({ ...values, "data-dir": dir.path }), name };
     const stored = dir.read();
     const warnings = await gateWarnings(["apiserver", "kubelet"], checkedValues.featureGates ?? {});
     if (!values["detached-child"]) for (const warning of warnings) process.stderr.write(`${warning}\n`);
@@ -352,7 +356,7 @@ export default command({
         throw new UsageError(`--control-planes ${wanted}: the cluster in ${dir.path} runs with ${planes}: run 'kubun down' first`);
       const kubeconfig = given.has("kubeconfig") ? options.kubeconfig : stored.kubeconfig;
       if (given.has("kubeconfig")) await (await import("../cluster/kubeconfig/kubeconfig.ts")).addKubeconfig(dir, stored, kubeconfig);
-      process.stdout.write(`already running at ${stored.server} (process ${stored.pid})\n${hint(kubeconfig, dir.path)}`);
+      process.stdout.write(`already running at ${stored.server} (process ${stored.pid})\n${await hint(kubeconfig, dir.path)}`);
       return 0;
     }
     checkRuntime(options, stored, said);

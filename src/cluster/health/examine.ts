@@ -18,7 +18,7 @@ const TIMEOUT = 10_000;
 export type Examined = ClusterStatus & { problems: Problem[] };
 
 /** Makes a request that needs authentication, with the entry that `up` wrote to a kubeconfig. */
-async function clientProblems(dir: DataDir, file: string): Promise<Problem[]> {
+async function clientProblems(dir: DataDir, { name, kubeconfig: file }: ClusterFile & RunState): Promise<Problem[]> {
   try {
     accessSync(file, constants.R_OK);
   } catch (error) {
@@ -28,7 +28,7 @@ async function clientProblems(dir: DataDir, file: string): Promise<Problem[]> {
   try {
     const text = readTextFile(file);
     if (!text.trim()) throw new Error("the file is empty");
-    const context = (await Entries.read(file, text)).contextOf(contextName(dir.path));
+    const context = (await Entries.read(file, text)).contextOf(contextName(dir.path, name));
     if (!context) return [problem("KubeconfigMissing", file, "has no context for this cluster")];
     const config = await parseKubeconfig(text, file, { context });
     const expiring = config.cert ? certificateProblems(`in ${file}`, expiryOf(config.cert), Date.now()) : [];
@@ -51,7 +51,7 @@ function withTimeout(request: Promise<unknown>): Promise<unknown> {
 export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunState): Promise<Examined | undefined> {
   const status = await fetchStatus(cluster.runDir).catch(() => undefined);
   if (!status) return undefined;
-  const problems = [...(status.problems ?? []), ...(status.starting ? [] : await clientProblems(dir, cluster.kubeconfig))];
+  const problems = [...(status.problems ?? []), ...(status.starting ? [] : await clientProblems(dir, cluster))];
   return { ...status, ready: status.ready && !problems.some(isError), problems };
 }
 

@@ -10,11 +10,18 @@ export interface ClusterAccess {
   name: string;
   server: string;
   caPem: string;
+  /** The ID of a restored cluster, which tells its entries from those of the original with the same CA. */
+  copyId?: string | undefined;
   certPem: string;
   keyPem: string;
 }
 
-export type Credentials = Pick<ClusterAccess, "caPem" | "certPem" | "keyPem">;
+type Identity = Pick<ClusterAccess, "caPem" | "copyId">;
+export type Credentials = Identity & Pick<ClusterAccess, "certPem" | "keyPem">;
+
+const COPY_EXTENSION = "kubun.dev/restored";
+
+export const copyExtension = (id: string): object => ({ name: COPY_EXTENSION, extension: { id } });
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
@@ -44,7 +51,7 @@ export class Entries {
 
   /** Brings what the file says of this cluster up to date, whatever it is called there: earlier versions and users gave other names. */
   refresh(access: ClusterAccess): void {
-    for (const cluster of this.#clustersOf(access.caPem)) cluster.setIn(["cluster", "server"], access.server);
+    for (const cluster of this.#clustersOf(access)) cluster.setIn(["cluster", "server"], access.server);
     this.renew(access);
   }
 
@@ -60,12 +67,21 @@ export class Entries {
     return this.#contextsOf(name)[0]?.get("name") as string | undefined;
   }
 
+  /** The server of the cluster entry with this name. */
+  serverOf(name: string): unknown {
+    return this.#list("cluster")
+      .find((c) => c.get("name") === name)
+      ?.getIn(["cluster", "server"]);
+  }
+
   /** Adds the cluster under its name, unless a context of the user's own leads to it, and makes it the current one. */
   add(access: ClusterAccess): void {
     const { name } = access;
     const cluster = this.#entry("cluster", name);
     cluster.setIn(["cluster", "server"], access.server);
     cluster.setIn(["cluster", "certificate-authority-data"], base64(access.caPem));
+    if (access.copyId) cluster.setIn(["cluster", "extensions"], this.#document.createNode([copyExtension(access.copyId)]));
+    else if (this.#copyIdOf(cluster)) cluster.deleteIn(["cluster", "extensions"]);
     this.#credentials(this.#entry("user", name), access);
     const leading = this.#contextsOf(name);
     const context = leading.find((c) => c.get("name") === name) ?? leading[0] ?? this.#entry("context", name);
@@ -75,8 +91,8 @@ export class Entries {
   }
 
   /** Takes out the cluster with this authority, its contexts, and the users that no other context has. */
-  remove(caPem: string): void {
-    const clusters = new Set(this.#clustersOf(caPem).map((c) => c.get("name")));
+  remove(identity: Identity): void {
+    const clusters = new Set(this.#clustersOf(identity).map((c) => c.get("name")));
     const contexts = this.#list("context").filter((c) => clusters.has(c.getIn(["context", "cluster"])));
     const names = new Set(contexts.map((c) => c.get("name")));
     const others = this.#list("context").filter((c) => !names.has(c.get("name")));
@@ -120,13 +136,20 @@ export class Entries {
     return this.#list("context").filter((c) => c.getIn(["context", "cluster"]) === name && c.getIn(["context", "user"]) === name);
   }
 
-  #clustersOf(caPem: string): YAMLMap[] {
-    return this.#list("cluster").filter((c) => c.getIn(["cluster", "certificate-authority-data"]) === base64(caPem));
+  #clustersOf({ caPem, copyId }: Identity): YAMLMap[] {
+    const hasCa = (c: YAMLMap) => c.getIn(["cluster", "certificate-authority-data"]) === base64(caPem);
+    return this.#list("cluster").filter((c) => hasCa(c) && this.#copyIdOf(c) === copyId);
+  }
+
+  #copyIdOf(cluster: YAMLMap): unknown {
+    const extensions = cluster.getIn(["cluster", "extensions"]);
+    const all = this.#yaml.isSeq(extensions) ? extensions.items.filter((item): item is YAMLMap => this.#yaml.isMap(item)) : [];
+    return all.find((e) => e.get("name") === COPY_EXTENSION)?.getIn(["extension", "id"]);
   }
 
   /** Users of this cluster's contexts whose certificate is an earlier one of the same person. */
-  #usersOf({ caPem, certPem }: Credentials): YAMLMap[] {
-    const clusters = new Set(this.#clustersOf(caPem).map((c) => c.get("name")));
+  #usersOf({ certPem, ...identity }: Credentials): YAMLMap[] {
+    const clusters = new Set(this.#clustersOf(identity).map((c) => c.get("name")));
     const contexts = this.#list("context").filter((c) => clusters.has(c.getIn(["context", "cluster"])));
     const names = new Set(contexts.map((c) => c.getIn(["context", "user"])));
     const { subject } = new X509Certificate(certPem);

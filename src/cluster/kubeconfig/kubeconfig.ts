@@ -10,16 +10,17 @@ import type { Certificate } from "../certificates/renewal.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { Owner } from "../model/owner.ts";
-import { type ClusterAccess, type Credentials, Entries } from "./entries.ts";
+import { type ClusterAccess, type Credentials, copyExtension, Entries } from "./entries.ts";
 import { changeShared, editShared } from "./shared-file.ts";
 
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
 /**
- * The name of a cluster in kubeconfigs: its data folder's, or for a hidden one that of
- * the folder that it lies in, and four digits that tell it from others called the same.
+ * The name of a cluster in kubeconfigs. For one without a name it is that of its data directory, or for
+ * a hidden one that of the parent, and four digits that tell it from others called the same.
  */
-export function contextName(dataDir: string): string {
+export function contextName(dataDir: string, name?: string): string {
+  if (name) return `kubun-${name}`;
   const path = resolve(dataDir);
   const folder = basename(path).startsWith(".") ? dirname(path) : path;
   const label = basename(folder).replace(/[^\p{L}\p{N}._-]+/gu, "-");
@@ -27,14 +28,18 @@ export function contextName(dataDir: string): string {
   return ["kubun", ...(label && label !== "kubun" ? [label] : []), digits].join("-");
 }
 
+type Check = (entries: Entries, access: ClusterAccess) => void;
+
+const copyIdOf = (cluster: ClusterFile | undefined): string | undefined => (cluster?.restoredFrom ? cluster.id : undefined);
+
 /** A kubeconfig with one cluster, one user and one context, all certificates inside. */
-export const kubeconfigText = ({ name, server, caPem, certPem, keyPem }: ClusterAccess): string => `apiVersion: v1
+export const kubeconfigText = ({ name, server, caPem, copyId, certPem, keyPem }: ClusterAccess): string => `apiVersion: v1
 kind: Config
 clusters:
 - name: ${name}
   cluster:
     server: ${server}
-    certificate-authority-data: ${base64(caPem)}
+    certificate-authority-data: ${base64(caPem)}${copyId ? `\n    extensions: ${JSON.stringify([copyExtension(copyId)])}` : ""}
 contexts:
 - name: ${name}
   context:
@@ -52,12 +57,14 @@ users:
  * Writes the file, or updates an existing one. Throws UsageError if it is not a kubeconfig, or can't be written.
  *
  * @param owner gets a file of root's that holds nothing but this cluster, unless it is root's own kubeconfig
+ * @param check throws to leave an existing file as it is
  */
-export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Owner): Promise<void> {
+export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Owner, check?: Check): Promise<void> {
   const fresh = kubeconfigText(access);
   const change = async (before: string | undefined) => {
     if (!before?.trim() || before === fresh) return fresh;
     const entries = await Entries.read(file, before);
+    check?.(entries, access);
     entries.refresh(access);
     entries.add(access);
     return entries.text();
@@ -82,7 +89,8 @@ export async function keepKubeconfigs(
   { server, caPem }: Pick<ClusterAccess, "server" | "caPem">,
   admin: Certificate,
 ): Promise<void> {
-  const credentials = ({ cert, key }: KeyPair): Credentials => ({ caPem, certPem: cert, keyPem: key });
+  const cluster = dir.read();
+  const credentials = ({ cert, key }: KeyPair): Credentials => ({ caPem, copyId: copyIdOf(cluster), certPem: cert, keyPem: key });
   const renew = async (pair: KeyPair) => {
     const failures: unknown[] = [];
     // One at a time: two paths may lead to one file.
@@ -90,7 +98,7 @@ export async function keepKubeconfigs(
       await renewKubeconfig(path, credentials(pair)).catch((e: unknown) => failures.push(e));
     if (failures.length > 0) throw failures[0];
   };
-  await writeKubeconfig(file, { name: contextName(dir.path), server, ...credentials(admin.current) }, dir.read()?.owner);
+  await writeKubeconfig(file, { name: contextName(dir.path, cluster?.name), server, ...credentials(admin.current) }, cluster?.owner);
   admin.onRenewed(renew);
   // This start may have renewed it.
   await renew(admin.current).catch((error: unknown) => logger("kubun").error("Failed to update the certificate in a kubeconfig", error));
@@ -102,15 +110,17 @@ export function noteKubeconfig<C extends Pick<ClusterFile, "kubeconfig" | "kubec
   return { ...cluster, kubeconfigs: [...files] };
 }
 
+/** The administrator's credentials, of a cluster that has been started. Throws where this user may not read the keys. */
+export function adminAccess(dir: DataDir, cluster: ClusterFile & Pick<RunState, "server">): ClusterAccess {
+  const read = (name: string) => readFileSync(dir.file("pki", name), "utf8");
+  const credentials = { caPem: read("ca.crt"), copyId: copyIdOf(cluster), certPem: read("admin.crt"), keyPem: read("admin.key") };
+  return { name: contextName(dir.path, cluster.name), server: cluster.server, ...credentials };
+}
+
 /** Writes the administrator's credentials of a running cluster to one more file. */
-export async function addKubeconfig(dir: DataDir, cluster: ClusterFile & RunState, file: string): Promise<void> {
-  const [caPem, certPem, keyPem] = ["ca.crt", "admin.crt", "admin.key"].map((name) => readFileSync(dir.file("pki", name), "utf8"));
-  await writeKubeconfig(
-    file,
-    { name: contextName(dir.path), server: cluster.server, caPem: caPem!, certPem: certPem!, keyPem: keyPem! },
-    cluster.owner,
-  );
-  dir.write(noteKubeconfig(cluster, file));
+export async function addKubeconfig(dir: DataDir, cluster: ClusterFile & RunState, file: string, check?: Check): Promise<void> {
+  await writeKubeconfig(file, adminAccess(dir, cluster), cluster.owner, check);
+  dir.write(noteKubeconfig(dir.read() ?? cluster, file));
 }
 
 /** Takes a cluster that is to be deleted out of every kubeconfig that it is in. Returns why it is still in some. */
@@ -119,7 +129,7 @@ export async function leaveKubeconfigs(dir: DataDir): Promise<string[]> {
   if (!cluster || !caPem) return [];
   const problems: string[] = [];
   for (const file of cluster.kubeconfigs ?? [cluster.kubeconfig ?? ""]) {
-    if (file) await leaveKubeconfig(file, caPem).catch((error: Error) => problems.push(error.message));
+    if (file) await leaveKubeconfig(file, caPem, copyIdOf(cluster)).catch((error: Error) => problems.push(error.message));
   }
   return problems;
 }
@@ -143,12 +153,12 @@ export async function checkKubeconfig(file: string): Promise<void> {
 }
 
 /** Takes a cluster out of a file, by its authority. A file that kubun made, and in which nothing else is, goes. */
-export async function leaveKubeconfig(file: string, caPem: string): Promise<void> {
+export async function leaveKubeconfig(file: string, caPem: string, copyId?: string): Promise<void> {
   if (!existsSync(file)) return;
   await changeShared(file, async (before) => {
     if (!before?.includes(base64(caPem))) return before;
     const entries = await Entries.read(file, before);
-    entries.remove(caPem);
+    entries.remove({ caPem, copyId });
     const after = entries.text();
     return after === EMPTY ? undefined : after;
   });

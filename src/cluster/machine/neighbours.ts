@@ -7,6 +7,7 @@ import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import type { NetworksV6 } from "../model/dual-stack.ts";
+import { tryMakeStateDir } from "../model/state-dir.ts";
 
 const SHARED_DIR = "/run/kubun";
 
@@ -71,14 +72,21 @@ export function noClusterIn(path: string): string {
 
 const LOCK_EX = 2;
 
-/** Runs `choose` while no other `up` of this machine chooses, so that two never take the same. */
-export function alone<R>(choose: () => R): R {
-  if (process.getuid?.() !== 0) return choose();
+/** Undefined for a user without a home directory. */
+function lockedDir(): string | undefined {
+  if (process.getuid?.() !== 0) return tryMakeStateDir();
   mkdirSync(SHARED_DIR, { recursive: true });
   // Whatever the umask, the owner of a cluster has to reach its run directory.
   chmodSync(SHARED_DIR, 0o755);
+  return SHARED_DIR;
+}
+
+/** Runs `choose` while no other `up` of this machine chooses, so that two never take the same. */
+export function alone<R>(choose: () => R): R {
+  const dir = lockedDir();
+  if (dir === undefined) return choose();
   // The folder itself, so that nothing has to be left in it.
-  const fd = openSync(SHARED_DIR, "r");
+  const fd = openSync(dir, "r");
   try {
     check(libc().flock(fd, LOCK_EX), "flock");
     return choose();

@@ -12,6 +12,10 @@ export interface ClusterConfig extends ClusterSpec {
   path?: string;
   /** Eight hex digits; everything made on the machine carries them. */
   id: string;
+  /** From `up --name`. */
+  name?: string;
+  /** Set if it was restored from a backup: the ID of the original, which has the same CA and may still exist. */
+  restoredFrom?: string;
   /** Of the first node: the machine's when the cluster came to it. Absent in clusters that no later version has started. */
   nodeName?: string;
   /** The MTU of the cluster's links since its last start. DEFAULT_MTU where absent. */

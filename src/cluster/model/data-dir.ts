@@ -1,11 +1,23 @@
 // A data directory: what cluster it holds, who has it open, and where its
 // sockets are.
 import { randomBytes } from "node:crypto";
-import { accessSync, chmodSync, constants, existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmdirSync, statSync } from "node:fs";
+import {
+  accessSync,
+  chmodSync,
+  constants,
+  existsSync,
+  fchownSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  statSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { writeDurable } from "../../platform/files.ts";
+import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 import { openWithoutLinks } from "../../platform/linux/inside.ts";
 import { identify } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
@@ -14,6 +26,7 @@ import type { ClusterConfig, ClusterFile, RunState } from "./cluster-file.ts";
 import { rangesOf } from "./dual-stack.ts";
 import { nodeName } from "./node-layout.ts";
 import { Access, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
+import { addToIndex, removeFromIndex, StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
 import { openStored } from "./store-choice.ts";
 
 /** Raised when what is stored can't be read by the version before. */
@@ -29,7 +42,19 @@ const OWN =
 /** Begins the name of a directory in which `up` or `doctor` tests the file system for a moment. */
 export const PROBE_PREFIX = ".kubun-probe-";
 
-const isOwn = (name: string): boolean => OWN.test(name) || name.startsWith(PROBE_PREFIX);
+/** Keeps private keys out of a repository that the data directory is in. */
+const GITIGNORE = "# Created by kubun: this directory holds private keys.\n*\n";
+
+/** A copy of cluster.json, by which a running cluster is stopped after its data directory was deleted. */
+export const runCopyOf = (runDir: string): string => join(runDir, "cluster.json");
+
+/** The cluster with those of its paths that lay in its earlier data directory leading into the present one. */
+function afterMove(cluster: ClusterFile, now: string): ClusterFile {
+  const { path: before, kubeconfig, kubeconfigs } = cluster;
+  if (before === undefined || before === now) return cluster;
+  const moved = (file: string) => (file.startsWith(`${before}/`) ? now + file.slice(before.length) : file);
+  return { ...cluster, kubeconfig: kubeconfig && moved(kubeconfig), kubeconfigs: kubeconfigs?.map(moved) };
+}
 
 /** Clock ticks after boot; undefined once it has ended with all that it had open. */
 export const processStartTime = (pid: number): string | undefined => identify(pid)?.start;
@@ -70,7 +95,7 @@ export class DataDir {
       );
     }
     this.#checkCopy(parsed);
-    return parsed;
+    return afterMove(parsed, this.path);
   }
 
   /** All that a cluster made on the machine is found by its ID, so a copy would take the original's containers for its own. */
@@ -80,7 +105,9 @@ export class DataDir {
     // Moved, or shown at two places by a bind mount.
     if (!existsSync(there) || statSync(there).ino === statSync(this.file("cluster.json")).ino) return;
     if ((JSON.parse(readFileSync(there, "utf8")) as Partial<ClusterFile>).id !== id) return;
-    throw new UsageError(`${this.path} is a copy of the cluster in ${path}: use that one, or delete it before you use the copy`);
+    throw new UsageError(
+      `${this.path} is a copy of the cluster in ${path}: use that one, or delete it before you use the copy; for a second cluster, use 'kubun backup' and 'kubun restore'`,
+    );
   }
 
   /** Opens the cluster, or makes one. `given` are settings the user asked for: one that differs from the stored one throws UsageError. */
@@ -129,7 +156,7 @@ export class DataDir {
     try {
       makeDirectories(dirname(this.path));
       mkdirSync(this.path, { recursive: true, mode: 0o700 });
-      const others = this.#names().filter((f) => !/^cluster\.json\..*tmp$/.test(f) && !f.startsWith(PROBE_PREFIX));
+      const others = this.contents();
       if (others.length > 0)
         throw new UsageError(
           `--data-dir ${this.path} is not empty and holds no cluster (${others.slice(0, 3).join(", ")}): choose another directory`,
@@ -161,13 +188,21 @@ export class DataDir {
 
   write(cluster: ClusterFile): void {
     const file = this.file("cluster.json");
+    const text = `${JSON.stringify({ ...cluster, path: this.path }, null, 2)}\n`;
+    const prepare = (fd: number) => {
+      // A user's own cluster stays the user's after `sudo kubun down`.
+      const before = statSync(file, { throwIfNoEntry: false });
+      if (before && before.uid !== 0 && isRoot()) fchownSync(fd, before.uid, before.gid);
+      shareOpenFile(fd, cluster.owner, Access.read);
+    };
     try {
-      writeDurable(file, `${JSON.stringify({ ...cluster, path: this.path }, null, 2)}\n`, 0o600, (fd) =>
-        shareOpenFile(fd, cluster.owner, Access.read),
-      );
+      writeDurable(file, text, 0o600, prepare);
+      if (!existsSync(this.file(".gitignore"))) writeAtomic(this.file(".gitignore"), GITIGNORE);
+      if (existsSync(cluster.runDir)) writeAtomic(runCopyOf(cluster.runDir), text, 0o600, prepare);
     } catch (e) {
       throw new UsageError(`--data-dir ${this.path} can't be written: ${(e as Error).message}`);
     }
+    addToIndex({ ...cluster, path: this.path });
   }
 
   /** Opens a file in log/ for appending, which the cluster's owner can read. The caller closes it. */
@@ -199,14 +234,26 @@ export class DataDir {
 
   /** What lies there, but for what a file system of its own brings along. */
   #names(): string[] {
-    return readdirSync(this.path).filter((name) => name !== "lost+found");
+    const ignored: string[] = ["lost+found", ...(this.path === SYSTEM_STATE_DIR ? Object.values(StateSubdir) : [])];
+    return readdirSync(this.path).filter((name) => !ignored.includes(name));
+  }
+
+  /** What keeps a new cluster from being created here: all but the leftovers of an attempt that was interrupted. */
+  contents(): string[] {
+    if (!existsSync(this.path)) return [];
+    return this.#names().filter((name) => !/^cluster\.json\..*tmp$/.test(name) && !this.#isDisposable(name));
+  }
+
+  #isDisposable(name: string): boolean {
+    return name.startsWith(PROBE_PREFIX) || (name === ".gitignore" && readText(this.file(name)) === GITIGNORE);
   }
 
   /** Deletes the cluster. Returns the names of what else lies there: it stays, and with it the directory. */
   async purge(): Promise<string[]> {
-    const names = this.#names();
+    const [names, cluster] = [this.#names(), this.read()];
+    const own = names.filter((name) => OWN.test(name) || this.#isDisposable(name));
     // Last what says that there is a cluster, so that a purge that failed can be done again.
-    for (const name of names.filter(isOwn).sort((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
+    for (const name of own.toSorted((a, b) => Number(a === "cluster.json") - Number(b === "cluster.json")))
       await removeTree(this.file(name));
     try {
       rmdirSync(this.path);
@@ -214,12 +261,13 @@ export class DataDir {
       // A disk may be mounted there.
       if (!["ENOTEMPTY", "EBUSY"].includes((e as NodeJS.ErrnoException).code ?? "")) throw e;
     }
-    return names.filter((name) => !isOwn(name)).sort();
+    if (cluster) removeFromIndex(cluster.id);
+    return names.filter((name) => !own.includes(name)).sort();
   }
 }
 
 /** A short folder for sockets, whose paths the kernel limits to 107 bytes. */
-function runDirOf(id: string): string {
+export function runDirOf(id: string): string {
   if (process.getuid?.() === 0) return `/run/kubun/${id}`;
   return join(socketFolder([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]), `kubun-${id}`);
 }

@@ -7,6 +7,8 @@ import type { ClusterSpec, EtcdSettings } from "./spec.ts";
 
 /** What a user chose for `up`, after every flag was checked. */
 export interface UpOptions {
+  /** Undefined to keep the name that the cluster has, if any. */
+  name?: string | undefined;
   dataDir: string;
   kubeconfig: string;
   /** Undefined to keep the owner that the cluster has; root for none. */

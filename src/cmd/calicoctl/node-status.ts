@@ -4,15 +4,15 @@ import { join } from "node:path";
 import { ask } from "../../calico/bgp/control/client.ts";
 import { nodeStatus } from "../../calico/bgp/control/node-status.ts";
 import { bgpOptions } from "../../calico/bgp/settings.ts";
-import { DataDir } from "../../cluster/model/data-dir.ts";
+import { type ClusterChoice, clusterFlags, locateCluster } from "../model/find-cluster.ts";
 import { command, text } from "../model/flags.ts";
-import { dataDir } from "../model/shared-flags.ts";
 
 /** That of the cluster's first node, where there is one with Calico; else upstream's. */
-function socketOf(dir: string, given: string): string {
-  const { runDir } = new DataDir(dir).read() ?? {};
+async function socketOf(choice: ClusterChoice, given: string): Promise<string> {
+  if (given !== bgpOptions.controlSocket.fallback) return given;
+  const { runDir } = (await locateCluster(choice)).dir.read() ?? {};
   const own = runDir && join(runDir, "calico.ctl");
-  return own && given === bgpOptions.controlSocket.fallback && existsSync(own) ? own : given;
+  return own && existsSync(own) ? own : given;
 }
 
 export default command({
@@ -20,12 +20,12 @@ export default command({
   summary: "Shows the state of this node's BGP sessions",
   examples: [["kubun calicoctl node status", "List this node's BGP peers and their state"]],
   flags: {
-    "data-dir": dataDir,
+    ...clusterFlags,
     "control-socket": text("FILE", bgpOptions.controlSocket.fallback, "control socket of the BGP speaker"),
   },
   async run(o) {
     try {
-      process.stdout.write(nodeStatus(await ask(socketOf(o["data-dir"], o["control-socket"]), "show protocols")));
+      process.stdout.write(nodeStatus(await ask(await socketOf(o, o["control-socket"]), "show protocols")));
       return 0;
     } catch (error) {
       process.stdout.write("Calico process is not running.\n");

@@ -1,7 +1,7 @@
 // What the commands of `kubun hosts` share.
 import { type ClusterHost, hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
+import { findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
-import { clusterDir } from "../model/shared-flags.ts";
 
 /** "vm-2,vm-3" as hosts, each once. Throws a UsageError for one that there is not. */
 export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHost[] {
@@ -11,4 +11,4 @@ export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHos
 }
 
 /** For shells, which complete them. */
-export const hostNames = (): string[] => openHosts(clusterDir.fallback).hosts.map(({ name }) => name);
+export const hostNames = async (): Promise<string[]> => openHosts((await findCluster({})).dir.path).hosts.map(({ name }) => name);

@@ -5,8 +5,8 @@ import { constants } from "node:os";
 import { hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { clusterDir } from "../model/shared-flags.ts";
 import { hostNames } from "./arguments.ts";
 
 export default command({
@@ -14,12 +14,12 @@ export default command({
   summary: "Runs a command in the network namespace of a cluster host, with this machine's file system",
   examples: [["kubun hosts exec HOST -- ip route", "Show the routes of a host from 'kubun hosts list'"]],
   usage: "HOST -- COMMAND [ARGUMENT...]",
-  flags: { "data-dir": clusterDir },
+  flags: clusterFlags,
   maxArguments: Number.POSITIVE_INFINITY,
   words: hostNames,
   async run(values, [name, ...program]) {
     if (name === undefined || program.length === 0) throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
-    const { cluster, hosts } = openHosts(values["data-dir"]);
+    const { cluster, hosts } = openHosts((await findCluster(values)).dir.path);
     const { index } = hostCalled(name, hosts);
     // Unlike nsenter, it shows the host's links in /sys.
     const inside = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];

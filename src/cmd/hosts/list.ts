@@ -3,17 +3,18 @@
 import { describeFaults } from "../../cluster/hosts/faults.ts";
 import { openHosts, readFaults } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
-import { clusterDir, output } from "../model/shared-flags.ts";
+import { output } from "../model/shared-flags.ts";
 import { columns } from "../model/text-table.ts";
 
 export default command({
   name: "hosts list",
   summary: "Lists a cluster's hosts on this machine, with their partitions and injected faults",
   examples: [["kubun hosts list", "List the hosts and their injected faults"]],
-  flags: { "data-dir": clusterDir, output },
+  flags: { ...clusterFlags, output },
   async run(values) {
-    const { cluster, hosts } = openHosts(values["data-dir"]);
+    const { cluster, hosts } = openHosts((await findCluster(values)).dir.path);
     const faults = readFaults(cluster);
     const nameOf = (index: number) => hosts.find((h) => h.index === index)?.name ?? String(index);
     const rows = hosts.map(({ index, name, address }) => ({

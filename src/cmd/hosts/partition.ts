@@ -1,8 +1,8 @@
 // `kubun hosts partition`: no packet gets from some hosts to others.
 import { partition } from "../../cluster/hosts/faults.ts";
 import { changeFaults, openHosts } from "../../cluster/hosts/hosts.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
-import { clusterDir } from "../model/shared-flags.ts";
 import { hostNames, hostsOf } from "./arguments.ts";
 
 export default command({
@@ -13,11 +13,11 @@ export default command({
     ["kubun hosts partition HOST1 HOST2 --one-way", "Drop packets from HOST1 to HOST2 only"],
   ],
   usage: "HOST[,HOST...] [HOST[,HOST...]]",
-  flags: { "data-dir": clusterDir, "one-way": bool(false, "drop only packets from the first group of hosts to the second") },
+  flags: { ...clusterFlags, "one-way": bool(false, "drop only packets from the first group of hosts to the second") },
   maxArguments: 2,
   words: hostNames,
   async run(values, [first = "", second]) {
-    const { cluster, hosts } = openHosts(values["data-dir"]);
+    const { cluster, hosts } = openHosts((await findCluster(values)).dir.path);
     const from = hostsOf(first, hosts);
     const to = second === undefined ? hosts.filter((h) => !from.includes(h)) : hostsOf(second, hosts);
     const both = to.find((h) => from.includes(h));

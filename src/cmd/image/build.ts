@@ -2,8 +2,8 @@
 import { rmSync } from "node:fs";
 import { resolve } from "node:path";
 import type { ImageTarget } from "../../runtime/targets/target.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command, type Flag, list, text, UsageError } from "../model/flags.ts";
-import { clusterDir } from "../model/shared-flags.ts";
 import { openTarget } from "./targets.ts";
 
 const buildArg: Flag<readonly string[]> = {
@@ -36,7 +36,7 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
   ],
   maxArguments: 1,
   flags: {
-    "data-dir": clusterDir,
+    ...clusterFlags,
     tag: { ...text("NAME", "", "name and tag of the image (required)"), short: "t" },
     file: { ...text("FILE", "", "path of the Dockerfile (default: DIR/Dockerfile or DIR/Containerfile)"), short: "f" },
     "build-arg": buildArg,
@@ -58,7 +58,7 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
     const scratch = scratchFolder();
     let target: ImageTarget | undefined;
     try {
-      if (values.output === "") target = await openTarget(values["data-dir"]);
+      if (values.output === "") target = await openTarget((await findCluster(values)).dir.path);
       await buildImage(
         {
           dir,
@@ -66,7 +66,7 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
           file: values.file === "" ? undefined : resolve(values.file),
           buildArgs,
           base: async (from) => {
-            target ??= await openTarget(values["data-dir"]);
+            target ??= await openTarget((await findCluster(values)).dir.path);
             // On every node, since what is built has its layers only by their names.
             await target.pull(from);
             const base = await target.base(from, scratch);

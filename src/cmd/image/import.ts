@@ -1,8 +1,8 @@
 // `kubun image import`
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command, text, UsageError } from "../model/flags.ts";
-import { clusterDir } from "../model/shared-flags.ts";
 import { openTarget } from "./targets.ts";
 
 export default command({
@@ -18,14 +18,14 @@ It may be compressed with gzip or zstd.`,
   ],
   maxArguments: 1,
   flags: {
-    "data-dir": clusterDir,
+    ...clusterFlags,
     tag: { ...text("NAME", "", "name and tag of the image (default: those in the archive)"), short: "t" },
   },
   async run(values, [archive]) {
     if (archive === undefined) throw new UsageError("expected the archive to import");
     const file = resolve(archive);
     if (!existsSync(file)) throw new UsageError(`${file}: no such file`);
-    await using target = await openTarget(values["data-dir"]);
+    await using target = await openTarget((await findCluster(values)).dir.path);
     const names = await target.import(file, values.tag === "" ? [] : [values.tag]);
     for (const name of names) process.stdout.write(`${name}\n`);
   },

@@ -1,7 +1,8 @@
 // `kubun image list`
 import { listEvery, onEvery } from "../../cluster/node/images.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
-import { clusterDir, output } from "../model/shared-flags.ts";
+import { output } from "../model/shared-flags.ts";
 import { columns } from "../model/text-table.ts";
 import { openTargets } from "./targets.ts";
 
@@ -16,11 +17,11 @@ export default command({
     ["kubun image list -o json", "List the images as JSON"],
   ],
   flags: {
-    "data-dir": clusterDir,
+    ...clusterFlags,
     output,
   },
   async run(values) {
-    const targets = await openTargets(values["data-dir"]);
+    const targets = await openTargets((await findCluster(values)).dir.path);
     await using _ = onEvery([...targets.values()]);
     const images = await listEvery(targets);
     if (values.output === "json") {

@@ -1,6 +1,7 @@
 // `kubun image prune`
+
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
-import { clusterDir } from "../model/shared-flags.ts";
 import { openTarget } from "./targets.ts";
 
 export default command({
@@ -10,9 +11,9 @@ export default command({
   description: `An image loses its tag when another one is built, imported or pulled under the same name.
 Images that were pulled by digest have no tag either. 'kubun image list' shows both as <none>.`,
   examples: [["kubun image prune", "Free the disk space of earlier builds, and print their IDs"]],
-  flags: { "data-dir": clusterDir },
+  flags: clusterFlags,
   async run(values) {
-    await using target = await openTarget(values["data-dir"]);
+    await using target = await openTarget((await findCluster(values)).dir.path);
     for (const id of await target.prune()) process.stdout.write(`${id}\n`);
   },
 });

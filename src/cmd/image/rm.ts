@@ -1,6 +1,7 @@
 // `kubun image rm`
+
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { clusterDir } from "../model/shared-flags.ts";
 import { openTarget } from "./targets.ts";
 
 export default command({
@@ -10,10 +11,10 @@ export default command({
   usage: "NAME...",
   examples: [["kubun image rm app:1 3f57d9401f8d", "Remove one image by name and one by ID"]],
   maxArguments: Number.POSITIVE_INFINITY,
-  flags: { "data-dir": clusterDir },
+  flags: clusterFlags,
   async run(values, args) {
     if (args.length === 0) throw new UsageError("expected the names or IDs of the images to remove");
-    await using target = await openTarget(values["data-dir"]);
+    await using target = await openTarget((await findCluster(values)).dir.path);
     let code = 0;
     for (const name of args) {
       if (await target.remove(name)) process.stdout.write(`${name}\n`);

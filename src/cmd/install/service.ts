@@ -2,8 +2,8 @@
 // below another root they are looked for with `at`.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { SYSTEM_STATE_DIR } from "../../cluster/model/state-dir.ts";
 import type { Service } from "../model/row.ts";
-import { DATA } from "../model/shared-flags.ts";
 
 /** Begins every file that `install` makes for an init system: all others are the user's. */
 export const MARK = "# Made by 'kubun install', which writes it anew; 'kubun uninstall' removes it."; // wording-ignore: installed files have it
@@ -21,7 +21,7 @@ const dashed = (command: string): string => command.replaceAll(" ", "-");
 export const unitOf = (command: string): string => (command === "up" ? "kubun" : `kubun-${dashed(command)}`);
 export const settingsOf = (command: string): string => `${SETTINGS}/${dashed(command)}.yaml`;
 /** Where the command runs, so that relative paths of its defaults lie there. */
-export const folderOf = (command: string): string => `${DATA}/${command === "up" ? "cluster" : dashed(command)}`;
+export const folderOf = (command: string): string => `${SYSTEM_STATE_DIR}/${command === "up" ? "cluster" : dashed(command)}`;
 
 export const at = (root: string, path: string): string => (root === "" ? path : join(root, path));
 

@@ -32,8 +32,8 @@ export interface Command<F extends FlagTable> {
   /** Names of positional arguments for the help text: "DIR -t NAME". */
   readonly usage?: string;
   readonly maxArguments?: number;
-  /** All that follows the first argument is an argument, flags too: another command's. */
-  readonly passesOn?: true;
+  /** All from the first argument on is for another command. With "flags too", an unknown flag counts as that argument. */
+  readonly passesOn?: true | "flags too";
   /** What it does, for those who wait for it: "stopping the cluster". */
   readonly working?: string;
   /** What shells propose as its arguments. */
@@ -103,6 +103,10 @@ export function parseFlags(
     const attached = letter !== undefined && written.length > 1 && !c.flags[letter]!.boolean;
     const name = attached ? letter : c.flags[written] ? written : long ? undefined : shorts.get(written);
     const flag = name === undefined ? undefined : c.flags[name];
+    if (!flag && c.passesOn === "flags too") {
+      args.push(...argv.slice(i));
+      break;
+    }
     if (!flag || name === undefined) throw unknownFlag(c, arg.slice(0, eq < 0 ? undefined : eq), written);
     let value = attached ? arg.slice(2).replace(/^=/, "") : eq < 0 ? undefined : arg.slice(eq + 1);
     if (value === undefined) {

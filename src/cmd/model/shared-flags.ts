@@ -1,24 +1,8 @@
 // Flags that several commands have, each declared once.
-import { existsSync } from "node:fs";
 import { bool, choice, type Flag, text } from "./flags.ts";
 
 /** Of a cluster on this machine. */
 export const dataDir = text("DIR", ".kubun", "directory that holds all of the cluster's data");
-
-/** Where 'kubun install' keeps data. */
-export const DATA = "/var/lib/kubun";
-const INSTALLED_CLUSTER = `${DATA}/cluster`;
-
-/** Of a cluster that is there: in the folder that one stands in, or else the installed one. */
-export const clusterDir: Flag<string> = {
-  ...dataDir,
-  help: `data directory of the cluster (default: ${dataDir.fallback}, or that of 'kubun install')`,
-  show: () => "",
-  fallback:
-    existsSync(`${dataDir.fallback}/cluster.json`) || !existsSync(`${INSTALLED_CLUSTER}/cluster.json`)
-      ? dataDir.fallback
-      : INSTALLED_CLUSTER,
-};
 
 export const output: Flag<"text" | "json"> = { ...choice(["text", "json"], "text", "output format"), short: "o" };
 

@@ -1,0 +1,101 @@
+// Every cluster of this machine: named ones, those in the index, and running ones that an earlier version started.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { realPath } from "../../platform/real-path.ts";
+import { type Neighbour, neighbours } from "../machine/neighbours.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { isRunning, runCopyOf } from "../model/data-dir.ts";
+import {
+  type IndexEntry,
+  namedDir,
+  readableJson,
+  readableNames,
+  readIndex,
+  removeFromIndex,
+  StateSubdir,
+  SYSTEM_STATE_DIR,
+  stateDirs,
+} from "../model/state-dir.ts";
+
+/** The data directory of the cluster that `kubun install` creates. */
+export const INSTALLED_CLUSTER = `${SYSTEM_STATE_DIR}/cluster`;
+
+export interface KnownCluster {
+  /** Its data directory. */
+  path: string;
+  name?: string;
+  id?: string;
+  /**
+   * "orphaned": its data directory was deleted or moved while it ran, and it has not been stopped since.
+   * "unknown": this user may not read it, or its cluster.json is damaged.
+   */
+  state: "running" | "stopped" | "orphaned" | "unknown";
+  /** Absent where the state is unknown. */
+  cluster?: ClusterFile;
+}
+
+const clusterIn = (path: string): ClusterFile | undefined => readableJson<ClusterFile>(join(path, "cluster.json"));
+
+/** Whether a directory is there that this user can't look into. */
+const isClosed = (path: string): boolean => existsSync(path) && !existsSync(`${path}/.`);
+
+function atPath(path: string, name?: string): KnownCluster[] {
+  const cluster = clusterIn(path);
+  if (cluster) return [{ path, name: name ?? cluster.name, id: cluster.id, state: isRunning(cluster) ? "running" : "stopped", cluster }];
+  return existsSync(join(path, "cluster.json")) || isClosed(path) ? [{ path, name, state: "unknown" }] : [];
+}
+
+const namedClusters = (): KnownCluster[] =>
+  stateDirs().flatMap((state) =>
+    readableNames(join(state, StateSubdir.named)).flatMap((name) => atPath(realPath(namedDir(name, state)), name)),
+  );
+
+const orphan = (path: string, cluster: ClusterFile): KnownCluster => ({
+  path,
+  name: cluster.name,
+  id: cluster.id,
+  state: "orphaned",
+  cluster,
+});
+
+function ofIndexEntry({ id, path, runDir }: IndexEntry): KnownCluster[] {
+  const [found] = atPath(path);
+  if (found && (found.id ?? id) === id) return [{ ...found, id }];
+  const copy = readableJson<ClusterFile>(runCopyOf(runDir));
+  if (copy?.pid !== undefined) return [orphan(path, copy)];
+  // Its next start adds it again, from wherever it is by then.
+  if (!existsSync(runDir)) removeFromIndex(id);
+  return [];
+}
+
+/** Root's clusters that run or have crashed, by the note that every version leaves in the run directory. */
+function ofNeighbours(): KnownCluster[] {
+  return neighbours().flatMap(({ id, dataDir, podCidr = "", serviceCidr = "", ipv6 }) => {
+    if (dataDir === undefined) return [];
+    const [found] = atPath(dataDir);
+    if (found && (found.id ?? id) === id) return [found];
+    const runDir = `/run/kubun/${id}`;
+    const guessed: ClusterFile = { format: 1, id, runDir, podCidr, serviceCidr, ipv6, clusterDomain: "", createdAt: "" };
+    return [orphan(dataDir, readableJson<ClusterFile>(runCopyOf(runDir)) ?? guessed)];
+  });
+}
+
+/** With KUBUN_HOME set, only the clusters of that directory. */
+export function knownClusters(): KnownCluster[] {
+  const unindexed = process.env.KUBUN_HOME ? [] : [...atPath(realPath(INSTALLED_CLUSTER)), ...ofNeighbours()];
+  const all = [...namedClusters(), ...readIndex().flatMap(ofIndexEntry), ...unindexed];
+  const isSame = (a: KnownCluster, b: KnownCluster) => (a.id && b.id ? a.id === b.id : a.path === b.path);
+  return all.filter((c, i) => all.findIndex((other) => isSame(c, other)) === i);
+}
+
+/**
+ * The clusters whose networks and port a new one should leave alone, although they may be stopped, so that all can run
+ * later. Among themselves, clusters without a name keep getting the defaults.
+ */
+export function reservedBy(newName: string | undefined): Neighbour[] {
+  return knownClusters().flatMap(({ path, name, cluster }) => {
+    if (!cluster || (name ?? newName) === undefined) return [];
+    const { id, port, podCidr, serviceCidr, runtime } = cluster;
+    return [{ id, dataDir: path, port, ...(runtime === "none" ? {} : { podCidr, serviceCidr }) }];
+  });
+}

@@ -1,0 +1,49 @@
+// Stops a cluster whose data directory was deleted while it ran.
+import { existsSync, mkdirSync, mkdtempSync, rmdirSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { DataDir, processStartTime } from "../model/data-dir.ts";
+import { nodeHome } from "../model/node-layout.ts";
+import { readableNames } from "../model/state-dir.ts";
+import { fetchStatus } from "../processes/status-socket.ts";
+
+/** A cluster of an earlier version left no copy of its record, but its process still says who it is. */
+async function withProcess(cluster: ClusterFile): Promise<ClusterFile> {
+  if (cluster.pid !== undefined) return cluster;
+  const { components = [], nodes = [] } = (await fetchStatus(cluster.runDir).catch(() => undefined)) ?? {};
+  const pid = components.find((c) => c.name === "kubelet")?.pid;
+  const planes = readableNames(cluster.runDir).filter((name) => /^c\d+$/.test(name)).length;
+  const runtime = existsSync(join(cluster.runDir, "containerd")) ? "containerd" : "embedded";
+  const process = pid ? { pid, startTime: processStartTime(pid) } : {};
+  return { ...cluster, ...process, runtime, nodes: Math.max(nodes.length, 1), controlPlanes: Math.max(planes, 1) };
+}
+
+/** Whether keys, objects or volumes are left in what remains of a data directory. */
+export function hasData(dir: DataDir): boolean {
+  const places = readableNames(dir.path).flatMap((name) => ["volumes", "etcd/wal", "wal", "ca.key"].map((part) => dir.file(name, part)));
+  return places.some((path) => (path.endsWith(".key") ? existsSync(path) : readableNames(path).length > 0));
+}
+
+/**
+ * Recreates what `takeDown` reads of a data directory. Processes and mounts are found by the directory's
+ * path, so it is recreated there, unless another cluster has moved in.
+ *
+ * Disposing of the result removes the parent directories that had to be created, if they are empty.
+ */
+export async function reviveDataDir(path: string, orphan: ClusterFile): Promise<{ dir: DataDir } & Disposable> {
+  const dir = new DataDir(existsSync(join(path, "cluster.json")) ? mkdtempSync(join(tmpdir(), "kubun-")) : path);
+  const cluster = await withProcess(orphan);
+  const created = mkdirSync(dir.path, { recursive: true, mode: 0o700 });
+  const nodes = cluster.runtime === "none" ? 0 : (cluster.nodes ?? 1);
+  for (let index = 0; index < nodes; index++) mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 });
+  dir.write(cluster);
+  return {
+    dir,
+    [Symbol.dispose]() {
+      if (created === undefined || existsSync(dir.path)) return;
+      for (let parent = dirname(dir.path); parent.startsWith(created) && readableNames(parent).length === 0; parent = dirname(parent))
+        rmdirSync(parent);
+    },
+  };
+}

@@ -1,0 +1,45 @@
+// Which cluster a command means. A core: what the machine has comes in.
+import { UsageError } from "../../api/options/usage-error.ts";
+import { shellWord } from "../kubeconfig/hint.ts";
+import { contextName } from "../kubeconfig/kubeconfig.ts";
+import type { CurrentContext } from "../kubeconfig/user-config.ts";
+import type { KnownCluster } from "./catalog.ts";
+
+/** The flag that selects a cluster from anywhere. */
+export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
+  name ? `--name ${name}` : state === "orphaned" ? `--name ${id}` : `--data-dir ${shellWord(path)}`;
+
+/** An orphan gives way to a later cluster of its name. */
+export function byName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
+  const named = known.filter((c) => c.name === name);
+  return named.find((c) => c.state !== "orphaned") ?? named[0] ?? known.find((c) => c.id === name);
+}
+
+/** By the name that `up` wrote, or else by the address of a running cluster. */
+export function byContext(known: readonly KnownCluster[], context: CurrentContext | undefined): KnownCluster | undefined {
+  if (!context) return undefined;
+  const named = known.filter((c) => contextName(c.path, c.name) === context.cluster);
+  // A kubeconfig copied from another machine may have the same name.
+  const here = named.find((c) => c.cluster?.server === undefined || c.cluster.server === context.server);
+  return here ?? known.find((c) => c.state === "running" && c.cluster?.server === context.server);
+}
+
+/**
+ * The cluster for a command that was given none, outside a directory with one.
+ *
+ * @param preferred is chosen before the only running one
+ * @throws UsageError if several run and nothing tells them apart
+ */
+export function infer(known: readonly KnownCluster[], context: CurrentContext | undefined, preferred?: string): KnownCluster | undefined {
+  const found = byContext(known, context) ?? known.find((c) => c.path === preferred);
+  if (found) return found;
+  const running = known.filter((c) => c.state === "running" || c.state === "orphaned");
+  if (running.length < 2) return running[0];
+  throw new UsageError(`${running.length} clusters are running; choose one with ${running.map(flagFor).join(" or ")}`);
+}
+
+/** @param missing such as "no cluster in /tmp/x" */
+export function noClusterMessage(missing: string, known: readonly KnownCluster[]): string {
+  if (known.length === 0) return `${missing}: 'kubun up' creates one`;
+  return `${missing}: ${known.length > 3 ? "'kubun list' shows those that exist" : `select another with ${known.map(flagFor).join(" or ")}`}`;
+}

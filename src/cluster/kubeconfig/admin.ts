@@ -1,0 +1,63 @@
+// A cluster's admin credentials, for whoever may have them: root, or the cluster's owner.
+import { UsageError } from "../../api/options/usage-error.ts";
+import { parseKubeconfig } from "../../client/kubeconfig.ts";
+import { readTextFile } from "../../platform/text-file.ts";
+import type { ClusterFile, RunState } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { type ClusterAccess, Entries } from "./entries.ts";
+import { addKubeconfig, adminAccess, contextName, kubeconfigText } from "./kubeconfig.ts";
+import { kubeconfigToExtend } from "./user-config.ts";
+
+/** The first kubeconfig that `up` wrote which this user can read, and the cluster's context in it. */
+export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Promise<{ file: string; context: string }> {
+  if (!cluster.server || !cluster.kubeconfig)
+    throw new UsageError(`the cluster in ${dir.path} has no kubeconfig yet: 'kubun up' writes it`);
+  const failures: string[] = [];
+  for (const file of new Set([cluster.kubeconfig, ...(cluster.kubeconfigs ?? [])])) {
+    try {
+      const context = (await Entries.read(file, readTextFile(file))).contextOf(contextName(dir.path, cluster.name));
+      if (context) return { file, context };
+      failures.push(`${file} has no context for it`);
+    } catch (error) {
+      failures.push((error as Error).message);
+    }
+  }
+  throw new UsageError(`cannot read a kubeconfig of the cluster in ${dir.path} (${failures[0]}): 'kubun up' writes it again`);
+}
+
+/** From the cluster's keys, or, for an owner who can't read those, from a kubeconfig. */
+async function access(dir: DataDir, cluster: ClusterFile): Promise<ClusterAccess> {
+  const { server } = cluster;
+  try {
+    if (server) return adminAccess(dir, { ...cluster, server });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EACCES") throw error;
+  }
+  const { file, context } = await readableKubeconfig(dir, cluster);
+  const { ca = "", cert = "", key = "" } = await parseKubeconfig(readTextFile(file), file, { context });
+  return { name: contextName(dir.path, cluster.name), server: server!, caPem: ca, certPem: cert, keyPem: key };
+}
+
+/** With this cluster alone, even if `up` wrote it to a file that has others. */
+export const adminKubeconfig = async (dir: DataDir, cluster: ClusterFile): Promise<string> => kubeconfigText(await access(dir, cluster));
+
+/**
+ * Adds a named cluster to the user's own kubeconfig and makes it the current context. Returns the file.
+ *
+ * @throws Error if that would replace the credentials of another machine's cluster, or the file can't be changed
+ */
+export async function addToUserKubeconfig(dir: DataDir, cluster: ClusterFile & RunState): Promise<string> {
+  const file = kubeconfigToExtend();
+  if (!file) throw new Error("KUBECONFIG names no regular file");
+  await addKubeconfig(dir, cluster, file, (entries, { name }) => {
+    const server = entries.serverOf(name);
+    if (
+      typeof server === "string" &&
+      server !== cluster.server &&
+      !/^https:\/\/127\.0\.0\.1:/.test(server) &&
+      !cluster.kubeconfigs?.includes(file)
+    )
+      throw new Error(`${file} already has a cluster ${name}, at ${server}`);
+  });
+  return file;
+}

@@ -1,0 +1,44 @@
+// The kubeconfig files that kubectl uses for the person who runs this command, also through sudo.
+import { existsSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { type Kubeconfig, readKubeconfig } from "../../client/kubeconfig.ts";
+import { readTextFile } from "../../platform/text-file.ts";
+import { invokingHome } from "../model/owner.ts";
+
+export interface CurrentContext {
+  name: string;
+  /** The name of its cluster entry. */
+  cluster: string;
+  server: string;
+}
+
+/** In kubectl's order of precedence. Devices such as /dev/null are left out. */
+export function userKubeconfigs(): string[] {
+  const listed = (process.env.KUBECONFIG ?? "").split(":").filter((file) => file !== "");
+  const files = listed.length > 0 ? listed.map((file) => resolve(file)) : [join(invokingHome(), ".kube/config")];
+  return files.filter((file) => !existsSync(file) || statSync(file).isFile());
+}
+
+/** Where kubectl would add an entry: the first file that exists, or else the last. */
+export function kubeconfigToExtend(): string | undefined {
+  const files = userKubeconfigs();
+  return files.find((file) => existsSync(file)) ?? files.at(-1);
+}
+
+async function tryRead(file: string): Promise<Kubeconfig[]> {
+  try {
+    return [await readKubeconfig(readTextFile(file), file)];
+  } catch {
+    // Missing, empty or damaged: it selects nothing, and kubectl reports that.
+    return [];
+  }
+}
+
+/** Merged as kubectl does: the first file that has a value decides. */
+export async function currentContext(files: readonly string[] = userKubeconfigs()): Promise<CurrentContext | undefined> {
+  const configs = (await Promise.all(files.map(tryRead))).flat();
+  const name = configs.find((config) => config["current-context"])?.["current-context"];
+  const cluster = configs.flatMap((config) => config.contexts ?? []).find((c) => c.name === name)?.context?.cluster;
+  const server = configs.flatMap((config) => config.clusters ?? []).find((c) => c.name === cluster)?.cluster?.server;
+  return name && cluster && server ? { name, cluster, server } : undefined;
+}

@@ -1,0 +1,118 @@
+// kubun's own directory on a machine: the data of named clusters, an index of all clusters, and scheduled backups.
+import { chmodSync, mkdirSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+import { dirname, isAbsolute, join, resolve } from "node:path";
+import { readText, writeAtomic } from "../../platform/files.ts";
+import { invokingHome, isRoot, makeDirectories, sudoUser } from "./owner.ts";
+
+export const SYSTEM_STATE_DIR = "/var/lib/kubun";
+
+export const StateSubdir = { named: "clusters", index: "index", backups: "backups" } as const;
+
+function userStateDir(): string {
+  const { XDG_DATA_HOME = "" } = process.env;
+  return join(isAbsolute(XDG_DATA_HOME) ? XDG_DATA_HOME : join(invokingHome(), ".local/share"), "kubun");
+}
+
+/** Where this user's new clusters go. */
+export function stateDir(): string {
+  const { KUBUN_HOME } = process.env;
+  return KUBUN_HOME ? resolve(KUBUN_HOME) : isRoot() ? SYSTEM_STATE_DIR : userStateDir();
+}
+
+/** Where clusters are looked for, this user's own first. A user may own a cluster that root runs, and sudo sees the user's. */
+export function stateDirs(): string[] {
+  if (process.env.KUBUN_HOME) return [stateDir()];
+  return isRoot() ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])] : [userStateDir(), SYSTEM_STATE_DIR];
+}
+
+/** Throws an Error that says what would be right. A name is a path component, and part of a kubeconfig context. */
+export function parseClusterName(text: string): string {
+  if (/^[a-z0-9]([-a-z0-9.]{0,61}[a-z0-9])?$/.test(text)) return text;
+  throw new Error("must be at most 63 lowercase letters, digits, '-' or '.', and start and end with a letter or digit");
+}
+
+export const namedDir = (name: string, state = stateDir()): string => join(state, StateSubdir.named, name);
+
+/** Where to look for a cluster. Holds no secret, so that every user can read root's. */
+export interface IndexEntry {
+  id: string;
+  path: string;
+  runDir: string;
+}
+
+const entryFile = (id: string, state: string): string => join(state, StateSubdir.index, `${id}.json`);
+
+/** Rethrows what is not an error of the file system. The index is a convenience: no command fails because it can't be used. */
+function ignoreSystemError(error: unknown): void {
+  if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+}
+
+/** Undefined where this user can't have one. */
+export function tryMakeStateDir(): string | undefined {
+  try {
+    makeDirectories(stateDir());
+    return stateDir();
+  } catch (error) {
+    ignoreSystemError(error);
+    return undefined;
+  }
+}
+
+export function addToIndex({ id, path, runDir }: IndexEntry): void {
+  const [file, text] = [entryFile(id, stateDir()), JSON.stringify({ id, path, runDir })];
+  try {
+    if (readText(file) === text) return;
+    makeDirectories(stateDir());
+    mkdirSync(dirname(file), { recursive: true });
+    chmodSync(dirname(file), 0o755);
+    writeAtomic(file, text);
+  } catch (error) {
+    ignoreSystemError(error);
+  }
+}
+
+/** Also removes kubun's directories if nothing is left in them. */
+export function removeFromIndex(id: string): void {
+  for (const state of stateDirs()) {
+    const steps = [
+      () => rmSync(entryFile(id, state)),
+      ...[StateSubdir.index, StateSubdir.named].map((name) => () => rmdirSync(join(state, name))),
+      ...(process.env.KUBUN_HOME ? [] : [() => rmdirSync(state)]),
+    ];
+    for (const step of steps) {
+      try {
+        step();
+      } catch (error) {
+        ignoreSystemError(error);
+      }
+    }
+  }
+}
+
+/** The names in a directory; none if it is missing or another user's. */
+export function readableNames(dir: string): string[] {
+  try {
+    return readdirSync(dir).sort();
+  } catch (error) {
+    ignoreSystemError(error);
+    return [];
+  }
+}
+
+/** Undefined for a file that is missing, another user's, or empty after a power cut. */
+export function readableJson<T>(file: string): T | undefined {
+  try {
+    return JSON.parse(readText(file) ?? "") as T;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) ignoreSystemError(error);
+    return undefined;
+  }
+}
+
+export function readIndex(): IndexEntry[] {
+  const files = stateDirs().flatMap((state) => {
+    const dir = join(state, StateSubdir.index);
+    return readableNames(dir).flatMap((name) => (name.endsWith(".json") ? join(dir, name) : []));
+  });
+  return files.flatMap((file) => readableJson<IndexEntry>(file) ?? []);
+}

@@ -1,0 +1,50 @@
+// `kubun kubectl`: becomes a kubectl that fits the cluster.
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
+import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { writeAtomic } from "../platform/files.ts";
+import { KUBERNETES_VERSION } from "../platform/version.ts";
+import { cacheDir, findKubectl } from "./kubectl/find.ts";
+import { type ClusterChoice, clusterFlags, findCluster } from "./model/find-cluster.ts";
+import { command } from "./model/flags.ts";
+
+/** The value of KUBECONFIG that selects the cluster. Unlike --context, it also reaches kubectl's plugins. */
+async function kubeconfigList(choice: ClusterChoice): Promise<string> {
+  const { dir, cluster } = await findCluster(choice);
+  const { file, context } = await readableKubeconfig(dir, cluster);
+  // The link that `up` leaves for a path that KUBECONFIG can't hold.
+  const path = file.includes(":") ? join(cluster.runDir, "kubeconfig") : file;
+  if ((await currentContext([file]))?.name === context) return path;
+  const selector = join(cacheDir(), `context-${cluster.id}.json`);
+  mkdirSync(cacheDir(), { recursive: true });
+  writeAtomic(selector, JSON.stringify({ apiVersion: "v1", kind: "Config", "current-context": context }));
+  return `${selector}:${path}`;
+}
+
+/** Whether the arguments choose a cluster themselves, or need none. */
+function needsNoCluster(args: readonly string[]): boolean {
+  const own = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
+  const isLocal = ["help", "completion", "options", "kustomize", "plugin"].includes(args[0] ?? "help");
+  return isLocal || own.some((arg) => /^(--(kubeconfig|context|client|help)(=|$)|-h$)/.test(arg));
+}
+
+export default command({
+  name: "kubectl",
+  summary: "Runs a kubectl that fits the cluster, and downloads one if the machine has none",
+  usage: "[ARGUMENTS OF KUBECTL]",
+  description: "KUBUN_KUBECTL_MIRROR replaces https://dl.k8s.io/release as the source of the download.",
+  examples: [
+    ["kubun kubectl get pods -A", "List all pods of the current cluster"],
+    ["kubun kubectl --name dev apply -f app.yaml", "Use the cluster dev; kubun's flags come first"],
+  ],
+  flags: clusterFlags,
+  maxArguments: Number.POSITIVE_INFINITY,
+  passesOn: "flags too",
+  async run(values, args, given) {
+    const selection = given.size === 0 && needsNoCluster(args) ? {} : { KUBECONFIG: await kubeconfigList(values) };
+    const kubectl = await findKubectl(KUBERNETES_VERSION.replace(/\+.*/, ""), (line) => process.stderr.write(`${line}\n`));
+    // The terminal, signals and the exit code are then kubectl's own.
+    process.execve!(kubectl, ["kubectl", ...args], { ...process.env, ...selection });
+  },
+});

@@ -1,0 +1,118 @@
+// Finds a kubectl that Kubernetes' version skew policy supports for a cluster, or downloads one.
+import { createHash, randomBytes } from "node:crypto";
+import { accessSync, constants, createWriteStream, existsSync, renameSync, rmSync, statSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname, isAbsolute, join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { makeDirectories } from "../../cluster/model/owner.ts";
+import { outsideFetch } from "../../platform/outside-fetch.ts";
+import { run } from "../../platform/process.ts";
+
+const RELEASES = "https://dl.k8s.io/release";
+/** Milliseconds that a download may make no progress, and that a kubectl may take to print its version. */
+const TIMEOUT = 20_000;
+/** Set while a candidate is asked for its version, since it may be a script that runs `kubun kubectl`. */
+const PROBING = "KUBUN_PROBING_KUBECTL";
+
+export function cacheDir(): string {
+  const { KUBUN_HOME, XDG_CACHE_HOME = "" } = process.env;
+  return KUBUN_HOME ? resolve(KUBUN_HOME, "cache") : join(isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homedir(), ".cache"), "kubun");
+}
+
+const minorOf = (version: string): number => Number(/^v1\.(\d+)/.exec(version)?.[1]);
+
+function isProgram(path: string): boolean {
+  try {
+    accessSync(path, constants.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+async function versionOf(kubectl: string): Promise<string | undefined> {
+  try {
+    const { stdout } = await run([kubectl, "version", "--client", "--output=json"], {
+      timeout: TIMEOUT,
+      env: { ...process.env, [PROBING]: "1" },
+    });
+    return (JSON.parse(stdout) as { clientVersion?: { gitVersion?: string } }).clientVersion?.gitVersion;
+  } catch {
+    // Not a kubectl that works.
+    return undefined;
+  }
+}
+
+async function* fetchBytes(url: string): AsyncGenerator<Uint8Array> {
+  const stalled = new AbortController();
+  const timer = setTimeout(() => stalled.abort(new Error(`no data for ${TIMEOUT / 1000} s`)), TIMEOUT);
+  try {
+    const response = await outsideFetch(url, { signal: stalled.signal });
+    if (!response.ok || !response.body) throw new Error(`HTTP ${response.status}`);
+    for await (const chunk of response.body) {
+      timer.refresh();
+      yield chunk;
+    }
+  } catch (error) {
+    throw new Error(`${withoutPassword(url)}: ${(error as Error).message}`, { cause: error });
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+const withoutPassword = (url: string): string => url.replace(/\/\/[^/]*@/, "//");
+
+/** The file gets its name only after its checksum has matched. */
+async function download(url: string, file: string): Promise<void> {
+  const published = Buffer.concat(await Array.fromAsync(fetchBytes(`${url}.sha256`))).toString();
+  const expected = /^[0-9a-f]{64}\b/i.exec(published.trim())?.[0].toLowerCase();
+  if (!expected) throw new Error(`${withoutPassword(url)}.sha256 does not contain a SHA-256 checksum`);
+  makeDirectories(dirname(file));
+  const temporary = `${file}.${randomBytes(4).toString("hex")}.tmp`;
+  const hash = createHash("sha256");
+  async function* hashed(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of fetchBytes(url)) {
+      hash.update(chunk);
+      yield chunk;
+    }
+  }
+  try {
+    await pipeline(hashed, createWriteStream(temporary, { flags: "wx", mode: 0o755, flush: true }));
+    const found = hash.digest("hex");
+    if (found !== expected) throw new Error(`${withoutPassword(url)} has the SHA-256 checksum ${found}, not ${expected}`);
+    renameSync(temporary, file);
+  } finally {
+    rmSync(temporary, { force: true });
+  }
+}
+
+/**
+ * The path of a kubectl: an earlier download, one on PATH within one minor version, or a new download.
+ * If that fails, any kubectl on PATH is better than none.
+ *
+ * @param version of the cluster, such as "v1.35.0"
+ * @param note gets lines for the user
+ */
+export async function findKubectl(version: string, note: (line: string) => void): Promise<string> {
+  if (process.env[PROBING]) throw new Error("this kubectl is kubun itself");
+  const cached = join(cacheDir(), `kubectl-${version}`);
+  if (existsSync(cached)) return cached;
+  const dirs = (process.env.PATH ?? "").split(":").filter((dir) => isAbsolute(dir));
+  let fallback: { path: string; version: string } | undefined;
+  for (const path of new Set(dirs.map((dir) => join(dir, "kubectl")).filter(isProgram))) {
+    const found = await versionOf(path);
+    if (found && Math.abs(minorOf(found) - minorOf(version)) <= 1) return path;
+    if (found) fallback ??= { path, version: found };
+  }
+  const mirror = (process.env.KUBUN_KUBECTL_MIRROR || RELEASES).replace(/\/+$/, "");
+  note(`Downloading kubectl ${version} from ${withoutPassword(mirror)}`);
+  try {
+    await download(`${mirror}/${version}/bin/${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}/kubectl`, cached);
+    return cached;
+  } catch (error) {
+    const failure = `failed to download kubectl: ${(error as Error).message}`;
+    if (!fallback) throw new Error(`${failure}; install kubectl ${version}, or set KUBUN_KUBECTL_MIRROR`, { cause: error });
+    note(`${failure}; using ${fallback.path}, although ${fallback.version} is not supported with Kubernetes ${version}`);
+    return fallback.path;
+  }
+}

@@ -1,0 +1,44 @@
+// `kubun list`: every cluster of this machine.
+import { type KnownCluster, knownClusters } from "../cluster/catalog/catalog.ts";
+import { byContext } from "../cluster/catalog/select.ts";
+import { contextName } from "../cluster/kubeconfig/kubeconfig.ts";
+import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { command } from "./model/flags.ts";
+import { output } from "./model/shared-flags.ts";
+import { columns } from "./model/text-table.ts";
+
+const describe = ({ name, id, state, path, cluster }: KnownCluster, isCurrent: boolean) => ({
+  name: name ?? "",
+  id: id ?? "",
+  status: state,
+  current: isCurrent,
+  context: contextName(path, name),
+  server: cluster?.server ?? "",
+  nodes: cluster && (cluster.runtime === "none" ? 0 : cluster.nodes),
+  controlPlanes: cluster && (cluster.controlPlanes ?? 1),
+  dataDir: path,
+  kubeconfig: cluster?.kubeconfig ?? "",
+  createdAt: cluster?.createdAt ?? "",
+});
+
+export default command({
+  name: "list",
+  summary: "Lists the clusters of this machine",
+  examples: [
+    ["kubun list", "List all clusters; * marks kubectl's current context"],
+    ["kubun list -o json", "Print the same as JSON"],
+  ],
+  flags: { output },
+  async run(values) {
+    const known = knownClusters();
+    const current = byContext(known, await currentContext());
+    const clusters = known.map((c) => describe(c, c === current));
+    if (values.output === "json") return void process.stdout.write(`${JSON.stringify(clusters, null, 2)}\n`);
+    if (clusters.length === 0) return void process.stderr.write("no clusters: 'kubun up --name NAME' creates one\n");
+    const rows = clusters.map((c) => [
+      ...[c.name, c.id, c.status, String(c.nodes ?? ""), c.server, c.dataDir].map((cell) => cell || "-"),
+      c.current ? "*" : "",
+    ]);
+    process.stdout.write(`${columns([["NAME", "ID", "STATUS", "NODES", "SERVER", "DATA DIRECTORY", "CURRENT"], ...rows])}\n`);
+  },
+});

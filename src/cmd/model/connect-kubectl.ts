@@ -1,0 +1,23 @@
+// What `up` prints last: how to reach the cluster.
+import { kubeconfigHint } from "../../cluster/kubeconfig/hint.ts";
+import { contextName } from "../../cluster/kubeconfig/kubeconfig.ts";
+import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
+
+/**
+ * Adds a named cluster to the user's kubeconfig, and returns the lines that say how kubectl finds the cluster.
+ *
+ * @param kubeconfig the file that `up` wrote. One outside the data directory was the user's choice, so no other is changed.
+ */
+export async function connectKubectl(dir: DataDir, kubeconfig: string): Promise<string> {
+  const cluster = dir.read() as ClusterFile & RunState;
+  const exportLine = kubeconfigHint(kubeconfig, cluster.runDir);
+  if (!cluster.name || kubeconfig !== dir.file("admin.kubeconfig")) return exportLine;
+  const context = contextName(dir.path, cluster.name);
+  try {
+    const file = await (await import("../../cluster/kubeconfig/admin.ts")).addToUserKubeconfig(dir, cluster);
+    return `\nkubectl's current context is now ${context}, in ${file}\n`;
+  } catch (error) {
+    return `\nThe context ${context} was not added to your kubeconfig: ${(error as Error).message}\n${exportLine}`;
+  }
+}

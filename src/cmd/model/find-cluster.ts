@@ -1,0 +1,119 @@
+// How every command finds its cluster.
+import { existsSync } from "node:fs";
+import { INSTALLED_CLUSTER, type KnownCluster, knownClusters } from "../../cluster/catalog/catalog.ts";
+import { byName, flagFor, infer, noClusterMessage } from "../../cluster/catalog/select.ts";
+import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { isRoot } from "../../cluster/model/owner.ts";
+import { namedDir, parseClusterName } from "../../cluster/model/state-dir.ts";
+import { realPath } from "../../platform/real-path.ts";
+import { type Flag, optionalText, UsageError } from "./flags.ts";
+import { dataDir } from "./shared-flags.ts";
+
+export const clusterName = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
+
+/** Of commands that work on an existing cluster. */
+export const clusterFlags = {
+  name: clusterName("name or ID of the cluster (default: $KUBUN_CLUSTER, ./.kubun, kubectl's current context, or the only one running)"),
+  "data-dir": optionalText("DIR", "data directory of the cluster, instead of --name"),
+};
+
+export interface ClusterChoice {
+  name?: string | undefined;
+  "data-dir"?: string | undefined;
+}
+
+export interface Located {
+  /** May hold no cluster. */
+  dir: DataDir;
+  /** As it was asked for. */
+  name?: string;
+  /** Set if the cluster still runs but its data directory is gone. */
+  orphan?: ClusterFile;
+  /** Set if the user did not choose it: the flag that would. */
+  inferred?: string;
+}
+
+/** The flags, or else KUBUN_CLUSTER, which is a name or, with a slash in it, a directory. */
+function withEnvironment(choice: ClusterChoice): ClusterChoice {
+  const { KUBUN_CLUSTER: text = "" } = process.env;
+  if (choice.name !== undefined || choice["data-dir"] !== undefined || text === "") return choice;
+  if (text.includes("/")) return { "data-dir": text };
+  try {
+    return { name: parseClusterName(text) };
+  } catch (error) {
+    throw new UsageError(`KUBUN_CLUSTER=${text}: a name ${(error as Error).message}; for a directory, write ./${text}`);
+  }
+}
+
+const locatedAt = ({ path, state, cluster }: KnownCluster): Located => ({
+  dir: new DataDir(path),
+  ...(state === "orphaned" ? { orphan: cluster } : {}),
+});
+
+function atPath(path: string): Located {
+  const dir = new DataDir(path);
+  if (existsSync(dir.file("cluster.json"))) return { dir };
+  return { dir, orphan: knownClusters().find((c) => c.state === "orphaned" && c.path === dir.path)?.cluster };
+}
+
+/** The cluster that the user chose, or ./.kubun: never a guess. With both flags, the directory must not be another name's. */
+export function chosenCluster(choice: ClusterChoice): Located {
+  const { name, "data-dir": path } = withEnvironment(choice);
+  if (name === undefined) return atPath(path ?? dataDir.fallback);
+  const known = byName(knownClusters(), name);
+  if (path === undefined) return { ...(known ? locatedAt(known) : atPath(namedDir(name))), name: known ? known.name : name };
+  const located = atPath(path);
+  if (known && known.path !== located.dir.path)
+    throw new UsageError(`--name ${name} is the cluster in ${known.path}, not the one in --data-dir ${located.dir.path}`);
+  const other = located.dir.read()?.name;
+  if (!known && other !== undefined && other !== name)
+    throw new UsageError(`--data-dir ${located.dir.path} holds the cluster ${other}, not --name ${name}`);
+  return { ...located, name: known ? known.name : name };
+}
+
+/**
+ * In this order: the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, the only one running.
+ *
+ * @param stops the command stops the cluster, so the installed one is not preferred to another that runs
+ * @throws UsageError if that leaves several
+ */
+export async function locateCluster(choice: ClusterChoice, { stops = false } = {}): Promise<Located> {
+  const { name, "data-dir": path } = withEnvironment(choice);
+  const chosen = chosenCluster(choice);
+  if (name !== undefined || path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
+  const known = knownClusters();
+  const found = known.length > 0 ? infer(known, await currentContext(), stops ? undefined : realPath(INSTALLED_CLUSTER)) : undefined;
+  return found ? { ...locatedAt(found), inferred: flagFor(found) } : chosen;
+}
+
+/** Why there is no usable cluster at what was located, and what to do. */
+export function whyMissing({ dir, name, orphan }: Located): string {
+  if (!orphan) return noClusterMessage(name ? `no cluster named ${name}` : `no cluster in ${dir.path}`, knownClusters());
+  const down = `'kubun down --name ${orphan.name ?? orphan.id}'`;
+  return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
+}
+
+/** The cluster that a command works on, running or not. Throws UsageError if there is none. */
+export async function findCluster(choice: ClusterChoice): Promise<{ dir: DataDir; cluster: ClusterFile }> {
+  const located = await locateCluster(choice);
+  const cluster = located.orphan ? undefined : located.dir.read();
+  if (!cluster) throw new UsageError(whyMissing(located));
+  return { dir: located.dir, cluster };
+}
+
+/** `up` never guesses, so it may need a flag that this command did not. */
+export function upCommand({ inferred }: Located, { name }: ClusterFile): string {
+  return ["kubun up", name ? `--name ${name}` : inferred].filter((word) => word !== undefined).join(" ");
+}
+
+/** Where `up` creates or finds its cluster. Throws UsageError if it must not start there. */
+export function clusterToStart(choice: ClusterChoice): Located {
+  const located = chosenCluster(choice);
+  if (isRunning(located.orphan)) throw new UsageError(whyMissing(located));
+  const { dir, name } = located;
+  if (isRoot() && name && dir.read()?.runDir.startsWith("/run/kubun/") === false)
+    throw new UsageError(`the cluster ${name} was created without root: start it without sudo, or choose another --name`);
+  return located;
+}
