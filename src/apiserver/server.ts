@@ -256,7 +256,9 @@ export class ApiServer implements Component {
     await bootstrap(this.#registry.resources, this.#registry.now(), this.#registry.gates);
     await this.#customResources.start();
     await opened;
-    for (const at of listen) await this.#listen(at);
+    // The free port that the first address got is that of all.
+    for (const { host, port } of listen)
+      await this.#listen({ host, port: port || Number(this.#address ? new URL(this.#address).port : 0) });
     await this.#services.start();
     const address = this.#address ?? "https://127.0.0.1:6443";
     const trusted = () => [this.#clientCa, this.#requestHeaders] as const;

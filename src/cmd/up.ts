@@ -16,13 +16,13 @@ import { checkRunning, checkRuntime, chooseRuntime, keepSettings } from "../clus
 import { checkNetwork, networkFlags, networkSettings } from "../cluster/model/network-choice.ts";
 import { isRoot, type Owner, parseOwner, sudoUser } from "../cluster/model/owner.ts";
 import { checkChanges, givenSettings } from "../cluster/model/setting-changes.ts";
-import { specSettings } from "../cluster/model/spec.ts";
 import { etcdFlags, etcdSettings } from "../cluster/model/store-choice.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
 import { fetchStatus } from "../cluster/processes/status-socket.ts";
 import { cancelRestart, isRestarting, supervise } from "../cluster/processes/supervisor.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "../cluster/progress/progress.ts";
+import { settingRows } from "../cluster/spec/table.ts";
 import { notify } from "../platform/linux/systemd.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
 import { selfCommand } from "../platform/program.ts";
@@ -318,7 +318,7 @@ export default command({
     ["kubun up --control-plane-only", "Run only the control plane, in the foreground and without root"],
   ],
   flags,
-  settings: specSettings,
+  settings: settingRows,
   async run(values, _args, given) {
     setVerbosity(values.v);
     const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
@@ -326,7 +326,7 @@ export default command({
     const stored = dir.read();
     const warnings = await gateWarnings(["apiserver", "kubelet"], checkedValues.featureGates ?? {});
     if (!values["detached-child"]) for (const warning of warnings) process.stderr.write(`${warning}\n`);
-    const settings = givenSettings(specSettings, values, given);
+    const settings = givenSettings(settingRows, values, given);
     const asked = { ...checkedValues, settings, network: networkSettings(values, given, stored, dir.path) };
     const said = new Set<string>(given);
     // Any free port is the one that the cluster has.
@@ -347,7 +347,7 @@ export default command({
     checkRuntimeAndUser(options);
     checkMayChange(stored);
     const runs = isRunning(stored) && !isRestarting(stored) && (await answers(stored));
-    if (stored) checkChanges(specSettings, settings, stored, runs, dir.path);
+    if (stored) checkChanges(settingRows, settings, stored, runs, dir.path);
     if (runs) {
       checkRunning(options, stored, said, dir.path);
       const wanted = dir.open(options, said).controlPlanes ?? 1;

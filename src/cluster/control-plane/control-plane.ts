@@ -1,5 +1,6 @@
 // The API server, controllers and scheduler of a ClusterSpec, joined by direct calls.
 // `up`, each high-availability replica and the library all start this one.
+
 import type { ApiServer, ApiServerOptions } from "../../apiserver/mod.ts";
 import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
@@ -8,6 +9,7 @@ import { serveConsole } from "../../console/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
+import { describeHosts } from "../model/bind-address.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { explainers } from "../model/explainers.ts";
 import { type ClusterSpec, isEnabled } from "../model/spec.ts";
@@ -39,7 +41,8 @@ export interface RunningPlane {
 /** Resolves when the API server serves, and the controllers and the scheduler run or stand for election. */
 export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<RunningPlane> {
   const { group, candidate } = place;
-  const api = await group.start(await createApiServer(spec, pki, store, place), ({ address }) => address ?? "");
+  const hosts = describeHosts(place.listen.map(({ host }) => host));
+  const api = await group.start(await createApiServer(spec, pki, store, place), ({ address }) => `${address}  ${hosts}`);
   await place.serving?.(api);
   const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, "system:authenticated"] });
   const [controllers, scheduler] = await Promise.all([controllersOf(spec, pki, transport, place), schedulerOf(spec, transport, place)]);

@@ -43,8 +43,8 @@ export async function startControlPlane(
   options: UpOptions,
   dir: DataDir,
   cluster: ClusterFile,
-  /** Addresses of this machine that clients come to; the first is the one that is advertised. */
-  ips: readonly string[],
+  /** `ips` are the addresses of this machine that clients connect to; the first is advertised. `listen` are those to listen on. */
+  { ips, listen }: { ips: readonly string[]; listen: readonly string[] },
   renewal: Renewal,
   progress: Progress,
 ): Promise<ControlPlane> {
@@ -65,7 +65,7 @@ export async function startControlPlane(
     const { api, transport } = await controlPlane(cluster, certificates, store.client(), {
       group,
       dataDir: dir.path,
-      listen: [{ host: options.controlPlaneOnly ? "127.0.0.1" : "0.0.0.0", port: options.port }],
+      listen: listen.map((host) => ({ host, port: options.port })),
       advertiseAddress: ips[0],
       serving: (api) => keepKubeconfigs(dir, options.kubeconfig, { server: api.address!, caPem: pki.ca.cert }, admin),
     }).catch((e: unknown) => {

@@ -1,9 +1,11 @@
 // What describes a cluster, as opposed to how one process runs it. Flags, --config and the
 // library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
+
 import type { GivenGates } from "../../api/features/option.ts";
 import { list } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
+import { bindAddress } from "./bind-address.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
 import type { NetworkChoice } from "./network-choice.ts";
 import { setting } from "./setting.ts";
@@ -11,6 +13,7 @@ import { checkedList, hostName } from "./setting-values.ts";
 
 /** One row for each setting. The flag is the dashed key, unless the row names one. */
 export const specSettings = {
+  bindAddress: setting("apiServer.bindAddress", "explicit", bindAddress),
   tlsSans: setting("apiServer.tlsSANs", "restart", {
     ...checkedList(list("NAME", [], "additional DNS name or IP address in the API server's certificate; may be repeated"), hostName),
     flag: "tls-san",

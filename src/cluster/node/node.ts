@@ -13,6 +13,7 @@ import { shareNewFiles } from "../../platform/files.ts";
 import { renameHost } from "../../platform/linux/netns.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { realPath } from "../../platform/real-path.ts";
+import { nodeAddons } from "../addons/table.ts";
 import type { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import { uplinkOf } from "../hosts/namespaces.ts";
@@ -73,7 +74,7 @@ export async function startNode(
       : network.programs;
     const connectPods = () => writeCniConfig(spec.cniConfDir, [...network.plugins(), ...(ports ? [ports.hostPortPlugin] : [])]);
     if (!network.daemon) connectPods();
-    const [serving, { Kubelet }, { Proxy: KubeProxy }, { Felix }, { Provisioner }, runtime] = await Promise.all([
+    const [serving, { Kubelet }, { Proxy: KubeProxy }, { Felix }, addons, runtime] = await Promise.all([
       renewal.issue(pki, {
         name: `kubelet-${spec.name}`,
         commonName: `system:node:${spec.name}`,
@@ -83,7 +84,7 @@ export async function startNode(
       import("../../kubelet/mod.ts"),
       import("../../proxy/mod.ts"),
       import("../../calico/felix/mod.ts"),
-      import("../../provisioner/mod.ts"),
+      nodeAddons(spec, { nodeName: spec.name, address: spec.ip, dir: spec.dir, transport: transport("system:kubun-provisioner") }),
       // The kubelet is there before the runtime, and so its pods, start.
       makeRuntime(spec, programs, (containerId) => kubelet.expectEnd(containerId)),
     ]);
@@ -136,11 +137,6 @@ export async function startNode(
       // By upstream's ports.
       status: { health: [spec.ip, "127.0.0.1"].map((host) => ({ host, port: 10256 })), status: [{ host: "127.0.0.1", port: 10249 }] },
     });
-    const provisioner = new Provisioner({
-      transport: transport("system:kubun-provisioner"),
-      nodeName: spec.name,
-      root: join(spec.dir, "volumes"),
-    });
     await Promise.all([
       (async () => {
         if (runtime.component) {
@@ -153,7 +149,7 @@ export async function startNode(
       })(),
       start(proxy),
       start(felix),
-      start(provisioner),
+      ...addons.map((addon) => start(addon)),
       // It waits for the node that the kubelet registers.
       network.daemon && start(network.daemon).then(connectPods),
     ]);

@@ -19,6 +19,7 @@ export interface NodeSpec extends NodeHome {
   ipv6: NetworksV6 | undefined;
   clusterDomain: string;
   featureGates: ClusterFile["featureGates"];
+  disable: ClusterFile["disable"];
   network: ClusterFile["network"];
   mtu: number;
   dnsIp: string;
@@ -49,6 +50,7 @@ export function nodeSpec(dir: DataDir, cluster: ClusterFile, { index, ip, runtim
     clusterPodCidr: cluster.podCidr,
     clusterDomain: cluster.clusterDomain,
     network: cluster.network,
+    disable: cluster.disable,
     mtu: cluster.linkMtu ?? DEFAULT_MTU,
     featureGates: cluster.featureGates,
     serviceCidr: cluster.serviceCidr,

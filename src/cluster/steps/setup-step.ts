@@ -1,11 +1,11 @@
 // A step of `up` that writes to the API. Webhooks, policies and quotas can refuse
 // such a write, and users can only remove them while the API is up. So a refusal
 // does not fail the start: the step is retried in the background.
-import { StatusError } from "../api/status.ts";
-import { type Clock, realClock, wait } from "../client/clock.ts";
-import type { Component } from "../platform/component.ts";
-import { logger } from "../platform/log.ts";
-import type { Progress } from "./progress/progress.ts";
+import { StatusError } from "../../api/status.ts";
+import { type Clock, realClock, wait } from "../../client/clock.ts";
+import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+import type { Progress } from "../progress/progress.ts";
 
 const log = logger("kubun");
 
@@ -70,3 +70,17 @@ export class SetupStep implements Component {
     this.#problem = problem;
   }
 }
+
+/** Runs a {@link SetupStep}; resolves to whether its first attempt succeeded. */
+export type Setup = (name: string, work: () => Promise<unknown>) => Promise<boolean>;
+
+/** @param retrying gets each step that goes on in the background */
+export const setupSteps =
+  (progress: Progress, retrying: (step: SetupStep) => void): Setup =>
+  async (name, work) => {
+    const step = new SetupStep(name, work, progress);
+    await step.start();
+    if (step.notReady() === undefined) return true;
+    retrying(step);
+    return false;
+  };

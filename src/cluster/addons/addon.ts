@@ -1,0 +1,47 @@
+// An add-on: a part of a cluster that `--disable` can leave out.
+import type { ApiTransport } from "../../client/transport.ts";
+import type { Component } from "../../platform/component.ts";
+import type { Renewal } from "../certificates/renewal.ts";
+import type { ControlPlane } from "../control-plane/single.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import type { UpOptions } from "../model/up-options.ts";
+import type { Progress } from "../progress/progress.ts";
+
+export interface PlaneContext {
+  options: UpOptions;
+  dir: DataDir;
+  cluster: ClusterFile;
+  plane: ControlPlane;
+  /** As an administrator. */
+  api: ApiTransport;
+  /** The address of the node on this machine. Undefined for a control plane alone. */
+  nodeIp: string | undefined;
+  renewal: Renewal;
+  progress: Progress;
+  /** Shows a component in `status`, and stops it with the cluster. */
+  adopt(component: Component): void;
+  /** Runs idempotent writes to the API. If the API refuses one, resolves to false and retries in the background. */
+  setup(name: string, work: () => Promise<unknown>): Promise<boolean>;
+}
+
+export interface NodeContext {
+  nodeName: string;
+  address: string;
+  /** The node's directory. */
+  dir: string;
+  /** With the rights of the node's agents. */
+  transport: ApiTransport;
+}
+
+/** Each function loads its code with `import()`, so that a disabled add-on costs nothing. */
+export interface Addon {
+  /** Runs once the API serves, side by side with the first node's start. */
+  withControlPlane?(context: PlaneContext): Promise<unknown> | undefined;
+  /** Runs with the control plane too, once this machine's nodes are Ready. */
+  afterNodes?(context: PlaneContext): Promise<unknown> | undefined;
+  /** A component that every node runs. */
+  onEveryNode?(context: NodeContext): Promise<Component>;
+  /** Deletes its objects at a start with the add-on disabled, and nothing of the user's. */
+  uninstall?(api: ApiTransport): Promise<unknown>;
+}

@@ -1,0 +1,65 @@
+// The default StorageClass, and the RuntimeClass of pods without an image. Each is
+// created once: what a user changes or deletes afterwards stays that way.
+import type { ApiTransport } from "../../client/transport.ts";
+import { PROVISIONER } from "../../provisioner/settings.ts";
+import { type AddonObject, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
+
+type Kind = "StorageClass" | "RuntimeClass";
+
+const storageClasses = { group: "storage.k8s.io", version: "v1", resource: "storageclasses" };
+const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
+const kubeSystem = { group: "", version: "v1", resource: "namespaces", name: "kube-system" };
+
+/** An annotation of kube-system: "true" once the class was created, "false" once its add-on removed it. */
+const createdKey = (kind: Kind): string => `kubun.dev/${kind.toLowerCase()}-created`;
+/** Earlier versions recorded both classes on the DNS server's EndpointSlice. */
+const BOTH_CREATED = "kubun.dev/classes-created";
+
+const runtimeClass: AddonObject = {
+  target: { group: "node.k8s.io", version: "v1", resource: "runtimeclasses", name: "bun" },
+  object: { apiVersion: "node.k8s.io/v1", kind: "RuntimeClass", metadata: { name: "bun" }, handler: "bun" },
+};
+
+const storageClass = (isDefault: boolean): AddonObject => ({
+  target: { ...storageClasses, name: "standard" },
+  object: {
+    apiVersion: "storage.k8s.io/v1",
+    kind: "StorageClass",
+    metadata: { name: "standard", ...(isDefault ? { annotations: { [DEFAULT_CLASS]: "true" } } : {}) },
+    provisioner: PROVISIONER,
+    volumeBindingMode: "WaitForFirstConsumer",
+    reclaimPolicy: "Delete",
+    allowVolumeExpansion: true,
+  },
+});
+
+const record = (api: ApiTransport, kind: Kind, created: boolean): Promise<unknown> =>
+  api.patch(kubeSystem, "merge", { metadata: { annotations: { [createdKey(kind)]: String(created) } } });
+
+async function wasCreated(api: ApiTransport, kind: Kind): Promise<boolean> {
+  const recorded = (await api.get(kubeSystem)).metadata.annotations?.[createdKey(kind)];
+  if (recorded !== undefined) return recorded === "true";
+  if (!(await find(api, dnsSliceTarget))?.metadata.annotations?.[BOTH_CREATED]) return false;
+  await record(api, kind, true);
+  return true;
+}
+
+async function hasDefaultClass(api: ApiTransport): Promise<boolean> {
+  const { items } = await api.list(storageClasses);
+  return items.some((item) => item.metadata.annotations?.[DEFAULT_CLASS] === "true");
+}
+
+export async function createOnce(api: ApiTransport, kind: Kind): Promise<void> {
+  if (await wasCreated(api, kind)) return;
+  await createIfMissing(api, kind === "RuntimeClass" ? runtimeClass : storageClass(!(await hasDefaultClass(api))));
+  await record(api, kind, true);
+}
+
+/** Leaves a class of the same name that names another provisioner or handler. Volumes are not affected. */
+export async function removeClass(api: ApiTransport, kind: Kind): Promise<void> {
+  if (!(await wasCreated(api, kind))) return;
+  const { target, object } = kind === "RuntimeClass" ? runtimeClass : storageClass(false);
+  const live = await find(api, target);
+  if (live && live.provisioner === object.provisioner && live.handler === object.handler) await api.delete(target);
+  await record(api, kind, false);
+}

@@ -1,0 +1,89 @@
+// The cluster's DNS server, and the Service kube-dns in front of it.
+import { addressIn } from "../../api/rules/ip.ts";
+import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { PlaneContext } from "./addon.ts";
+import { type AddonObject, type Body, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
+
+/** Where the DNS server listens. */
+interface DnsEndpoint {
+  host: string;
+  port: number;
+}
+
+const DNS = "kube-dns";
+
+const dnsLabels = { "k8s-app": DNS, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS" };
+
+const ports = (port: number) => [
+  { name: "dns", protocol: "UDP", port },
+  { name: "dns-tcp", protocol: "TCP", port },
+];
+
+const inSystem = { namespace: "kube-system", name: DNS };
+const serviceTarget = { group: "", version: "v1", resource: "services", ...inSystem };
+const MANAGED_BY = "endpointslice.kubernetes.io/managed-by";
+
+const dnsService = (clusterIP: string): AddonObject => ({
+  target: serviceTarget,
+  object: {
+    apiVersion: "v1",
+    kind: "Service",
+    metadata: { ...inSystem, labels: dnsLabels },
+    // No selector: the DNS server is a process of the node, not a pod.
+    spec: { clusterIP, ports: ports(53) },
+  },
+});
+
+const dnsSlice = ({ host, port }: DnsEndpoint): AddonObject => ({
+  target: dnsSliceTarget,
+  object: {
+    apiVersion: "discovery.k8s.io/v1",
+    kind: "EndpointSlice",
+    metadata: { ...inSystem, labels: { [SERVICE_NAME_LABEL]: DNS, [MANAGED_BY]: "kubun.dev" } },
+    addressType: "IPv4",
+    endpoints: [{ addresses: [host], conditions: { ready: true, serving: true, terminating: false } }],
+    ports: ports(port),
+  },
+});
+
+/** The DNS server's port changes with every start. */
+async function writeSlice(api: ApiTransport, { target, object }: AddonObject, live: Body | undefined): Promise<void> {
+  if (live === undefined) return createIfMissing(api, { target, object });
+  const { endpoints, ports } = object;
+  if (JSON.stringify([live.endpoints, live.ports]) !== JSON.stringify([endpoints, ports]))
+    await api.update(target, { ...live, endpoints, ports });
+}
+
+/** Points the Service at the DNS server. */
+export async function publishDns(api: ApiTransport, clusterIP: string, endpoint: DnsEndpoint): Promise<void> {
+  const slice = dnsSlice(endpoint);
+  await Promise.all([writeSlice(api, slice, await find(api, slice.target)), createIfMissing(api, dnsService(clusterIP))]);
+}
+
+export async function startDns({ cluster, plane, api, progress, adopt, setup }: PlaneContext, host: string): Promise<void> {
+  const { DnsServer } = await import("../../dns/mod.ts");
+  const dns = new DnsServer({
+    transport: plane.transport("system:coredns"),
+    domain: cluster.clusterDomain,
+    listen: [{ host, port: 0 }],
+    resolvConf: "/etc/resolv.conf",
+    corefile: { namespace: "kube-system", name: "coredns" },
+  });
+  adopt(dns);
+  await progress.run(dns.name, async () => {
+    await dns.start();
+    const port = Number(new URL(dns.address).port);
+    await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));
+  });
+}
+
+/** Frees the name and the address for another DNS server. A Service with a selector is the user's already. */
+export async function removeDns(api: ApiTransport): Promise<void> {
+  const { name: _, ...slices } = dnsSliceTarget;
+  const { items } = await api.list(slices, { labelSelector: `${SERVICE_NAME_LABEL}=${DNS},${MANAGED_BY}=kubun.dev` });
+  if (items.length === 0) return;
+  const service = await find(api, serviceTarget);
+  if (service && !(service.spec as { selector?: object }).selector) await api.delete(serviceTarget);
+  for (const { metadata } of items) await api.delete({ ...slices, name: metadata.name! });
+}

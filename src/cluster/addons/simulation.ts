@@ -1,0 +1,24 @@
+// Nodes that are only objects. Beside nodes that run containers, they are for pods that ask for them.
+import { Simulation } from "../../simulation/mod.ts";
+import type { PlaneContext } from "./addon.ts";
+
+const STEP = "simulated nodes";
+
+export async function startSimulation({ options, api, progress, adopt, setup }: PlaneContext): Promise<void> {
+  const started = performance.now();
+  progress.step({ name: STEP, state: "starting", note: "", took: 0 });
+  const succeeded = await setup(STEP, async () => {
+    const simulation = new Simulation({
+      transport: api,
+      simulatedNodes: options.simulatedNodes,
+      definesStages: true,
+      nodeTaints: options.controlPlaneOnly ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
+    });
+    await simulation.start().catch(async (error: unknown) => {
+      await simulation.stop();
+      throw error;
+    });
+    adopt(simulation);
+  });
+  if (succeeded) progress.step({ name: STEP, state: "ready", note: "", took: performance.now() - started });
+}

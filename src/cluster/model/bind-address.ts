@@ -1,0 +1,44 @@
+// Where the API server listens.
+import { isIP } from "node:net";
+import { type Option, optionalText } from "../../api/options/option.ts";
+
+/** Loopback and the cluster's own links, on which its pods and nodes reach the API server. */
+export const LOCAL = "local";
+
+const LOOPBACK = "127.0.0.1";
+
+interface Bound {
+  readonly bindAddress?: string | undefined;
+}
+
+export const bindAddress: Option<string | undefined> = {
+  ...optionalText(
+    "IP",
+    `address that the API server listens on besides loopback and the cluster's own links: 0.0.0.0 for all, "${LOCAL}" for no other (default: 0.0.0.0, but ${LOCAL} for a named cluster or a control plane alone)`,
+  ),
+  parse(text) {
+    if (text !== LOCAL && isIP(text) === 0) throw new Error(`must be an IP address of this machine, 0.0.0.0, or "${LOCAL}"`);
+    return text;
+  },
+};
+
+export const isWildcard = (host: string): boolean => host === "0.0.0.0" || host === "::";
+
+/** The one address besides the local ones that the user asked for, if any. */
+export const boundAddress = ({ bindAddress = LOCAL }: Bound): string | undefined =>
+  bindAddress === LOCAL || bindAddress === LOOPBACK || isWildcard(bindAddress) ? undefined : bindAddress;
+
+/**
+ * The addresses to listen on; the first one serves 127.0.0.1.
+ * @param links this machine's addresses on the cluster's own links
+ */
+export function listenHosts(spec: Bound, hasNode: boolean, links: readonly string[]): string[] {
+  const { bindAddress = hasNode ? "0.0.0.0" : LOCAL } = spec;
+  return isWildcard(bindAddress) ? [bindAddress] : [...new Set([LOOPBACK, ...links, boundAddress(spec) ?? LOOPBACK])];
+}
+
+/** What `up` prints after the server's URL on 127.0.0.1. */
+export function describeHosts([first = LOOPBACK, ...others]: readonly string[]): string {
+  if (isWildcard(first)) return `listening on all addresses (${first})`;
+  return `listening on ${[first, ...others].join(", ")}`;
+}

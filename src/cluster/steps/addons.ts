@@ -1,0 +1,29 @@
+// Starts the control plane's part of the add-ons.
+
+import type { Component } from "../../platform/component.ts";
+import type { PlaneContext } from "../addons/addon.ts";
+import { addons } from "../addons/table.ts";
+import type { ControlPlane } from "../control-plane/single.ts";
+import { isEnabled } from "../model/spec.ts";
+import type { Machine } from "./machine.ts";
+import { setupSteps } from "./setup-step.ts";
+import type { Start } from "./start.ts";
+
+export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPlane): PlaneContext {
+  const { options, dir, cluster, renewal, progress } = start;
+  const adopt = (component: Component): void => {
+    start.group.adopt(component);
+    start.shown.push(component);
+  };
+  const api = plane.transport("system:kubun", "system:masters");
+  return { options, dir, cluster, plane, api, nodeIp, renewal, progress, adopt, setup: setupSteps(progress, adopt) };
+}
+
+/** Starts the enabled add-ons of a phase side by side. After the nodes, removes what disabled ones left in the API. */
+export async function startAddons(phase: "withControlPlane" | "afterNodes", context: PlaneContext): Promise<void> {
+  const starts = Object.entries(addons).map(([name, { [phase]: start, uninstall }]) => {
+    if (isEnabled(context.cluster, name)) return start?.(context);
+    return phase === "afterNodes" && uninstall ? context.setup(`${name}-removal`, () => uninstall(context.api)) : undefined;
+  });
+  await Promise.all(starts);
+}

@@ -1,0 +1,51 @@
+// Starts the control plane in this process, or its replicas in processes of their own.
+import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
+import { nodeAddress } from "../machine/address.ts";
+import { boundAddress, listenHosts } from "../model/bind-address.ts";
+import type { RunState } from "../model/cluster-file.ts";
+import type { Machine } from "./machine.ts";
+import type { Start } from "./start.ts";
+
+export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Machine): Promise<ControlPlane> {
+  const { options, dir, cluster, runtime, renewal, progress } = start;
+  const several = options.controlPlanes > 1;
+  // Replicas are hosts that have to reach each other.
+  if (several) await firewall;
+  // The first is the one that pods are given, and stays.
+  const ips = [nodeIp, boundAddress(cluster), nodeAddress(), hosts?.gateway].filter((ip) => ip !== undefined);
+  const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
+  const starting =
+    several && hosts
+      ? (await import("../control-plane/several.ts")).startControlPlanes(options, dir, cluster, hosts, ips, renewal, progress)
+      : startControlPlane(options, dir, cluster, { ips, listen: listenHosts(cluster, runtime !== "none", links) }, renewal, progress);
+  loadAhead(runtime, several ? "none" : cluster.etcd ? "outside" : "own");
+  const plane = await starting;
+  start.group.adopt(...plane.components);
+  start.shown.push(...plane.components);
+  return plane;
+}
+
+/**
+ * Begins to load the systems' code while certificates are made and files are
+ * opened. A failure comes up again where the code is used.
+ */
+function loadAhead(runtime: RunState["runtime"], store: "own" | "outside" | "none"): void {
+  const systems = [
+    ...(store === "own" ? [import("../../store/mod.ts")] : []),
+    ...(store === "outside" ? [import("../control-plane/external-etcd.ts")] : []),
+    // Several control planes are processes of their own.
+    ...(store === "none"
+      ? []
+      : [
+          import("../../apiserver/mod.ts"),
+          import("../../apiserver/sockets.ts"),
+          import("../../controllers/mod.ts"),
+          import("../../scheduler/mod.ts"),
+        ]),
+    ...(runtime === "none"
+      ? []
+      : [import("../../kubelet/mod.ts"), import("../../proxy/mod.ts"), import("../../calico/felix/mod.ts"), import("../../dns/mod.ts")]),
+    ...(runtime === "embedded" ? [import("../../runtime/mod.ts")] : []),
+  ];
+  void Promise.allSettled(systems);
+}
