@@ -59,7 +59,6 @@ export const reservedIn = ({ family, base }: Network): Network[] =>
       ];
 
 export const calicoNetwork: PodNetwork = {
-  user: "system:calico-node",
   sysctls: {},
   lacking: async () => undefined,
   links: (clusterId) => [`${prefixOf(clusterId)}*`, ...Object.values(linksOf(clusterId))],

@@ -47,7 +47,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
     server: plane.server,
     api: addons.api,
     controlPlane: start.shown,
-    node: node && { name: node.spec.name, components: node.components },
+    node,
     further: async () => (await Promise.all([plane.rows?.() ?? [], workers?.components() ?? []])).flat(),
   };
 }

@@ -1,5 +1,6 @@
 // What a cluster reports to `status`: the components of every process, the nodes, and its problems.
 
+import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import { isReady } from "../api/rules/conditions.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -9,6 +10,7 @@ import { certificateFileProblems, certificateProblems, diskProblems, stateProble
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
+import { nodeHomes } from "./model/node-layout.ts";
 import { type Problem, problem } from "./model/problems.ts";
 import { type ClusterStatus, type ComponentStatus, componentRows, type NodeStatus } from "./processes/status-socket.ts";
 import { restartProblems } from "./processes/supervisor.ts";
@@ -56,16 +58,15 @@ async function examineNodes(api: ApiTransport): Promise<{ nodes: NodeStatus[]; p
   return { nodes: nodeRows(nodes, pods), problems: nodeProblems(nodes, pods, events) };
 }
 
-function fileProblems({ dir, cluster, server, certificates }: StatusSources, components: readonly ComponentStatus[]): Problem[] {
+function fileProblems({ dir, cluster, server, certificates }: StatusSources): Problem[] {
   const now = Date.now();
   // A worker node's process renews all its certificates together, so one stands for them.
-  const kubelets = new Set(components.map(({ node }) => dir.file("pki", `kubelet-${node}.crt`)));
-  for (const { path } of certificates) kubelets.delete(path);
+  const kubelets = nodeHomes(dir, cluster).map((home) => join(home.dir, "pki/kubelet-server.pem"));
   return [
     ...stateProblems(dir, { ...cluster, server }, true, now),
     ...diskProblems(dir),
     ...certificates.flatMap(({ path, expiry }) => certificateProblems(path, expiry, now)),
-    ...[...kubelets].flatMap((path) => certificateFileProblems(path, now)),
+    ...kubelets.flatMap((path) => certificateFileProblems(path, now)),
   ];
 }
 
@@ -98,7 +99,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
     components,
     nodes: nodes ?? [],
     problems: [
-      ...fileProblems(s, components),
+      ...fileProblems(s),
       ...components.filter((c) => !c.healthy).map(componentProblem),
       ...components.flatMap(({ crashLoop }) => (crashLoop ? [problem("CrashLoop", crashLoop)] : [])),
       ...restartProblems(s.cluster),

@@ -1,52 +1,59 @@
-// `kubun node`: one further node of a cluster on this machine. `up --nodes`
-// runs it inside the node's network namespace.
+// `kubun node`: the process of one node of `up`.
 import { readFileSync } from "node:fs";
-import { Pki } from "../cluster/certificates/pki.ts";
 import { Renewal } from "../cluster/certificates/renewal.ts";
-import type { ClusterFile } from "../cluster/model/cluster-file.ts";
-import type { DataDir } from "../cluster/model/data-dir.ts";
-import { startNode } from "../cluster/node/node.ts";
-import { type NodeProcessFile, nodeFile } from "../cluster/node/processes.ts";
-import { nodeSpec } from "../cluster/node/spec.ts";
+import { nodeName } from "../cluster/model/node-layout.ts";
+import { issuedCredentials } from "../cluster/node/credentials.ts";
+import { firstHost, namespaceHost } from "../cluster/node/host.ts";
+import { type RunningNode, startNode } from "../cluster/node/node.ts";
+import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
-import type { Progress } from "../cluster/progress/progress.ts";
-import { partCommand } from "./part.ts";
+import { type PartStart, partCommand } from "./part.ts";
 
-async function startFurther(dir: DataDir, cluster: ClusterFile, index: number, renewal: Renewal, progress: Progress) {
-  const settings = JSON.parse(readFileSync(nodeFile(cluster, index), "utf8")) as NodeProcessFile;
-  const pki = Pki.open(dir.file("pki"));
-  const { transportWith } = await import("../cluster/certificates/client.ts");
-  const spec = nodeSpec(dir, cluster, { index, ip: settings.ip, runtime: settings.runtime, endpoint: "", hostNetworks: [] });
-  const users: [user: string, file: string, ...groups: string[]][] = [
-    [`system:node:${spec.name}`, `${spec.name}-kubelet-client`, "system:nodes"],
-    ["system:kube-proxy", `${spec.name}-proxy-client`, "system:node-proxier"],
-    ["system:calico-node", `${spec.name}-felix-client`],
-    ["system:kubun-provisioner", `${spec.name}-provisioner-client`],
-    ...(cluster.network?.name === "flannel" ? [["system:flannel", `${spec.name}-flannel-client`] as [string, string]] : []),
-  ];
-  const certificates = new Map(
-    users.map(([user, name, ...organizations]) => [user, renewal.issue(pki, { name, commonName: user, organizations })]),
-  );
-  const transport = (user: string) => transportWith(certificates.get(user)!, settings.server, pki.ca.cert);
-  return { node: await startNode(spec, pki, renewal, transport, progress), server: settings.server };
+const read = (file: string): string => readFileSync(file, "utf8");
+
+/** It shares the control plane's machine, and the main process issues and renews its certificates. */
+function startFirst({ dir, cluster, progress }: PartStart, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
+  const renewal = undo.adopt(new Renewal(), (renewal) => renewal.stop());
+  const node = { nodeName: nodeName(cluster, 0), address: file.ip, server: file.server, ca: read(dir.file("pki/ca.crt")) };
+  const credentials = issuedCredentials(node, ({ name }) => {
+    const [cert, key] = [dir.file("pki", `${name}.crt`), dir.file("pki", `${name}.key`)];
+    return renewal.followFiles(cert, () => ({ cert: read(cert), key: read(key) }));
+  });
+  return startNode(credentials, firstHost(dir, cluster, file.hostNetworks ?? []), file.settings, progress);
+}
+
+/** It joins as another machine does. */
+async function startWorker(
+  { dir, cluster, index, progress }: PartStart,
+  file: NodeProcessFile,
+  undo: AsyncDisposableStack,
+): Promise<RunningNode> {
+  const [{ ClusterConnection }, { NodeIdentity }, { currentSettings }] = await Promise.all([
+    import("../cluster/join/connection.ts"),
+    import("../cluster/join/identity.ts"),
+    import("../cluster/join/published.ts"),
+  ]);
+  const host = namespaceHost(dir, cluster, index, file.ip);
+  const connection = undo.use(new ClusterConnection([file.server], read(dir.file("pki/ca.crt"))));
+  const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, index), address: file.ip, dir: host.dir, token: file.token });
+  undo.defer(() => identity.stop());
+  await progress.run(identity.name, () => identity.start());
+  return startNode(identity, host, { ...file.settings, cluster: await currentSettings(identity.agent, file.settings.cluster) }, progress);
 }
 
 export default partCommand({
   name: "node",
-  summary: "Runs one worker node of a cluster (used by up --nodes)",
-  index: [1, "index of the node; 0 is the first node", [1, 99]],
-  async start({ dir, cluster, index, progress }) {
-    const renewal = new Renewal();
-    const { node, server } = await startFurther(dir, cluster, index, renewal, progress);
-    const control = serveControl(node.spec.runDir, () => componentRows(node.components, node.spec.name));
-    return {
-      server,
-      kubeconfig: cluster.kubeconfig,
-      async stop() {
-        control.stop();
-        await renewal.stop();
-        for (const c of [...node.components].reverse()) await c.stop();
-      },
-    };
+  summary: "Runs one node of a cluster (used by up)",
+  index: [1, "index of the node; 0 is the first node", [0, 99]],
+  async start(part) {
+    const { dir, cluster, index } = part;
+    const file = JSON.parse(read(nodeFile(cluster, index))) as NodeProcessFile;
+    await using undo = new AsyncDisposableStack();
+    const node = await (index === 0 ? startFirst : startWorker)(part, file, undo);
+    undo.defer(() => node.stop());
+    const rows = () => componentRows(node.components, node.name);
+    undo.adopt(serveControl(processDir(dir, cluster, index), rows), (control) => control.stop());
+    const running = undo.move();
+    return { server: file.server, kubeconfig: cluster.kubeconfig, rows: rows(), stop: () => running.disposeAsync() };
   },
 });

@@ -21,6 +21,7 @@ import "./legacytokens/controller.ts";
 import "./loadbalancer/controller.ts";
 import "./namespace/controller.ts";
 import "./nodeipam/controller.ts";
+import "./nodejoin/controller.ts";
 import "./nodelifecycle/controller.ts";
 import "./persistentvolume/controller.ts";
 import "./podautoscaler/controller.ts";

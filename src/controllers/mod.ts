@@ -77,8 +77,8 @@ export class ControllerManager implements Component {
       events: (component) => this.#recorder(component),
     };
     const rows = enabled(this.#options.controllers ?? ["*"]);
-    const { rootCaPem, tokenKeyPem, authorityOf } = this.#options;
-    const settings: ManagerSettings = { ...withDefaults(managerOptions, this.#options), rootCaPem, tokenKeyPem, authorityOf };
+    const { rootCaPem, tokenKeyPem, authorityOf, admitsNodes } = this.#options;
+    const settings: ManagerSettings = { ...withDefaults(managerOptions, this.#options), rootCaPem, tokenKeyPem, authorityOf, admitsNodes };
     const make = async (name: string) => {
       const row = table[name]!;
       const needs: Needs = new Set();

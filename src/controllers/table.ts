@@ -224,6 +224,9 @@ export const table: Record<string, Row> = {
     make: async (ctx, s) =>
       (await import("./legacytokens/controller.ts")).legacyTokenCleaner(ctx, s.legacyServiceAccountTokenCleanUpPeriod),
   },
+  "kubun-node-join-controller": {
+    make: async (ctx, s) => (s.admitsNodes ? (await import("./nodejoin/controller.ts")).nodeJoinController(ctx, s) : undefined),
+  },
   "bootstrap-signer-controller": {
     account: "bootstrap-signer",
     aliases: ["bootstrapsigner"],

@@ -56,8 +56,6 @@ const needs: Record<BackendType, { what: string; module: string; look(): Promise
 
 export function flannelNetwork(backend: BackendType): PodNetwork {
   return {
-    // It reads all nodes; a kubelet reads its own alone.
-    user: "system:flannel",
     sysctls: bridge.sysctls,
     links: (clusterId) => (backend === "host-gw" ? [] : Object.values(devicesOf(clusterId))),
     // The daemon makes them.

@@ -25,7 +25,7 @@ export interface NetworkNode {
   uplink: string;
   /** Of the links between hosts and to the outside. Pods get it, less any tunnel's overhead. */
   mtu: number;
-  /** With the rights of the network's `user`. */
+  /** With the permissions of the node's agent. */
   transport(): ApiTransport;
 }
 
@@ -63,8 +63,6 @@ export interface NetworkCluster {
 }
 
 export interface PodNetwork {
-  /** Whose rights its daemons have. */
-  readonly user?: string;
   /** Kernel settings that every node needs, by their path below /proc/sys. */
   readonly sysctls: Readonly<Record<string, string>>;
   /** What this machine's kernel lacks for it, and what helps; undefined when nothing. */

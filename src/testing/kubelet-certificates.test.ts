@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { HttpTransport } from "../client/http.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { ClientCertificate } from "../kubelet/certificates/client-certificate.ts";
-import { requestCertificate } from "../kubelet/certificates/request.ts";
+import { kubeletRequest, requestCertificate } from "../kubelet/certificates/request.ts";
 import { ServingCertificate } from "../kubelet/certificates/serving-certificate.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
@@ -102,7 +102,11 @@ describe.skipIf(lacks("kubectl"))("with a real API server", () => {
   });
 
   test("a request that is denied says so", async () => {
-    const outcome = requestCertificate(new HttpTransport({ server: s.server, ca: s.ca, token: "guest" }), "four", end.signal).catch(String);
+    const outcome = requestCertificate(
+      new HttpTransport({ server: s.server, ca: s.ca, token: "guest" }),
+      kubeletRequest("four"),
+      end.signal,
+    ).catch(String);
     const name = await until("the request", async () => (await s.kubectl(["get", "csr", "-o", "name"])).trim());
     await s.kubectl(["certificate", "deny", name]);
     expect(await outcome).toMatch(/CertificateSigningRequest csr-\w+ is Denied/);

@@ -4,6 +4,7 @@
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
+import { AGENT_GROUP, JOIN_GROUP } from "../../api/rules/node-join.ts";
 import { AUTOUPDATE } from "./reconcile.ts";
 import { components } from "./roles/components.ts";
 import { controllers } from "./roles/controllers.ts";
@@ -38,16 +39,17 @@ const ourControllers: readonly rbac.PolicyRule[] = [
   rule("update patch delete deletecollection", "*", "*"),
   rule("escalate", GROUP, "clusterroles"),
   ...controllers["certificate-controller"]!,
+  // The certificates of nodes that `kubun join` adds.
+  rule("approve", "certificates.k8s.io", "signers", "kubernetes.io/kubelet-serving kubernetes.io/kube-apiserver-client"),
   ...controllers["horizontal-pod-autoscaler"]!,
   ...holdsAddresses,
   rule(ALL, "coordination.k8s.io", "leases"),
 ];
 
-/** Beside upstream's, or in addition to them. */
-const own: Rules = {
+/** What runs on a node beside the kubelet and kube-proxy. */
+const nodeAgents: Rules = {
   // Flannel's manifest has the same for its account.
   "system:flannel": [rule(READ, "core", "nodes"), rule("patch", "core", "nodes/status")],
-  // What Felix reads, which is all that policies can name.
   "system:kubun-provisioner": [
     rule("get list watch create delete patch", "core", "persistentvolumes"),
     rule("get list watch", "core", "persistentvolumeclaims"),
@@ -56,6 +58,7 @@ const own: Rules = {
     rule("get", "storage.k8s.io", "storageclasses"),
     rule("create patch", "core", "events"),
   ],
+  // What Felix reads, which is all that policies can name.
   "system:calico-node": [
     rule(READ, "core", "pods namespaces serviceaccounts services nodes"),
     rule("patch", "core", "nodes/status"),
@@ -66,6 +69,14 @@ const own: Rules = {
     rule(READ, "policy.networking.k8s.io", "clusternetworkpolicies"),
     rule(WRITE, "projectcalico.org", "ipamblocks blockaffinities ipamhandles caliconodestatuses/status"),
   ],
+};
+
+/** Beside upstream's, or in addition to them. */
+const own: Rules = {
+  ...nodeAgents,
+  // NodeRestriction narrows its writes to its own Node and volumes.
+  "system:kubun-agent": [...components["system:node-proxier"]!, ...Object.values(nodeAgents).flat()],
+  "system:kubun-join": components["system:node-bootstrapper"]!,
   "system:coredns": [
     rule("list watch", "core", "endpoints services pods namespaces"),
     rule("list watch", "discovery.k8s.io", "endpointslices"),
@@ -112,6 +123,8 @@ const bindings: [role: string, ...subjects: rbac.Subject[]][] = [
   ["system:calico-node", user("system:calico-node")],
   ["system:kubun-provisioner", user("system:kubun-provisioner")],
   ["system:coredns", user("system:coredns")],
+  ["system:kubun-agent", group(AGENT_GROUP)],
+  ["system:kubun-join", group(JOIN_GROUP)],
   ["system:kube-dns", account("kube-dns")],
   ["system:kube-scheduler", user("system:kube-scheduler")],
   ["system:volume-scheduler", user("system:kube-scheduler")],
@@ -158,14 +171,14 @@ const binding = (role: string, subjects: readonly rbac.Subject[]): KubeObject =>
   }) as KubeObject;
 
 const ofNamespaces = (): KubeObject[] =>
-  namespaced.flatMap(({ namespace, name, rules, binding: bound = name, users = [], accounts = [] }) => [
+  namespaced.flatMap(({ namespace, name, rules, binding: bound = name, users = [], groups = [], accounts = [] }) => [
     { apiVersion: `${GROUP}/v1`, kind: "Role", metadata: { ...meta(name), namespace }, rules } as KubeObject,
     {
       apiVersion: `${GROUP}/v1`,
       kind: "RoleBinding",
       metadata: { ...meta(bound), namespace },
       roleRef: { apiGroup: GROUP, kind: "Role", name },
-      subjects: [...users.map(user), ...accounts.map(account)],
+      subjects: [...users.map(user), ...groups.map(group), ...accounts.map(account)],
     } as KubeObject,
   ]);
 

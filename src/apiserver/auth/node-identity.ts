@@ -1,4 +1,5 @@
 // Which node a user is (k8s.io/kubernetes/pkg/auth/nodeidentifier).
+import { AGENT_GROUP, AGENT_PREFIX } from "../../api/rules/node-join.ts";
 import type { UserInfo } from "../model/request.ts";
 
 const PREFIX = "system:node:";
@@ -6,3 +7,7 @@ const PREFIX = "system:node:";
 /** The node's name, which may be empty; undefined for a user who is none. */
 export const nodeOf = ({ name, groups }: UserInfo): string | undefined =>
   name.startsWith(PREFIX) && groups.includes("system:nodes") ? name.slice(PREFIX.length) : undefined;
+
+/** The node whose agent the user is. Every member of the group is restricted: without a node's name, to nothing. */
+export const agentOf = ({ name, groups }: UserInfo): string | undefined =>
+  groups.includes(AGENT_GROUP) ? (name.startsWith(AGENT_PREFIX) ? name.slice(AGENT_PREFIX.length) : "") : undefined;

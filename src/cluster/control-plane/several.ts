@@ -4,6 +4,7 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { GivenGates } from "../../api/features/option.ts";
+import { AGENT_GROUP, AGENT_PREFIX } from "../../api/rules/node-join.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { ADMIN, issueApiServerCertificates } from "../certificates/api-server.ts";
@@ -75,19 +76,16 @@ class ControlPlanes implements Component {
 }
 
 /** Users whose systems run in this process, and the groups of their certificates. */
-const users = (node: string, { network }: ClusterFile): [user: string, file: string, ...groups: string[]][] => [
+const users = (node: string): [user: string, file: string, ...groups: string[]][] => [
   ["system:kubun", "admin", ADMIN],
   [`system:node:${node}`, `${node}-kubelet-client`, "system:nodes"],
-  ["system:kube-proxy", `${node}-proxy-client`, "system:node-proxier"],
-  ["system:calico-node", `${node}-felix-client`],
-  ["system:kubun-provisioner", `${node}-provisioner-client`],
+  [AGENT_PREFIX + node, `${node}-agent-client`, AGENT_GROUP],
   ["system:coredns", "coredns-client"],
-  ...(network?.name === "flannel" ? [["system:flannel", "flannel-client"] as [string, string]] : []),
 ];
 
 async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile, addresses: readonly string[], hosts: readonly string[]) {
   const [pki, etcd] = [Pki.open(dir.file("pki")), Pki.open(dir.file("pki/etcd"))];
-  const clients = users(nodeName(cluster, 0), cluster).map(([user, name, ...organizations]): [string, Certificate] => {
+  const clients = users(nodeName(cluster, 0)).map(([user, name, ...organizations]): [string, Certificate] => {
     const commonName = name === "admin" ? "kubernetes-admin" : user;
     return [user, renewal.issue(pki, { name, commonName, organizations })];
   });

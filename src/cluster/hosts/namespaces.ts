@@ -29,25 +29,25 @@ const namespaceExists = (name: string) => existsSync(`/run/netns/${name}`);
 /** The interface of host `index` that leads to the others. */
 export const uplinkOf = (clusterId: string, index: number) => (index === 0 ? hostBridge(clusterId) : "eth0");
 
-export interface Host {
+export interface NamespaceHost {
   index: number;
   /** The network of its node's pods, where it has a node. */
-  podCidr?: string;
-  podCidrV6?: string;
+  podCidr?: string | undefined;
+  podCidrV6?: string | undefined;
 }
 
 /** Makes what is missing of the bridge and the hosts, and the routes to pods that their network asks for. Idempotent: what is there keeps running. */
 export async function makeHosts(
   { id: clusterId, linkMtu = DEFAULT_MTU }: Pick<ClusterFile, "id" | "linkMtu">,
   net: HostNetwork,
-  hosts: readonly Host[],
+  hosts: readonly NamespaceHost[],
   network?: Pick<PodNetwork, "routes">,
 ): Promise<void> {
   if (hosts.length > 0 && which("nsenter") === undefined)
     throw new Error("nsenter not found, which --nodes and --control-planes need: install the package util-linux");
   const bridge = hostBridge(clusterId);
   const there = new Set(links());
-  const routesTo = (others: readonly Host[]) => {
+  const routesTo = (others: readonly NamespaceHost[]) => {
     const withPods = others.flatMap(({ index, podCidr, podCidrV6 }) => [
       ...(podCidr ? [{ podCidr, address: net.address(index) }] : []),
       ...(podCidrV6 && net.v6 ? [{ podCidr: podCidrV6, address: net.v6.address(index) }] : []),
@@ -97,20 +97,17 @@ const namespaces = (clusterId: string) => {
   return existsSync("/run/netns") ? readdirSync("/run/netns").filter((n) => n.startsWith(prefix)) : [];
 };
 
-/** Removes one host, and everybody's route to its pods. */
-export async function removeHost(clusterId: string, index: number, podCidrs: readonly string[]): Promise<void> {
+/** Removes one host, and everybody's routes through it. */
+export async function removeHost(clusterId: string, index: number, net: HostNetwork | undefined): Promise<void> {
   const own = hostNamespace(clusterId, index);
+  const gateways = [net?.address(index), net?.v6?.address(index)].filter((address) => address !== undefined);
+  const flush = gateways.map((via) => `route flush root ${via.includes(":") ? "::/0" : "0.0.0.0/0"} via ${via}`);
   await new IpRoute().apply("ip", [
-    ...podCidrs.map((cidr) => `route del ${cidr} dev ${hostBridge(clusterId)}`),
+    ...flush.map((command) => `${command} dev ${hostBridge(clusterId)}`),
     `link del ${outsideLink(clusterId, index)}`,
     `netns del ${own}`,
   ]);
-  for (const ns of namespaces(clusterId))
-    if (ns !== own)
-      await new IpRoute(inside(ns)).apply(
-        "ip",
-        podCidrs.map((cidr) => `route del ${cidr}`),
-      );
+  for (const ns of namespaces(clusterId)) if (ns !== own) await new IpRoute(inside(ns)).apply("ip", flush);
 }
 
 /** Removes hosts, bridge and routes, whatever of them there is, and what let them through the machine's firewall. */

@@ -6,6 +6,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { addressIn, formatNetwork, nthSubnet, parseNetwork } from "../../api/rules/ip.ts";
 import { MAX_NODE_NAME, nodeNameOf, shortened } from "../../api/rules/node-name.ts";
 import type { ClusterFile } from "./cluster-file.ts";
+import { nodeV6 } from "./dual-stack.ts";
 
 /** The data directory. */
 interface Folder {
@@ -26,6 +27,12 @@ export function podCidrOf(clusterPodCidr: string, index: number): string {
   if (index >= 2 ** (24 - all.prefix)) throw new UsageError(`--pod-cidr ${clusterPodCidr} has no /24 left for node ${index + 1}`);
   return formatNetwork(nthSubnet(all, 24, index));
 }
+
+/** The first node's pod CIDRs. The node IPAM controller assigns all others. */
+export const firstPodCidrs = ({ podCidr, ipv6 }: Pick<ClusterFile, "podCidr" | "ipv6">): string[] => [
+  podCidrOf(podCidr, 0),
+  ...(ipv6?.podCidr ? [nodeV6(ipv6.podCidr, 0).podCidr] : []),
+];
 
 /** The address of the first node: the machine's on the bridge of its pods. */
 export const firstNodeIp = (clusterPodCidr: string): string => addressIn(podCidrOf(clusterPodCidr, 0), 1);

@@ -1,161 +1,162 @@
-// One node of a cluster: runtime, kubelet and proxy, on the machine itself or
-// inside a network namespace.
+// One node of a cluster: runtime, kubelet, proxy, pod network and policies, on any kind of host.
 
-import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { addressIn } from "../../api/rules/ip.ts";
-import type { ApiTransport } from "../../client/transport.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
 import { PortClaims } from "../../network/port-claims.ts";
 import type { Component } from "../../platform/component.ts";
+import { ComponentGroup } from "../../platform/component-group.ts";
 import { shareNewFiles } from "../../platform/files.ts";
-import { renameHost } from "../../platform/linux/netns.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { nodeAddons } from "../addons/table.ts";
-import type { Pki } from "../certificates/pki.ts";
-import type { Renewal } from "../certificates/renewal.ts";
-import { uplinkOf } from "../hosts/namespaces.ts";
 import { claimsWithin } from "../machine/claims.ts";
-import { prepareHost } from "../machine/machine.ts";
-import { forwardingV6, setSysctl } from "../machine/sysctls.ts";
-import { nodeV6, rangesOf } from "../model/dual-stack.ts";
+import { forwarding, forwardingV6 } from "../machine/sysctls.ts";
+import { rangesOf } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { policyTable, proxyTable } from "../model/node-layout.ts";
+import { cniConfDirOf, policyTable, proxyTable } from "../model/node-layout.ts";
+import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, share } from "../model/owner.ts";
 import type { Progress } from "../progress/progress.ts";
+import type { NodeCredentials } from "./credentials.ts";
+import type { Host } from "./host.ts";
+import { obtainPodCidrs } from "./registration.ts";
 import { makeRuntime } from "./runtime.ts";
-import type { NodeSpec } from "./spec.ts";
 
 export interface RunningNode {
-  spec: NodeSpec;
+  name: string;
   runtimeEndpoint: string;
   components: Component[];
+  /** Containers keep running. */
+  stop(): Promise<void>;
 }
 
-/** Starts a node's systems side by side; resolves when each serves. */
+/** Starts a node's components side by side; resolves when each serves. If one fails, stops the others. */
 export async function startNode(
-  spec: NodeSpec,
-  pki: Pki,
-  renewal: Renewal,
-  transport: (user: string, ...groups: string[]) => ApiTransport,
+  credentials: NodeCredentials,
+  host: Host,
+  settings: NodeSettings,
   progress: Progress,
 ): Promise<RunningNode> {
   shareNewFiles();
-  for (const dir of new Set([spec.dir, spec.runtimeDir])) makePrivateDirectory(dir);
-  const components: Component[] = [];
-  const start = async (c: Component, note = ""): Promise<void> => {
-    components.push(c);
-    await progress.run(
-      c.name,
-      () => c.start(),
-      () => note,
-    );
-  };
-  try {
-    const podNet = await podNetwork(spec);
-    const podCidrV6 = spec.ipv6?.podCidr && nodeV6(spec.ipv6.podCidr, spec.index).podCidr;
-    prepareHost({ ...podNet.sysctls, ...(podCidrV6 ? forwardingV6() : {}) }, spec.index > 0);
-    // Pods on the host's network have its name, by which their clients tell nodes apart.
-    if (spec.index > 0) renameHost(spec.name);
-    const network = await podNet.join({
-      ...spec,
-      podCidrV6,
-      clusterPodCidrV6: spec.ipv6?.podCidr,
-      ipamDir: join(spec.dir, "cni/ipam"),
-      uplink: uplinkOf(spec.clusterId, spec.index),
-      transport: () => transport(podNet.user!),
-    });
-    // The embedded runtime opens host ports itself.
-    const ports = spec.runtime === "containerd" ? await import("../../runtime/cni/hostport.ts") : undefined;
-    const programs = ports
-      ? new Map([...(network.programs ?? []), [ports.hostPortPlugin.type, ports.hostPortProgram(spec.clusterId)]])
-      : network.programs;
-    const connectPods = () => writeCniConfig(spec.cniConfDir, [...network.plugins(), ...(ports ? [ports.hostPortPlugin] : [])]);
-    if (!network.daemon) connectPods();
-    const [serving, { Kubelet }, { Proxy: KubeProxy }, { Felix }, addons, runtime] = await Promise.all([
-      renewal.issue(pki, {
-        name: `kubelet-${spec.name}`,
-        commonName: `system:node:${spec.name}`,
-        organizations: ["system:nodes"],
-        hosts: [spec.name, spec.ip],
-      }),
-      import("../../kubelet/mod.ts"),
-      import("../../proxy/mod.ts"),
-      import("../../calico/felix/mod.ts"),
-      nodeAddons(spec, { nodeName: spec.name, address: spec.ip, dir: spec.dir, transport: transport("system:kubun-provisioner") }),
+  for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
+  const group = new ComponentGroup(progress);
+  const runtimeEndpoint = await group.rollBackOnError(() => startComponents(group, credentials, host, settings, progress));
+  return { name: credentials.nodeName, runtimeEndpoint, components: group.members, stop: () => group.stop() };
+}
+
+/** Returns the runtime's endpoint. */
+async function startComponents(
+  group: ComponentGroup,
+  credentials: NodeCredentials,
+  host: Host,
+  settings: NodeSettings,
+  progress: Progress,
+): Promise<string> {
+  const { nodeName, ca, agent, serving } = credentials;
+  const { cluster } = settings;
+  const podCidrs = host.podCidrs ?? (await obtainPodCidrs(credentials, host, settings));
+  const [podCidr = "", podCidrV6] = podCidrs;
+  const podNet = await podNetwork(cluster);
+  for (const [key, value] of Object.entries({ ...forwarding, ...podNet.sysctls, ...(podCidrV6 ? forwardingV6() : {}) }))
+    host.setSysctl(key, value);
+  const keepers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
+  const network = await podNet.join({
+    name: nodeName,
+    clusterId: host.id,
+    podCidr,
+    podCidrV6,
+    clusterPodCidr: cluster.podCidr,
+    clusterPodCidrV6: cluster.ipv6?.podCidr,
+    ipamDir: join(host.dir, "cni/ipam"),
+    runDir: host.runDir,
+    uplink: host.uplink,
+    mtu: host.mtu,
+    transport: () => agent,
+  });
+  // The embedded runtime opens host ports itself.
+  const ports = settings.runtime === "containerd" ? await import("../../runtime/cni/hostport.ts") : undefined;
+  const programs = ports
+    ? new Map([...(network.programs ?? []), [ports.hostPortPlugin.type, ports.hostPortProgram(host.id)]])
+    : network.programs;
+  const cniConfDir = cniConfDirOf(host);
+  const connectPods = () => writeCniConfig(cniConfDir, [...network.plugins(), ...(ports ? [ports.hostPortPlugin] : [])]);
+  if (!network.daemon) connectPods();
+  const [{ Kubelet }, { Proxy: KubeProxy }, { Felix }, addons, runtime] = await Promise.all([
+    import("../../kubelet/mod.ts"),
+    import("../../proxy/mod.ts"),
+    import("../../calico/felix/mod.ts"),
+    nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
+    makeRuntime(
+      { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint },
+      programs,
       // The kubelet is there before the runtime, and so its pods, start.
-      makeRuntime(spec, programs, (containerId) => kubelet.expectEnd(containerId)),
-    ]);
-    const setKernel = spec.index > 0 ? (key: string, value: string) => writeFileSync(join("/proc/sys", key), value) : setSysctl;
-    const felix = new Felix({
-      transport: transport("system:calico-node"),
-      nodeName: spec.name,
-      tableName: policyTable(spec.clusterId),
-      podNetworks: network.podLinks ? [] : [spec.podCidr, ...(podCidrV6 ? [podCidrV6] : [])],
-      bridge: network.podLinks ?? bridgeName(spec.clusterId),
-      ipv4Only: podCidrV6 === undefined,
-      setSysctl: setKernel,
-    });
-    const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
-      transport: transport(`system:node:${spec.name}`, "system:nodes"),
-      nodeName: spec.name,
-      // The pods' bridge has one of IPv6 from the start; what other networks make comes later, or has none.
-      nodeIP: podCidrV6 && !network.daemon ? `${spec.ip},${addressIn(podCidrV6, 1)}` : spec.ip,
-      podCIDR: [spec.podCidr, ...(podCidrV6 ? [podCidrV6] : [])].join(),
-      containerRuntimeEndpoint: runtime.endpoint,
-      rootDir: join(spec.dir, "kubelet"),
-      serving: {
-        host: spec.ip,
-        port: 10250,
-        tls: { ...serving.current, clientCa: pki.ca.cert },
-        fallbackToFreePort: true,
-        listening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
-      },
-      clusterDNS: [spec.dnsIp],
-      clusterDomain: spec.clusterDomain,
-      featureGates: spec.featureGates,
-      cgroupRoot: spec.cgroupRoot,
-      // The disk is the user's, who may keep it as full as they like: no pod and no image of theirs goes for that.
-      evictionHard: { "memory.available": "100Mi" },
-      imageGCHighThresholdPercent: 100,
-      connected: (pod, addresses) => felix.admit(pod, addresses),
-    });
-    const proxy = new KubeProxy({
-      transport: transport("system:kube-proxy", "system:node-proxier"),
-      nodeName: spec.name,
-      tableName: proxyTable(spec.clusterId),
-      featureGates: spec.featureGates,
-      podCidrs: [spec.clusterPodCidr, ...(spec.ipv6?.podCidr ? [spec.ipv6.podCidr] : []), ...spec.hostNetworks],
-      hostCidrs: spec.hostNetworks,
-      ...(network.translates ? { outgoing: spec.hostNetworks } : {}),
-      serviceCidrs: rangesOf({ ...spec, podCidr: spec.clusterPodCidr }, "serviceCidr"),
-      portClaims: new PortClaims(spec.clusterId),
-      routed: claimsWithin(spec.serviceCidr, spec.clusterId),
-      setSysctl: setKernel,
-      // By upstream's ports.
-      status: { health: [spec.ip, "127.0.0.1"].map((host) => ({ host, port: 10256 })), status: [{ host: "127.0.0.1", port: 10249 }] },
-    });
-    await Promise.all([
-      (async () => {
-        if (runtime.component) {
-          await start(runtime.component, `--runtime ${runtime.kind}`);
-          // For `kubun image`.
-          share(realPath(spec.runDir), spec.owner, Access.search);
-          share(realPath(runtime.endpoint), spec.owner, Access.connect);
-        } else progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
-        await start(kubelet);
-      })(),
-      start(proxy),
-      start(felix),
-      ...addons.map((addon) => start(addon)),
-      // It waits for the node that the kubelet registers.
-      network.daemon && start(network.daemon).then(connectPods),
-    ]);
-    return { spec, runtimeEndpoint: runtime.endpoint, components };
-  } catch (e) {
-    for (const c of components.reverse()) await c.stop();
-    throw e;
-  }
+      (containerId) => kubelet.expectEnd(containerId),
+    ),
+  ]);
+  const felix = new Felix({
+    transport: agent,
+    nodeName,
+    tableName: policyTable(host.id),
+    podNetworks: network.podLinks ? [] : podCidrs,
+    bridge: network.podLinks ?? bridgeName(host.id),
+    ipv4Only: podCidrV6 === undefined,
+    setSysctl: host.setSysctl,
+  });
+  const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
+    transport: credentials.kubelet,
+    nodeName,
+    // The pods' bridge has one of IPv6 from the start; what other networks make comes later, or has none.
+    nodeIP: podCidrV6 && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
+    podCIDR: podCidrs.join(),
+    nodeLabels: { ...settings.labels },
+    registerWithTaints: [...(settings.taints ?? [])],
+    containerRuntimeEndpoint: runtime.endpoint,
+    rootDir: join(host.dir, "kubelet"),
+    serving: {
+      host: host.address,
+      port: 10250,
+      tls: { ...serving.current, clientCa: ca },
+      fallbackToFreePort: true,
+      listening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
+    },
+    clusterDNS: [addressIn(cluster.serviceCidr, 10)],
+    clusterDomain: cluster.clusterDomain,
+    featureGates: cluster.featureGates,
+    cgroupRoot: host.cgroupRoot,
+    // The disk is the user's, who may keep it as full as they like: no pod and no image of theirs goes for that.
+    evictionHard: { "memory.available": "100Mi" },
+    imageGCHighThresholdPercent: 100,
+    connected: (pod, addresses) => felix.admit(pod, addresses),
+  });
+  const proxy = new KubeProxy({
+    transport: agent,
+    nodeName,
+    tableName: proxyTable(host.id),
+    featureGates: cluster.featureGates,
+    podCidrs: [...rangesOf(cluster, "podCidr"), ...host.hostNetworks],
+    hostCidrs: host.hostNetworks,
+    ...(network.translates ? { outgoing: host.hostNetworks } : {}),
+    serviceCidrs: rangesOf(cluster, "serviceCidr"),
+    portClaims: new PortClaims(host.id),
+    routed: claimsWithin(cluster.serviceCidr, host.id),
+    setSysctl: host.setSysctl,
+    // By upstream's ports.
+    status: { health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })), status: [{ host: "127.0.0.1", port: 10249 }] },
+  });
+  const startRuntime = async (): Promise<void> => {
+    if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
+    await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
+    // For `kubun image`.
+    share(realPath(host.runDir), host.owner, Access.search);
+    share(realPath(runtime.endpoint), host.owner, Access.connect);
+  };
+  await Promise.all([
+    startRuntime().then(() => group.start(kubelet)),
+    ...[...keepers, proxy, felix, ...addons].map((component) => group.start(component)),
+    // It waits for the node that the kubelet registers.
+    network.daemon && group.start(network.daemon).then(connectPods),
+  ]);
+  return runtime.endpoint;
 }

@@ -1,35 +1,30 @@
-// The processes of the nodes after the first: each runs `kubun node` inside its
-// host's network.
+// The processes of the nodes of `up`: each runs `kubun node`, all but the first in a network namespace.
 import { mkdirSync } from "node:fs";
-import { join } from "node:path";
+import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { hostNetwork } from "../hosts/addresses.ts";
 import { insideHost, makeHosts } from "../hosts/namespaces.ts";
-import type { ClusterFile, RunState } from "../model/cluster-file.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { hostsV6, nodeV6 } from "../model/dual-stack.ts";
+import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { nodeHome, nodeName, podCidrOf } from "../model/node-layout.ts";
+import { firstNodeIp, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
+import type { NodeSettings } from "../model/node-settings.ts";
 import { endGroup, ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
-
-/** What a node's process is told. */
-export interface NodeProcessFile {
-  index: number;
-  ip: string;
-  /** Where the node reaches the apiserver. */
-  server: string;
-  runtime: RunState["runtime"];
-}
-
-export const nodeFile = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `node${index + 1}.json`);
+import { createToken, listTokens } from "../tokens/secrets.ts";
+import { bearerOf } from "../tokens/text.ts";
+import { type NodeProcessFile, nodeFile, processDir } from "./process-file.ts";
+import { registerNode, storedPodCidrs } from "./registration.ts";
 
 export interface NodeProcessOptions {
-  runtime: RunState["runtime"];
-  /** All nodes, with the first. */
-  nodes: number;
+  /** 0 is the first node, whose certificates the main process has to issue: see `certificateSpecs`. */
+  indexes: readonly number[];
+  /** `cluster.hostCidr` is needed where there are other nodes than the first. */
+  settings: NodeSettings;
   server: string;
-  hostCidr: string;
+  /** As an administrator. */
+  api: ApiTransport;
   verbosity: number;
 }
 
@@ -38,21 +33,20 @@ export class NodeProcesses implements Component {
   readonly #dir: DataDir;
   readonly #cluster: ClusterFile;
   readonly #options: NodeProcessOptions;
-  readonly #indexes: readonly number[];
   readonly #group: ProcessGroup;
+  readonly #tokens = new Map<number, string>();
 
   constructor(dir: DataDir, cluster: ClusterFile, options: NodeProcessOptions) {
     this.#dir = dir;
     this.#cluster = cluster;
     this.#options = options;
-    this.#indexes = Array.from({ length: options.nodes - 1 }, (_, i) => i + 1);
     this.#group = new ProcessGroup({
       dir,
       command: "node",
-      indexes: this.#indexes,
+      indexes: options.indexes,
       name: (index) => nodeName(cluster, index),
-      inside: (index) => insideHost(cluster.id, index),
-      runDir: (index) => nodeHome(dir, cluster, index).runDir,
+      inside: (index) => (index === 0 ? [] : insideHost(cluster.id, index)),
+      runDir: (index) => processDir(dir, cluster, index),
       logFile: (index) => `log/node${index + 1}.log`,
       verbosity: options.verbosity,
       settings: (index) => ({ file: nodeFile(cluster, index), content: this.#file(index) }),
@@ -62,19 +56,14 @@ export class NodeProcesses implements Component {
 
   /** Resolves once every node serves; rejects when one can't. */
   async start(): Promise<void> {
-    const { podCidr, ipv6 } = this.#cluster;
-    const hosts = this.#indexes.map((index) => ({
-      index,
-      podCidr: podCidrOf(podCidr, index),
-      ...(ipv6?.podCidr ? { podCidrV6: nodeV6(ipv6.podCidr, index).podCidr } : {}),
-    }));
-    const network = await podNetwork(this.#cluster);
+    const { indexes } = this.#options;
+    const workers = indexes.filter((index) => index > 0);
     await Promise.all([
       // A kubun that was killed leaves its nodes' processes; they go before new ones come.
-      endNodeProcesses(this.#dir),
-      makeHosts(this.#cluster, hostNetwork(this.#options.hostCidr, hostsV6(ipv6)), hosts, network),
+      endNodeProcesses(this.#dir, Math.min(...indexes)),
+      workers.length > 0 && Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]),
     ]);
-    await Promise.all(this.#indexes.map((index) => this.#group.start(index)));
+    await Promise.all(indexes.map((index) => this.#group.start(index)));
   }
 
   notReady(): string | undefined {
@@ -89,11 +78,38 @@ export class NodeProcesses implements Component {
     return this.#group.stop();
   }
 
+  /** The routes between the hosts need the pod CIDRs. Nodes are registered in order, so that those ascend with the names. */
+  async #makeHosts(workers: readonly number[]): Promise<void> {
+    const { api, settings } = this.#options;
+    const cluster = this.#cluster;
+    const register = (index: number, podCidrs: readonly string[] | undefined) =>
+      registerNode(api, api, { name: nodeName(cluster, index), labels: settings.labels, taints: settings.taints, podCidrs });
+    await register(0, firstPodCidrs(cluster));
+    const hosts = [];
+    for (const index of workers) {
+      const [podCidr, podCidrV6] = await register(index, storedPodCidrs(nodeHome(this.#dir, cluster, index)));
+      hosts.push({ index, podCidr, podCidrV6 });
+    }
+    await makeHosts(cluster, hostNetwork(settings.cluster.hostCidr!, hostsV6(cluster.ipv6)), hosts, await podNetwork(cluster));
+  }
+
+  /** They do not expire: a node needs its token again if the machine was off for longer than its certificates last. */
+  async #findTokens(workers: readonly number[]): Promise<void> {
+    const { api } = this.#options;
+    const stored = await listTokens(api, true);
+    for (const index of workers) {
+      const name = nodeName(this.#cluster, index);
+      const options = { ttl: 0, nodeName: name, isLocal: true, description: "for a node of 'kubun up --nodes'" };
+      this.#tokens.set(index, bearerOf(stored.find((token) => token.nodeName === name) ?? (await createToken(api, options))));
+    }
+  }
+
   #file(index: number): NodeProcessFile {
-    const { address, gateway } = hostNetwork(this.#options.hostCidr);
-    const server = new URL(this.#options.server);
-    server.hostname = gateway;
-    return { index, ip: address(index), server: server.origin, runtime: this.#options.runtime };
+    const { settings, server } = this.#options;
+    const { hostCidr } = settings.cluster;
+    if (index === 0) return { ip: firstNodeIp(this.#cluster.podCidr), server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
+    const { address, gateway } = hostNetwork(hostCidr!);
+    return { ip: address(index), server: `https://${gateway}:${new URL(server).port}`, settings, token: this.#tokens.get(index) };
   }
 }
 

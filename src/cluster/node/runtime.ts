@@ -8,7 +8,6 @@ import { programsDir } from "../../runtime/containerd/programs.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { NodeHome } from "../model/node-layout.ts";
-import type { NodeSpec } from "./spec.ts";
 
 /** Where distributions put containerd's socket. */
 export const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
@@ -22,30 +21,30 @@ export interface NodeRuntime {
 }
 
 /** Where containerd looks for CNI plugins: first for those that run in this process, where there are any. */
-export const containerdPlugins = ({ runDir }: Pick<NodeSpec, "runDir">) => {
+export const containerdPlugins = ({ runDir }: Pick<NodeHome, "runDir">) => {
   const dir = join(runDir, "cni");
   return { dir, cniBinDirs: [programsDir(dir), ...runtimeOptions.cniBinDirs.fallback] };
 };
 
-export const containerdPaths = (spec: Pick<NodeSpec, "runtimeDir" | "runDir">) => ({
+export const containerdPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) => ({
   root: join(spec.runtimeDir, "containerd"),
   state: join(spec.runDir, "containerd"),
   socket: join(spec.runDir, "containerd.sock"),
 });
 
 /** Folders of the embedded runtime of a node. */
-export const embeddedPaths = (spec: Pick<NodeSpec, "runtimeDir" | "runDir">) => ({
+export const embeddedPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) => ({
   root: join(spec.runtimeDir, "runtime"),
   runDir: join(spec.runDir, "cri"),
   socketPath: join(spec.runDir, "cri.sock"),
 });
 
 /** The CRI socket of a node after the first. */
-export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<NodeSpec, "runtimeDir" | "runDir">): string =>
+export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<NodeHome, "runtimeDir" | "runDir">): string =>
   cluster.runtime === "containerd" ? containerdPaths(home).socket : embeddedPaths(home).socketPath;
 
 /** What of a node its runtime is made of. */
-export type RuntimeSpec = NodeHome & Pick<NodeSpec, "clusterId" | "cniConfDir" | "runtime" | "externalEndpoint">;
+export type RuntimeSpec = NodeHome & { clusterId: string; cniConfDir: string; runtime: RunState["runtime"]; externalEndpoint: string };
 
 /**
  * @param cniPrograms plugins that run in the runtime's process, where that is this one

@@ -97,4 +97,6 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   readonly tokenKeyPem?: string;
   /** The authority of a signer of CertificateSigningRequests, asked for each certificate; nobody signs without. */
   readonly authorityOf?: (signer: string) => KeyPair | undefined;
+  /** Whether the nodes of `kubun join` get their certificates; false. */
+  readonly admitsNodes?: boolean;
 }

@@ -10,7 +10,7 @@ import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { after, duePart, PERIOD, writePrivate } from "./keeping.ts";
-import { requestCertificate } from "./request.ts";
+import { kubeletRequest, requestCertificate } from "./request.ts";
 
 const log = logger("kubelet");
 const FIRST_RETRY = 1000;
@@ -127,7 +127,7 @@ export class ClientCertificate {
 
   async #ask(as: RestConfig): Promise<KeyPair> {
     const transport = new HttpTransport(as, { userAgent: "kubelet/v1.35.0" });
-    const pair = await requestCertificate(transport, this.#o.nodeName, this.#o.signal).finally(() => transport.close());
+    const pair = await requestCertificate(transport, kubeletRequest(this.#o.nodeName), this.#o.signal).finally(() => transport.close());
     const until = new Date(after(1, pair.cert)).toISOString();
     writePrivate(this.#file, pair.cert + pair.key);
     log.info("Obtained a new client certificate", { until });

@@ -12,20 +12,41 @@ const PATIENCE = 900_000;
 
 const refusalOf = ({ status }: CertificateSigningRequest) => status?.conditions?.find((c) => c.type === "Denied" || c.type === "Failed");
 
-/**
- * Throws where the request is refused, or not answered in time.
- * @param hosts names and addresses of the kubelet's API, for a certificate to serve with; without them it is a client's
- */
+export interface CertificateRequest {
+  subject: { commonName: string; organizations: string[] };
+  signerName: string;
+  /** Names and addresses of a server; without them the certificate is a client's. */
+  hosts?: readonly string[] | undefined;
+  /** Of the CertificateSigningRequest. */
+  labels?: Record<string, string>;
+}
+
+/** The CertificateSigningRequest was denied, or the signer failed. */
+export class CertificateRefused extends Error {
+  readonly reason: string;
+
+  constructor(name: string, { type, reason = "", message = reason }: { type: string; reason?: string; message?: string }) {
+    super(`CertificateSigningRequest ${name} is ${type}: ${message}`);
+    this.reason = message;
+  }
+}
+
+/** @param hosts names and addresses of the kubelet's API, for a certificate to serve with */
+export const kubeletRequest = (nodeName: string, hosts?: readonly string[]): CertificateRequest => ({
+  subject: { commonName: `system:node:${nodeName}`, organizations: ["system:nodes"] },
+  signerName: hosts ? "kubernetes.io/kubelet-serving" : "kubernetes.io/kube-apiserver-client-kubelet",
+  hosts,
+});
+
+/** Throws where the request is refused, or not answered in time. */
 export async function requestCertificate(
   transport: ApiTransport,
-  nodeName: string,
+  { subject, signerName, hosts, labels }: CertificateRequest,
   signal: AbortSignal,
-  hosts?: readonly string[],
 ): Promise<KeyPair> {
-  const { request, key } = newRequest({ commonName: `system:node:${nodeName}`, organizations: ["system:nodes"] }, hosts);
-  const signerName = hosts ? "kubernetes.io/kubelet-serving" : "kubernetes.io/kube-apiserver-client-kubelet";
+  const { request, key } = newRequest(subject, hosts);
   const { metadata } = await resource(transport, certificateSigningRequests).create({
-    metadata: { generateName: "csr-" },
+    metadata: { generateName: "csr-", ...(labels ? { labels } : {}) },
     spec: { request: btoa(request), signerName, usages: ["digital signature", hosts ? "server auth" : "client auth"] },
   });
   const name = metadata.name!;
@@ -36,6 +57,6 @@ export async function requestCertificate(
   const isAnswered = (csr: CertificateSigningRequest) => Boolean(csr.status?.certificate || refusalOf(csr));
   const answered = await waitFor(transport, certificateSigningRequests, name, isAnswered, { timeout: PATIENCE, signal });
   const refusal = refusalOf(answered);
-  if (refusal) throw new Error(`CertificateSigningRequest ${name} is ${refusal.type}: ${refusal.message ?? refusal.reason}`);
+  if (refusal) throw new CertificateRefused(name, refusal);
   return { cert: atob(answered.status!.certificate!), key };
 }

@@ -9,7 +9,7 @@ import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { after, duePart, PERIOD, writePrivate } from "./keeping.ts";
-import { requestCertificate } from "./request.ts";
+import { kubeletRequest, requestCertificate } from "./request.ts";
 
 const log = logger("kubelet");
 
@@ -46,7 +46,7 @@ export class ServingCertificate {
     const { transport, nodeName, hosts, signal } = this.#o;
     if (this.#cert === undefined) await this.#useKept();
     if (this.#cert !== undefined && now < after(this.#due, this.#cert) && isFor(this.#cert, hosts)) return;
-    const pair = await requestCertificate(transport, nodeName, signal, hosts);
+    const pair = await requestCertificate(transport, kubeletRequest(nodeName, hosts), signal);
     await this.#use(pair);
     writePrivate(this.#file, pair.cert + pair.key);
     log.info("Obtained a new serving certificate", { until: new Date(after(1, pair.cert)).toISOString() });

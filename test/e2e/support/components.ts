@@ -9,7 +9,9 @@ import { type KeyPair, Pki } from "../../../src/cluster/certificates/pki.ts";
 import { writeKubeconfig } from "../../../src/cluster/kubeconfig/kubeconfig.ts";
 import { nodeAddress } from "../../../src/cluster/machine/address.ts";
 import { removeBridge } from "../../../src/cluster/machine/bridge.ts";
-import { prepareHost, restoreMachine } from "../../../src/cluster/machine/machine.ts";
+import { restoreMachine } from "../../../src/cluster/machine/machine.ts";
+import { shareMounts } from "../../../src/cluster/machine/shared-mounts.ts";
+import { forwarding, setSysctl } from "../../../src/cluster/machine/sysctls.ts";
 import { removeAllPods } from "../../../src/kubelet/mod.ts";
 import { bridge, bridgePlugin, prepareBridge } from "../../../src/network/bridge.ts";
 import { writeCniConfig } from "../../../src/network/cni.ts";
@@ -160,7 +162,8 @@ export class ComponentCluster implements AsyncDisposable {
       await writeKubeconfig(this.kubeconfigOf(name), { server: this.server, caPem: this.#pki.ca.cert, ...identity });
       if (name === "monitoring") this.#monitoring = pair;
     }
-    prepareHost(bridge.sysctls, false);
+    shareMounts();
+    for (const [key, value] of Object.entries({ ...forwarding, ...bridge.sysctls })) setSysctl(key, value);
     const node = { clusterId: this.id, podCidr: this.podCidr, clusterPodCidr: this.podCidr, ipamDir: join(this.dir, "ipam") };
     await prepareBridge(node);
     writeCniConfig(join(this.dir, "net.d"), [bridgePlugin(node)]);

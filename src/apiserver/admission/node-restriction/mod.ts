@@ -7,12 +7,13 @@ import type * as certificates from "../../../api/gen/certificates/v1.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import type * as resource from "../../../api/gen/resource/v1.ts";
 import { readRequest } from "../../../platform/crypto/certificate-request.ts";
-import { nodeOf } from "../../auth/node-identity.ts";
+import { agentOf, nodeOf } from "../../auth/node-identity.ts";
 import type { MakePlugin } from "../model/admission.ts";
 import { type FromNode, type Rule, refusal } from "./asked.ts";
-import { ownNode } from "./nodes.ts";
+import { notDeparted, ownNode } from "./nodes.ts";
 import { ownPod } from "./pods.ts";
 import { podToken } from "./tokens.ts";
+import { claimOfOwnVolume, ownVolume } from "./volumes.ts";
 
 const LEASES = "kube-node-lease";
 const signers = ["kubernetes.io/kubelet-serving", "kubernetes.io/kube-apiserver-client-kubelet"];
@@ -64,9 +65,15 @@ async function ownCertificate(asked: FromNode): Promise<void> {
   if (name !== `system:node:${node}`) throw refusal(asked, `can only create a node CSR with CN=system:node:${node}`);
 }
 
+const all =
+  (...steps: Rule[]): Rule =>
+  async (asked) => {
+    for (const step of steps) await step(asked);
+  };
+
 const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["/pods", ownPod],
-  ["/nodes", ownNode],
+  ["/nodes", all(ownNode, notDeparted)],
   ["/persistentvolumeclaims", claimStatus],
   ["/serviceaccounts", podToken],
   ["coordination.k8s.io/leases", ownLease],
@@ -75,13 +82,22 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["certificates.k8s.io/certificatesigningrequests", ownCertificate],
 ]);
 
+/** For the other components of a kubun node, which RBAC lets write these resources. */
+const agentRules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
+  ["/nodes", ownNode],
+  ["/persistentvolumes", ownVolume],
+  ["/persistentvolumeclaims", all(claimStatus, claimOfOwnVolume)],
+]);
+
 export const nodeRestriction: MakePlugin = (source) => ({
   admit(request) {
     const { operation, context, kind } = request;
-    const node = operation === "connect" ? undefined : nodeOf(context.user);
+    if (operation === "connect") return;
+    const kubelet = nodeOf(context.user);
+    const node = kubelet ?? agentOf(context.user);
     if (node === undefined) return;
     const asked = { node, request, source };
     if (node === "") throw refusal(asked, `could not determine node from user ${JSON.stringify(context.user.name)}`);
-    return rules.get(`${kind.group}/${kind.plural}`)?.(asked);
+    return (kubelet === undefined ? agentRules : rules).get(`${kind.group}/${kind.plural}`)?.(asked);
   },
 });

@@ -2,6 +2,7 @@
 // which are not meant for it.
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { departedConfigMap } from "../../../api/rules/node-join.ts";
 import { REGION_LABEL, ZONE_LABEL } from "../../../api/rules/well-known.ts";
 import { type FromNode, refusal } from "./asked.ts";
 
@@ -58,4 +59,14 @@ export function ownNode(asked: FromNode): void {
   if (!same(next.metadata.ownerReferences, old.metadata.ownerReferences)) throw refuse(`${who} is not allowed to modify ownerReferences`);
   const labels = forbiddenLabels(next.metadata.labels, old.metadata.labels);
   if (labels.length > 0) throw refuse(`is not allowed to modify labels: ${labels.join(", ")}`);
+}
+
+/** Otherwise a node could shed its taints and labels by leaving the cluster and registering again. */
+export async function notDeparted(asked: FromNode): Promise<void> {
+  if (asked.request.operation !== "create") return;
+  const departed = (await asked.source.get("", "configmaps", departedConfigMap.namespace, departedConfigMap.name)) as
+    | core.ConfigMap
+    | undefined;
+  if (Object.hasOwn(departed?.data ?? {}, asked.node))
+    throw refusal(asked, `node ${JSON.stringify(asked.node)} has left the cluster, and needs a token to join again`);
 }

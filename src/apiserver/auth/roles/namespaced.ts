@@ -1,5 +1,6 @@
 // Roles and bindings of namespaces: what components need there alone.
 import type * as rbac from "../../../api/gen/rbac/v1.ts";
+import { AGENT_GROUP, JOIN_GROUP, settingsConfigMap } from "../../../api/rules/node-join.ts";
 import { events, READ, rule } from "./rule.ts";
 
 export interface NamespacedRole {
@@ -9,6 +10,7 @@ export interface NamespacedRole {
   /** The binding's name, where it is not the role's. */
   readonly binding?: string;
   readonly users?: readonly string[];
+  readonly groups?: readonly string[];
   /** Service accounts of kube-system. */
   readonly accounts?: readonly string[];
 }
@@ -38,6 +40,12 @@ export const namespaced: readonly NamespacedRole[] = [
     name: "system:coredns",
     rules: [rule("list watch", "core", "configmaps", "coredns"), events],
     users: ["system:coredns"],
+  },
+  {
+    namespace: settingsConfigMap.namespace,
+    name: "system:kubun-settings-reader",
+    rules: [rule(READ, "core", "configmaps", `${settingsConfigMap.name} kubun-control-planes`)],
+    groups: [AGENT_GROUP, JOIN_GROUP],
   },
   {
     namespace: "kube-system",

@@ -1,0 +1,43 @@
+// The names by which nodes that join a kubun cluster and its control plane know each other.
+
+/**
+ * A node has two identities. Its kubelet is upstream's `system:node:NAME`. Its agent is what runs beside the
+ * kubelet: kube-proxy, the pod network, network policies, DNS and the volume provisioner.
+ */
+export const AGENT_GROUP = "system:kubun-agents";
+export const AGENT_PREFIX = "system:kubun-agent:";
+
+export const NODE_GROUP = "system:nodes";
+export const NODE_PREFIX = "system:node:";
+
+/** The group of bootstrap tokens that `kubun join` accepts. */
+export const JOIN_GROUP = "system:bootstrappers:kubun";
+
+const BOUND_PREFIX = `${JOIN_GROUP}:node:`;
+
+/** The additional group of a token that is valid for this node only, even if it exists. A group has no dots, and a name no colons. */
+export const boundGroup = (nodeName: string): string => BOUND_PREFIX + nodeName.replaceAll(".", ":");
+
+/** The node that a token with these groups is bound to, if any. */
+export const boundNode = (groups: readonly string[]): string | undefined =>
+  groups
+    .find((group) => group.startsWith(BOUND_PREFIX))
+    ?.slice(BOUND_PREFIX.length)
+    .replaceAll(":", ".");
+
+/** The ConfigMap with the settings that nodes need, as JSON under `SETTINGS_KEY`. */
+export const settingsConfigMap = { namespace: "kube-system", name: "kubun-cluster" } as const;
+export const SETTINGS_KEY = "settings";
+/** In the same ConfigMap: the names and addresses of the API server's certificate, separated by commas. */
+export const API_NAMES_KEY = "apiServerNames";
+
+/** The ConfigMap whose keys are the nodes that have left. They can't register again without a token. */
+export const departedConfigMap = { namespace: "kube-system", name: "kubun-departed-nodes" } as const;
+
+/** On a Node: the IPv4 address at which other machines reach its machine. */
+export const MACHINE_ADDRESS = "kubun.dev/machine-address";
+/** On a Node: it asks to be removed from the cluster. */
+export const LEAVING = "kubun.dev/leaving";
+
+/** On a CertificateSigningRequest of a kubun node. Requests without it are left to an administrator. */
+export const NODE_REQUEST_LABEL = "kubun.dev/node-request";

@@ -1,0 +1,31 @@
+// How a node that joined reaches its cluster's API servers.
+import { ServerPool } from "../../client/failover.ts";
+import { HttpTransport, type RestConfig } from "../../client/http.ts";
+
+/**
+ * Every API server's certificate has this name, and no node's can. So any address that leads to
+ * one works, such as that of a NAT gateway.
+ */
+export const API_SERVER_NAME = "kubernetes.default.svc";
+
+export class ClusterConnection implements Disposable {
+  readonly pool: ServerPool;
+  /** PEM of the CA certificate. */
+  readonly ca: string;
+
+  constructor(servers: readonly string[], ca: string) {
+    this.pool = new ServerPool({ servers });
+    this.ca = ca;
+  }
+
+  transport(user: Pick<RestConfig, "cert" | "key" | "token">): HttpTransport {
+    return new HttpTransport(
+      { server: this.pool.current, ca: this.ca, tlsServerName: API_SERVER_NAME, ...user },
+      { fetch: this.pool.fetch },
+    );
+  }
+
+  [Symbol.dispose](): void {
+    this.pool[Symbol.dispose]();
+  }
+}

@@ -1,0 +1,183 @@
+// The certificates of a node that has no CA key: the first comes by TLS bootstrap with a token, and the others,
+// and all renewals, with that one.
+import { X509Certificate } from "node:crypto";
+import { join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { AGENT_GROUP, AGENT_PREFIX, NODE_REQUEST_LABEL } from "../../api/rules/node-join.ts";
+import { Backoff, reflectorBackoff } from "../../client/backoff.ts";
+import { type Clock, realClock, wait } from "../../client/clock.ts";
+import type { HttpTransport } from "../../client/http.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { after, duePart, writePrivate } from "../../kubelet/certificates/keeping.ts";
+import { CertificateRefused, type CertificateRequest, kubeletRequest, requestCertificate } from "../../kubelet/certificates/request.ts";
+import type { Component } from "../../platform/component.ts";
+import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { readText } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import type { NodeCredentials, RenewedCertificate } from "../node/credentials.ts";
+import type { ClusterConnection } from "./connection.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds between checks. One long timer would miss a clock that is set, and a machine that sleeps. */
+const INTERVAL = 2000;
+/** Milliseconds that the control plane has to issue a certificate, which includes a leader election. */
+const ISSUE_TIMEOUT = 60_000;
+
+/** A certificate and its key in one file, so that they change together. */
+class RequestedCertificate implements RenewedCertificate {
+  readonly path: string;
+  readonly #request: CertificateRequest;
+  readonly #consumers: ((pair: KeyPair) => unknown)[] = [];
+  readonly #duePart = duePart();
+  #state: { pair: KeyPair; from: number; due: number; expiry: number } | undefined;
+
+  constructor(path: string, request: CertificateRequest) {
+    this.path = path;
+    this.#request = { ...request, labels: { [NODE_REQUEST_LABEL]: "true" } };
+    const key = readText(path) ?? "";
+    const [cert] = certificatesIn(key);
+    const address = request.hosts?.[1];
+    if (cert && (address === undefined || new X509Certificate(cert).checkIP(address))) this.#use({ cert, key });
+  }
+
+  get exists(): boolean {
+    return this.#state !== undefined;
+  }
+
+  get current(): KeyPair {
+    return this.#state?.pair ?? { cert: "", key: "" };
+  }
+
+  get expiry(): number {
+    return this.#state?.expiry ?? 0;
+  }
+
+  isValid(now: number): boolean {
+    return this.#state !== undefined && now >= this.#state.from && now < this.#state.expiry;
+  }
+
+  isDue(now: number): boolean {
+    return !this.isValid(now) || now >= this.#state!.due;
+  }
+
+  onRenewed(use: (pair: KeyPair) => unknown): void {
+    this.#consumers.push(use);
+  }
+
+  async renew(as: ApiTransport, signal: AbortSignal): Promise<void> {
+    const timeout = AbortSignal.timeout(ISSUE_TIMEOUT);
+    const pair = await requestCertificate(as, this.#request, AbortSignal.any([signal, timeout])).catch((error: unknown) => {
+      if (error instanceof CertificateRefused) throw new UsageError(error.reason);
+      if (timeout.aborted) throw new Error("the control plane issued no certificate within a minute: check 'kubun status' there");
+      throw error;
+    });
+    writePrivate(this.path, pair.cert + pair.key);
+    this.#use(pair);
+    log.info("Obtained a certificate", { file: this.path, expires: new Date(this.expiry).toISOString() });
+    await Promise.all(this.#consumers.map((use) => use(pair)));
+  }
+
+  #use(pair: KeyPair): void {
+    this.#state = { pair, from: after(0, pair.cert), due: after(this.#duePart, pair.cert), expiry: after(1, pair.cert) };
+  }
+}
+
+export interface IdentityOptions {
+  connection: ClusterConnection;
+  nodeName: string;
+  address: string;
+  /** The node's directory. */
+  dir: string;
+  /** A bearer token, used while the node has no valid certificate. */
+  token?: string | undefined;
+  clock?: Clock;
+}
+
+export class NodeIdentity implements NodeCredentials, Component {
+  readonly name = "certificates";
+  readonly nodeName: string;
+  readonly ca: string;
+  readonly kubelet: HttpTransport;
+  readonly agent: HttpTransport;
+  readonly serving: RequestedCertificate;
+  readonly kubeletCertificate: RequestedCertificate;
+  readonly agentCertificate: RequestedCertificate;
+  readonly #bootstrap: HttpTransport | undefined;
+  readonly #clock: Clock;
+  readonly #end = new AbortController();
+  #renewing: Promise<void> | undefined;
+  #failure: string | undefined;
+
+  constructor({ connection, nodeName, address, dir, token, clock = realClock }: IdentityOptions) {
+    this.nodeName = nodeName;
+    this.ca = connection.ca;
+    this.#clock = clock;
+    const file = (name: string) => join(dir, "pki", `${name}.pem`);
+    const subject = { commonName: AGENT_PREFIX + nodeName, organizations: [AGENT_GROUP] };
+    this.kubeletCertificate = new RequestedCertificate(file("kubelet-client"), kubeletRequest(nodeName));
+    this.agentCertificate = new RequestedCertificate(file("agent-client"), { subject, signerName: "kubernetes.io/kube-apiserver-client" });
+    this.serving = new RequestedCertificate(file("kubelet-server"), kubeletRequest(nodeName, [nodeName, address]));
+    const transportWith = (certificate: RequestedCertificate) => {
+      const transport = connection.transport(certificate.current);
+      certificate.onRenewed((pair) => transport.useCertificate(pair));
+      return transport;
+    };
+    this.kubelet = transportWith(this.kubeletCertificate);
+    this.agent = transportWith(this.agentCertificate);
+    this.#bootstrap = token === undefined ? undefined : connection.transport({ token });
+  }
+
+  get certificates(): readonly RequestedCertificate[] {
+    return [this.kubeletCertificate, this.agentCertificate, this.serving];
+  }
+
+  /** Needs the API server only if a certificate is missing or has expired. Throws a UsageError if the cluster refuses one. */
+  async start(): Promise<void> {
+    await this.#renew((certificate) => !certificate.exists || certificate.expiry <= this.#clock.now());
+    this.#renewing = this.#keepRenewing();
+  }
+
+  notReady(): string | undefined {
+    return this.certificates.every((certificate) => certificate.isValid(this.#clock.now())) ? undefined : this.#failure;
+  }
+
+  async stop(): Promise<void> {
+    this.#end.abort();
+    await this.#renewing;
+    for (const transport of [this.kubelet, this.agent, this.#bootstrap]) transport?.close();
+  }
+
+  async #renew(isWanted: (certificate: RequestedCertificate) => boolean): Promise<void> {
+    const { signal } = this.#end;
+    const own = this.kubeletCertificate;
+    if (isWanted(own)) await own.renew(own.isValid(this.#clock.now()) ? this.kubelet : this.#withToken(), signal);
+    await Promise.all([this.agentCertificate, this.serving].filter(isWanted).map((certificate) => certificate.renew(this.kubelet, signal)));
+  }
+
+  #withToken(): ApiTransport {
+    if (this.#bootstrap) return this.#bootstrap;
+    throw new UsageError(
+      `node ${this.nodeName} has no certificate that is valid now: check this machine's clock, or join again with a token from 'kubun token create --node-name ${this.nodeName}'`,
+    );
+  }
+
+  async #keepRenewing(): Promise<void> {
+    const { signal } = this.#end;
+    const backoff = new Backoff(reflectorBackoff);
+    while (!signal.aborted) {
+      try {
+        await this.#renew((certificate) => certificate.isDue(this.#clock.now()));
+        this.#failure = undefined;
+        backoff.reset();
+      } catch (error) {
+        if (signal.aborted) return;
+        const { message } = error as Error;
+        if (message !== this.#failure) log.error("Failed to renew a node certificate; will retry", error);
+        this.#failure = message;
+        await wait(this.#clock, backoff.next(), signal);
+      }
+      await wait(this.#clock, INTERVAL, signal);
+    }
+  }
+}

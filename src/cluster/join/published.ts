@@ -1,0 +1,83 @@
+// What a cluster publishes for the nodes that join it.
+import { X509Certificate } from "node:crypto";
+import { deepEqual } from "../../api/equal.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { API_NAMES_KEY, SETTINGS_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
+import { builtin, type Collection, configMaps, resource } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import type { ClusterSettings } from "../model/node-settings.ts";
+import { orStored } from "../model/offline.ts";
+
+/** Raised when a node of the version before could not use the settings. */
+const FORMAT = 1;
+
+/** kubeadm's: a kubeconfig with the CA certificate and no credentials, which anybody may read. */
+export const clusterInfo = { namespace: "kube-public", name: "cluster-info" } as const;
+
+const RBAC = "rbac.authorization.k8s.io";
+
+/** Writes only what differs, since every start of a cluster comes here. */
+async function apply(
+  api: ApiTransport,
+  of: Collection<KubeObject>,
+  metadata: { namespace: string; name: string },
+  fields: object,
+): Promise<void> {
+  const objects = resource(api, of, metadata.namespace);
+  const live = await objects.get(metadata.name).catch(ignoreMissing);
+  if (!live) await objects.create({ metadata, ...fields });
+  else if (!deepEqual(live, { ...live, ...fields })) await objects.patch(metadata.name, "merge", fields);
+}
+
+/** @param apiCertificate PEM of the API server's certificate, whose names no node may have */
+export async function publishSettings(api: ApiTransport, settings: ClusterSettings, apiCertificate: string): Promise<void> {
+  const names = (new X509Certificate(apiCertificate).subjectAltName ?? "")
+    .split(", ")
+    .map((name) => name.replace(/^(DNS|IP Address):/, ""));
+  const data = { [SETTINGS_KEY]: JSON.stringify({ format: FORMAT, ...settings }), [API_NAMES_KEY]: names.join() };
+  await apply(api, configMaps, settingsConfigMap, { data });
+}
+
+/** Throws a UsageError for the settings of a kubun that is too new. */
+export async function fetchSettings(api: ApiTransport): Promise<ClusterSettings> {
+  const { data } = await resource(api, configMaps, settingsConfigMap.namespace).get(settingsConfigMap.name);
+  const { format, ...settings } = JSON.parse(data?.[SETTINGS_KEY] ?? "{}") as ClusterSettings & { format: number };
+  if (format !== FORMAT)
+    throw new UsageError(
+      `the cluster's settings have format ${format}, and this version of kubun reads ${FORMAT}: install the control plane's version`,
+    );
+  return settings;
+}
+
+/** For a node that starts again, also while the API server is down. */
+export const currentSettings = (api: ApiTransport, stored: ClusterSettings): Promise<ClusterSettings> =>
+  orStored(fetchSettings(api), stored);
+
+/** Lets a machine without credentials fetch the CA certificate, which it then checks against its token. */
+export async function publishClusterInfo(api: ApiTransport, server: string, ca: string): Promise<void> {
+  const cluster = { server, "certificate-authority-data": btoa(ca) };
+  const kubeconfig = JSON.stringify({ apiVersion: "v1", kind: "Config", clusters: [{ name: "", cluster }] });
+  const reader = { namespace: clusterInfo.namespace, name: "kubun:cluster-info-reader" };
+  await apply(api, builtin("rbac.authorization.k8s.io/v1/Role"), reader, {
+    rules: [{ apiGroups: [""], resources: ["configmaps"], resourceNames: [clusterInfo.name], verbs: ["get"] }],
+  });
+  await apply(api, builtin("rbac.authorization.k8s.io/v1/RoleBinding"), reader, {
+    roleRef: { apiGroup: RBAC, kind: "Role", name: reader.name },
+    subjects: [{ apiGroup: RBAC, kind: "User", name: "system:anonymous" }],
+  });
+  await apply(api, configMaps, clusterInfo, { data: { kubeconfig } });
+}
+
+/** The server and the CA certificate in that ConfigMap; undefined if it has none in kubun's format. */
+export function readClusterInfo(configMap: unknown): { server: string; ca: string } | undefined {
+  try {
+    const { kubeconfig } = (configMap as { data: { kubeconfig: string } }).data;
+    const { cluster } = (JSON.parse(kubeconfig) as { clusters: [{ cluster: Record<string, string> }] }).clusters[0];
+    return { server: cluster.server!, ca: atob(cluster["certificate-authority-data"]!) };
+  } catch {
+    // Whatever answers at a mistyped address may send anything.
+    return undefined;
+  }
+}

@@ -1,0 +1,16 @@
+import { setTimeout as delay } from "node:timers/promises";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { StatusError } from "../../api/status.ts";
+
+/** Milliseconds that a node which can start without the API server waits for it. */
+const OFFLINE_TIMEOUT = 5000;
+
+/** The result of a request, or `stored` if there is any and the API server does not answer. A refusal is an answer. */
+export async function orStored<T>(request: Promise<T>, stored: T | undefined): Promise<T> {
+  if (stored === undefined) return request;
+  const answered = request.catch((error: unknown) => {
+    if (error instanceof UsageError || (error instanceof StatusError && error.code < 500)) throw error;
+    return stored;
+  });
+  return Promise.race([answered, delay(OFFLINE_TIMEOUT, stored, { ref: false })]);
+}

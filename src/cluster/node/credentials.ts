@@ -1,0 +1,46 @@
+// Who a node is in its cluster.
+import { AGENT_GROUP, AGENT_PREFIX, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { transportWith } from "../certificates/client.ts";
+import type { LeafSpec } from "../certificates/pki.ts";
+import type { Certificate } from "../certificates/renewal.ts";
+
+/** A certificate that somebody renews. */
+export type RenewedCertificate = Pick<Certificate, "path" | "current" | "expiry" | "onRenewed">;
+
+export interface NodeCredentials {
+  readonly nodeName: string;
+  /** PEM of the cluster's CA certificate. */
+  readonly ca: string;
+  /** The API as `system:node:NAME`. */
+  readonly kubelet: ApiTransport;
+  /** The API as `system:kubun-agent:NAME`, for every other component of the node. */
+  readonly agent: ApiTransport;
+  /** Of the kubelet's API, for the node's name and address. */
+  readonly serving: RenewedCertificate;
+}
+
+export type NodeCertificates<T = RenewedCertificate> = Record<"kubelet" | "agent" | "serving", T>;
+
+/** The subjects of a node's certificates, and their names in a pki directory. */
+export function certificateSpecs(nodeName: string, address: string): NodeCertificates<LeafSpec> {
+  const node = { commonName: NODE_PREFIX + nodeName, organizations: [NODE_GROUP] };
+  return {
+    kubelet: { name: `${nodeName}-kubelet-client`, ...node },
+    agent: { name: `${nodeName}-agent-client`, commonName: AGENT_PREFIX + nodeName, organizations: [AGENT_GROUP] },
+    serving: { name: `kubelet-${nodeName}`, ...node, hosts: [nodeName, address] },
+  };
+}
+
+/**
+ * The credentials of a node on a control plane machine, which has the CA and needs no bootstrap.
+ * @param obtain issues a certificate, or follows the files of the process that does
+ */
+export function issuedCredentials(
+  { nodeName, address, server, ca }: Record<"nodeName" | "address" | "server" | "ca", string>,
+  obtain: (spec: LeafSpec) => Certificate,
+): NodeCredentials {
+  const { kubelet, agent, serving } = certificateSpecs(nodeName, address);
+  const transport = (spec: LeafSpec) => transportWith(obtain(spec), server, ca);
+  return { nodeName, ca, kubelet: transport(kubelet), agent: transport(agent), serving: obtain(serving) };
+}

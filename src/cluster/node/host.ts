@@ -1,0 +1,78 @@
+// Where a node runs.
+import { writeFileSync } from "node:fs";
+import type { PodNetwork } from "../../network/pod-network.ts";
+import type { Component } from "../../platform/component.ts";
+import { renameHost } from "../../platform/linux/netns.ts";
+import { uplinkOf } from "../hosts/namespaces.ts";
+import { shareMounts } from "../machine/shared-mounts.ts";
+import { procFile, setSysctl } from "../machine/sysctls.ts";
+import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { firstNodeIp, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
+
+/** What a host is prepared for. */
+export interface HostedNode {
+  name: string;
+  /** One for each IP family, IPv4 first. */
+  podCidrs: readonly string[];
+  network: PodNetwork;
+}
+
+export interface Host extends NodeHome {
+  /** Eight hex digits in the names of the links, tables and cgroups that the node creates. */
+  readonly id: string;
+  readonly owner: ClusterFile["owner"];
+  /** The node's InternalIP. */
+  readonly address: string;
+  /** The interface that leads to the other nodes. */
+  readonly uplink: string;
+  readonly mtu: number;
+  /** Set where `address` is part of the pod CIDR, which then has to be known before there is an API server to assign one. */
+  readonly podCidrs?: readonly string[];
+  /** Networks of other hosts whose traffic leaves through this one. */
+  readonly hostNetworks: readonly string[];
+  /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
+  setSysctl(key: string, value: string): void;
+  /** Idempotent. Returns components, not yet started, that keep the host prepared. */
+  prepare(node: HostedNode): Promise<Component[]>;
+}
+
+/** What all kinds of hosts take from the data directory. */
+export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => ({
+  ...nodeHome(dir, cluster, index),
+  id: cluster.id,
+  owner: cluster.owner,
+  mtu: cluster.linkMtu ?? DEFAULT_MTU,
+});
+
+/** The machine on which the cluster was created. `up` has made its bridge, whose address stays when the machine changes networks. */
+export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: readonly string[]): Host {
+  return {
+    ...hostBase(dir, cluster, 0),
+    address: firstNodeIp(cluster.podCidr),
+    uplink: uplinkOf(cluster.id, 0),
+    podCidrs: firstPodCidrs(cluster),
+    hostNetworks,
+    setSysctl,
+    async prepare() {
+      shareMounts();
+      return [];
+    },
+  };
+}
+
+/** A network namespace of `up --nodes`, which this process runs in. Its kernel settings end with it. */
+export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number, address: string): Host {
+  return {
+    ...hostBase(dir, cluster, index),
+    address,
+    uplink: uplinkOf(cluster.id, index),
+    hostNetworks: [],
+    setSysctl: (key, value) => writeFileSync(procFile(key), value),
+    async prepare({ name }) {
+      // Pods on the host's network have its host name, by which their clients tell nodes apart.
+      renameHost(name);
+      return [];
+    },
+  };
+}

@@ -1,0 +1,82 @@
+// A node's pod CIDRs, which the node IPAM controller assigns to its Node object.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type * as core from "../../api/gen/core/v1.ts";
+import { isAlreadyExists, isNotFound } from "../../api/status.ts";
+import { nodes, resource } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { waitFor } from "../../client/wait-for.ts";
+import { bridgeName } from "../../network/bridge.ts";
+import { readJson, writeDurable } from "../../platform/files.ts";
+import { procFile } from "../machine/sysctls.ts";
+import type { NodeSettings } from "../model/node-settings.ts";
+import { orStored } from "../model/offline.ts";
+import type { NodeCredentials } from "./credentials.ts";
+import type { Host } from "./host.ts";
+
+/** Milliseconds that the controller has to assign pod CIDRs, which includes a leader election. */
+const ASSIGN_TIMEOUT = 60_000;
+
+export const podCidrsOf = ({ spec }: core.Node): readonly string[] => spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : []);
+
+export interface Registration extends Pick<NodeSettings, "labels" | "taints"> {
+  name: string;
+  /** Those that its pods already use. */
+  podCidrs?: readonly string[] | undefined;
+}
+
+async function createNode(api: ApiTransport, { name, labels, taints, podCidrs }: Registration): Promise<core.Node> {
+  const node = {
+    metadata: { name, labels, annotations: { "volumes.kubernetes.io/controller-managed-attach-detach": "true" } },
+    spec: { taints, podCIDR: podCidrs?.[0], podCIDRs: podCidrs },
+  };
+  return api.create<core.Node>(nodes, node).catch((error: unknown) => {
+    if (!isAlreadyExists(error)) throw error;
+    return resource(api, nodes).get(name);
+  });
+}
+
+/**
+ * Creates the Node unless it exists, and returns its pod CIDRs. A Node that was deleted gets those of
+ * before again, unless another one has them by now.
+ *
+ * @param reader may list all Nodes
+ */
+export async function registerNode(api: ApiTransport, reader: ApiTransport, registration: Registration): Promise<readonly string[]> {
+  const { name, podCidrs: before } = registration;
+  const isTaken = async (cidr: string) => (await resource(reader, nodes).list()).items.some((other) => podCidrsOf(other).includes(cidr));
+  const node = await resource(api, nodes)
+    .get(name)
+    .catch(async (error: unknown) => {
+      if (!isNotFound(error)) throw error;
+      return createNode(api, { ...registration, podCidrs: before && !(await isTaken(before[0]!)) ? before : undefined });
+    });
+  const isAssigned = (node: core.Node) => podCidrsOf(node).length > 0;
+  if (isAssigned(node)) return podCidrsOf(node);
+  const assigned = await waitFor(api, nodes, name, isAssigned, { timeout: ASSIGN_TIMEOUT }).catch((cause: unknown) => {
+    throw new Error(`node ${name} got no pod CIDR: the cluster's --pod-cidr may have none left ('kubectl describe node ${name}')`, {
+      cause,
+    });
+  });
+  return podCidrsOf(assigned);
+}
+
+const fileOf = ({ dir }: Pick<Host, "dir">): string => join(dir, "pod-cidrs.json");
+
+/** Those of the node's last start. */
+export const storedPodCidrs = (home: Pick<Host, "dir">): readonly string[] | undefined => readJson<string[]>(fileOf(home));
+
+/** Registers the node. While the API server is down, it keeps the pod CIDRs of its last start. */
+export async function obtainPodCidrs(
+  { nodeName: name, kubelet, agent }: NodeCredentials,
+  host: Host,
+  { labels, taints }: NodeSettings,
+): Promise<readonly string[]> {
+  const before = storedPodCidrs(host);
+  const podCidrs = await orStored(registerNode(kubelet, agent, { name, labels, taints, podCidrs: before }), before);
+  if (podCidrs.join() === before?.join()) return podCidrs;
+  if (before && existsSync(procFile(`net/ipv4/conf/${bridgeName(host.id)}`)))
+    throw new Error(`node ${name} now has the pod CIDR ${podCidrs}, and its pods use ${before}: run 'kubun down', then start it again`);
+  writeDurable(fileOf(host), JSON.stringify(podCidrs));
+  return podCidrs;
+}

@@ -1,0 +1,83 @@
+// Join tokens in the cluster: Secrets in the format of Kubernetes' bootstrap tokens.
+import { randomInt } from "node:crypto";
+import type * as core from "../../api/gen/core/v1.ts";
+import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapEnd, bootstrapField } from "../../api/rules/bootstrap-tokens.ts";
+import { boundGroup, boundNode, JOIN_GROUP } from "../../api/rules/node-join.ts";
+import { resource, secrets } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+
+/** On the tokens that `up` keeps for the nodes in its network namespaces. */
+const LOCAL_LABEL = "kubun.dev/local-node";
+
+export interface StoredToken {
+  id: string;
+  secret: string;
+  /** Milliseconds since the epoch; undefined for never. */
+  expires: number | undefined;
+  description: string;
+  /** The only node that it is valid for. */
+  nodeName: string | undefined;
+  groups: readonly string[];
+}
+
+export interface TokenOptions {
+  /** Milliseconds; 0 for no expiry. */
+  ttl: number;
+  description?: string;
+  nodeName?: string | undefined;
+  /** Besides the one that lets it join. */
+  groups?: readonly string[];
+  isLocal?: boolean;
+}
+
+const inSystem = (api: ApiTransport) => resource(api, secrets, "kube-system");
+const randomText = (length: number): string => Array.from({ length }, () => randomInt(36).toString(36)).join("");
+
+function read(secret: core.Secret): StoredToken {
+  const groups = bootstrapField(secret, "auth-extra-groups").split(",");
+  const end = bootstrapEnd(secret);
+  return {
+    id: bootstrapField(secret, "token-id"),
+    secret: bootstrapField(secret, "token-secret"),
+    expires: Number.isFinite(end) ? end : undefined,
+    description: bootstrapField(secret, "description"),
+    nodeName: boundNode(groups),
+    groups,
+  };
+}
+
+export async function createToken(
+  api: ApiTransport,
+  { ttl, description, nodeName, groups = [], isLocal }: TokenOptions,
+): Promise<StoredToken> {
+  const id = randomText(6);
+  const created = await inSystem(api).create({
+    metadata: { name: BOOTSTRAP_PREFIX + id, ...(isLocal ? { labels: { [LOCAL_LABEL]: "true" } } : {}) },
+    type: BOOTSTRAP_TOKEN,
+    stringData: {
+      "token-id": id,
+      "token-secret": randomText(16),
+      "usage-bootstrap-authentication": "true",
+      "auth-extra-groups": [JOIN_GROUP, ...(nodeName ? [boundGroup(nodeName)] : []), ...groups].join(),
+      ...(ttl > 0 ? { expiration: new Date(Date.now() + ttl).toISOString().replace(/\.\d+/, "") } : {}),
+      ...(description ? { description } : {}),
+    },
+  });
+  return read(created);
+}
+
+/** Those that users created, or with `isLocal` those of `up`. */
+export async function listTokens(api: ApiTransport, isLocal = false): Promise<StoredToken[]> {
+  const { items } = await inSystem(api).list({
+    fieldSelector: `type=${BOOTSTRAP_TOKEN}`,
+    labelSelector: `${isLocal ? "" : "!"}${LOCAL_LABEL}`,
+  });
+  return items.map(read).filter(({ groups }) => groups.includes(JOIN_GROUP));
+}
+
+/** False if there is no such token. Nodes that joined with it stay. */
+export const revokeToken = async (api: ApiTransport, id: string): Promise<boolean> =>
+  (await inSystem(api)
+    .delete(BOOTSTRAP_PREFIX + id)
+    .catch(ignoreMissing)) !== undefined;

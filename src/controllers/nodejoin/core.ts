@@ -1,0 +1,80 @@
+// Which certificates the nodes of `kubun join` get. A core.
+import type * as certificates from "../../api/gen/certificates/v1.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import { contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { AGENT_GROUP, AGENT_PREFIX, boundNode, JOIN_GROUP, MACHINE_ADDRESS, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
+import type { Requested } from "../../platform/crypto/certificate-request.ts";
+
+type Spec = certificates.CertificateSigningRequest["spec"];
+
+/** "join" is a kubelet's client certificate for the holder of a token. A node requests the others for itself. */
+export interface Purpose {
+  kind: "join" | "kubelet" | "agent" | "serving";
+  node: string;
+}
+
+/** Undefined for a request that no kubun node makes. The signers check usages and kinds of names. */
+export function purposeOf({ signerName, username = "", groups = [] }: Spec, asked: Requested): Purpose | undefined {
+  const is = (commonName: string, group: string) => asked.commonName === commonName && asked.organizations.join("\n") === group;
+  const isClient = signerName === "kubernetes.io/kube-apiserver-client-kubelet";
+  if (groups.includes(JOIN_GROUP)) {
+    const node = asked.commonName.slice(NODE_PREFIX.length);
+    return isClient && is(NODE_PREFIX + node, NODE_GROUP) ? { kind: "join", node } : undefined;
+  }
+  if (!groups.includes(NODE_GROUP) || !username.startsWith(NODE_PREFIX)) return undefined;
+  const node = username.slice(NODE_PREFIX.length);
+  if (isClient && is(username, NODE_GROUP)) return { kind: "kubelet", node };
+  if (signerName === "kubernetes.io/kubelet-serving" && is(username, NODE_GROUP)) return { kind: "serving", node };
+  const hasNames = [asked.dnsNames, asked.ipAddresses, asked.emailAddresses, asked.uris].some((names) => names.length > 0);
+  if (signerName === "kubernetes.io/kube-apiserver-client" && is(AGENT_PREFIX + node, AGENT_GROUP) && !hasNames)
+    return { kind: "agent", node };
+  return undefined;
+}
+
+export interface ClusterFacts {
+  nodes: readonly core.Node[];
+  /** Names of the nodes that have left. */
+  departed: readonly string[];
+  /** DNS names, also with a wildcard, and addresses at which clients reach an API server. */
+  apiNames: readonly string[];
+  /** The pod and Service CIDRs. */
+  networks: readonly string[];
+}
+
+const isApiName = (name: string, { apiNames }: ClusterFacts): boolean =>
+  apiNames.some((api) => [name, name.replace(/^[^.]*/, "*")].includes(api.toLowerCase()));
+
+function joinObjection(node: string, { groups = [] }: Spec, facts: ClusterFacts): string | undefined {
+  const bound = boundNode(groups);
+  if (bound !== undefined) return bound === node ? undefined : `the token is only valid for the node name ${bound}`;
+  if (node === "" || nodeNameOf(node) !== node) return `${JSON.stringify(node)} is not a valid node name`;
+  if (facts.nodes.some(({ metadata }) => metadata.name === node))
+    return `the cluster already has a node named ${node}: choose another name with --node-name, or run 'kubectl delete node ${node}' if that machine is gone`;
+  return isApiName(node, facts) ? `${node} is a name of the API server: choose another with --node-name` : undefined;
+}
+
+const addressesOf = ({ metadata, status }: core.Node): (string | undefined)[] => [
+  metadata.annotations?.[MACHINE_ADDRESS],
+  ...(status?.addresses ?? []).map(({ address }) => address),
+];
+
+/** The CA also signs the API server's certificate, so a node must not get one for a name or address that is somebody else's. */
+function servingObjection(node: string, { dnsNames, ipAddresses }: Requested, facts: ClusterFacts): string | undefined {
+  const address = ipAddresses.length === 1 ? parseAddress(ipAddresses[0]!) : undefined;
+  if (!address || dnsNames.join("\n") !== node) return "a kubelet's certificate must be for the node's name and one IP address";
+  if (isApiName(node, facts)) return `${node} is a name of the API server: choose another with --node-name`;
+  const ip = formatAddress(address);
+  const other = facts.nodes.find((other) => other.metadata.name !== node && addressesOf(other).includes(ip));
+  // IPv4-mapped IPv6 addresses match certificates of IPv4 addresses.
+  const network = [...facts.networks, "127.0.0.0/8", "::1/128", "::ffff:0:0/96"].find((cidr) => contains(parseNetwork(cidr), address));
+  const owner = other ? `node ${other.metadata.name}` : facts.apiNames.includes(ip) ? "the API server" : network;
+  return owner && `the address ${ip} belongs to ${owner}: choose another address of this machine with --node-ip`;
+}
+
+/** Why the request is denied; undefined to approve it. */
+export function objection({ kind, node }: Purpose, spec: Spec, asked: Requested, facts: ClusterFacts): string | undefined {
+  if (kind === "join") return joinObjection(node, spec, facts);
+  if (facts.departed.includes(node)) return `node ${node} has left the cluster, and needs a token to join again`;
+  return kind === "serving" ? servingObjection(node, asked, facts) : undefined;
+}
