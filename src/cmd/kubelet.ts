@@ -23,6 +23,9 @@ import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
 import { kubeletConfig, unusedKubeletFlags } from "./upstream/kubelet.ts";
 
+/** As upstream, no flag changes it. */
+const CONTAINER_LOGS_DIR = "/var/log/containers";
+
 const readPem = (flag: string, file: string): string => {
   try {
     return readFileSync(file, "utf8");
@@ -102,7 +105,12 @@ export default componentCommand({
     setVerbosity(o.v);
     if (process.getuid?.() !== 0) throw needsRoot("the kubelet needs root: it mounts volumes and makes cgroups");
     if (o.cleanup) {
-      await removePods({ ...settingsOf(kubeletOptions, o), podLogsDir: o["pod-logs-dir"], purge: o.purge });
+      await removePods({
+        ...settingsOf(kubeletOptions, o),
+        podLogsDir: o["pod-logs-dir"],
+        containerLogsDir: CONTAINER_LOGS_DIR,
+        purge: o.purge,
+      });
       return 0;
     }
     delegateCgroupRoot();
@@ -133,6 +141,7 @@ export default componentCommand({
       nodeName,
       credentialProviders: new CredentialProviders(providers),
       podLogsDir: o["pod-logs-dir"],
+      containerLogsDir: CONTAINER_LOGS_DIR,
       serving: {
         host: o.address,
         port: o.port,

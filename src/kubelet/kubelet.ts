@@ -17,6 +17,7 @@ import { logger } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { DeviceDrivers } from "./claims/drivers.ts";
 import { ObjectCache } from "./config/objects.ts";
+import { ContainerLogLinks, logDirectories, removeDeadLinks } from "./container-log-links.ts";
 import { type Cri, dial, rpcMessage } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
 import { cgroupDriverOf, labelsContainers } from "./cri/runtime-settings.ts";
@@ -24,6 +25,7 @@ import { EvictionManager } from "./eviction/manager.ts";
 import { ImageCollector } from "./images/collector.ts";
 import { LogRotation } from "./log-rotation.ts";
 import { swapLimit } from "./model/memory.ts";
+import { NodePaths } from "./model/node-paths.ts";
 import { type Threshold, thresholdsOf, withAllocatable } from "./model/thresholds.ts";
 import { NodeAgent } from "./node/agent.ts";
 import { defaultIP, fileSystem, type Machine, machine } from "./node/machine.ts";
@@ -138,10 +140,15 @@ export class Kubelet implements Component {
 
     const objects = new ObjectCache(o.transport, (uid) => this.#pods?.objectChanged(uid));
     this.#objects = objects;
+    const paths = o.paths ?? new NodePaths();
+    const links = new ContainerLogLinks(logDirectories(o).containerLogsDir, paths, this.#log);
+    await removeDeadLinks(logDirectories(o), paths);
     const pleg = new Pleg({
       cri,
       log: this.#log,
       changed: (uid) => this.#pods?.runtimeChanged(uid),
+      // An external runtime may have pods of other kubelets.
+      observed: (pod) => (pod.owner === undefined || pod.owner === o.rootDir) && links.update(pod),
       trouble: (text) => this.#runtimeState(text),
     });
     this.#pleg = pleg;
@@ -267,6 +274,7 @@ export class Kubelet implements Component {
     // Drivers are told to the apiserver by way of the node.
     const plugins = new PluginRegistry({
       rootDir: o.rootDir,
+      paths,
       handlers: { CSIPlugin: this.#drivers, DevicePlugin: this.#devices, DRAPlugin: this.#deviceDrivers },
       log: this.#log,
     });

@@ -1,6 +1,7 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Providers } from "./images/manager.ts";
+import type { NodePaths } from "./model/node-paths.ts";
 import type { Serving } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
 
@@ -13,6 +14,10 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, 
   nodeName: string;
   /** Folder of the containers' logs; by default <rootDir>/logs. */
   podLogsDir?: string;
+  /** Directory of the symbolic links to the containers' logs; by default <rootDir>/container-logs. */
+  containerLogsDir?: string;
+  /** For a node that keeps directories such as /var/lib/kubelet elsewhere on its machine. */
+  paths?: NodePaths;
   serving?: Serving;
   /** A pod's sandbox has its addresses; its containers start when this resolves. */
   connected?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;

@@ -1,4 +1,5 @@
 // Puts together what all pods of a kubelet share.
+
 import { join } from "node:path";
 import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -12,6 +13,7 @@ import type { DeviceDrivers } from "./claims/drivers.ts";
 import { ClaimManager } from "./claims/manager.ts";
 import type { ObjectCache } from "./config/objects.ts";
 import { TokenManager } from "./config/tokens.ts";
+import { logDirectories } from "./container-log-links.ts";
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
 import { ImageManager } from "./images/manager.ts";
@@ -99,6 +101,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGES_FOLDER)), o.credentialProviders),
     volumes: new VolumeManager({
       rootDir: o.rootDir,
+      paths: o.paths,
       objects,
       tokens,
       csi: csiHost({
@@ -132,7 +135,8 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     backoff: new Backoff(crashLoop.initial, crashLoop.max),
     node: {
       rootDir: o.rootDir,
-      podLogsDir: o.podLogsDir ?? join(o.rootDir, "logs"),
+      podLogsDir: logDirectories(o).podLogsDir,
+      paths: o.paths,
       ...layout,
       hasController,
       selinux: parts.selinux,

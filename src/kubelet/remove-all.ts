@@ -8,6 +8,7 @@ import { detachAllUnder } from "../platform/linux/mount.ts";
 import { isSamePath, realPath } from "../platform/real-path.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
 import { CLAIMS_FILE } from "./claims/checkpoint.ts";
+import { removeDeadLinks } from "./container-log-links.ts";
 import { type Cri, dial, isRpcNotFound } from "./cri/client.ts";
 import { IMAGES_FOLDER } from "./images/pull-records.ts";
 import { cgroupDrivers, podsCgroup, rootCgroup } from "./model/cgroup-names.ts";
@@ -23,6 +24,8 @@ export interface RemoveAllOptions {
   runtimeEndpoint?: string;
   /** Of a kubelet whose logs are not below rootDir. */
   podLogsDir?: string;
+  /** Of a kubelet whose links to the logs are not below rootDir. */
+  containerLogsDir?: string;
   /** Of a kubelet whose cgroups nobody else removes. */
   cgroupRoot?: string;
   /** Also what the kubelet knows of images: which pods' credentials have fetched them. */
@@ -65,15 +68,29 @@ export async function removeAllPods(options: RemoveAllOptions): Promise<void> {
   // What storage drivers have staged is theirs.
   detachAllUnder(join(rootDir, "plugins"));
   await Promise.all(
-    ["pods", "logs", "plugins", "plugins_registry", "device-plugins", "pod-resources", CLAIMS_FILE, ASSIGNMENTS_FILE, SHUTDOWN_FILE].map(
-      (d) => removeTree(join(rootDir, d)),
-    ),
+    [
+      "pods",
+      "logs",
+      "container-logs",
+      "plugins",
+      "plugins_registry",
+      "device-plugins",
+      "pod-resources",
+      CLAIMS_FILE,
+      ASSIGNMENTS_FILE,
+      SHUTDOWN_FILE,
+    ].map((d) => removeTree(join(rootDir, d))),
   );
   if (options.purge) await removeTree(join(rootDir, IMAGES_FOLDER));
   removeEmpty(rootDir);
   if (options.podLogsDir !== undefined) {
     await removeLogs(options.podLogsDir, uids);
     removeEmpty(options.podLogsDir);
+    const { podLogsDir, containerLogsDir } = options;
+    if (containerLogsDir !== undefined) {
+      await removeDeadLinks({ podLogsDir, containerLogsDir });
+      removeEmpty(containerLogsDir);
+    }
   }
   const { cgroupRoot } = options;
   if (cgroupRoot === undefined) return;

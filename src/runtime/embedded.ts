@@ -14,6 +14,7 @@ import { logger } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
 import { VERSION } from "../platform/version.ts";
 import { createRpcServer, type RpcListener } from "../rpc/server.ts";
+import { InstalledPlugins, type InstalledPluginsOptions } from "./cni/installed-plugins.ts";
 import { Containers } from "./container/containers.ts";
 import { StatsCollector } from "./container/stats.ts";
 import { imageService } from "./cri/image-service.ts";
@@ -37,6 +38,8 @@ export interface EmbeddedRuntimeOptions extends layout.RuntimePaths {
   cniBinDirs: readonly string[];
   /** Plugins that run in this process. */
   cniPrograms?: CniPrograms | undefined;
+  /** Plugins that pods install. Its `searchDir` is one of `cniBinDirs`. */
+  installedPlugins?: InstalledPluginsOptions;
   /** Group of pods for which the kubelet names none. */
   cgroupParent: string;
   /** Path of runc or crun; found on PATH if absent. */
@@ -52,6 +55,7 @@ interface Running {
   containers: Containers;
   streaming: StreamingServer;
   listener: RpcListener;
+  plugins: InstalledPlugins | undefined;
 }
 
 export class EmbeddedRuntime implements Component {
@@ -118,6 +122,8 @@ export class EmbeddedRuntime implements Component {
     const sandboxes = new Sandboxes({ ...o, oci, events, log });
     const containers = new Containers({ ...o, oci, images, sandboxes, events, log });
     const streaming = new StreamingServer(log);
+    const plugins = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
+    plugins?.start();
     await sandboxes.adopt();
     await Promise.all([containers.adopt().then(() => ensureBunImage(images, containers.layersInUse())), streaming.start()]);
     const puller = async () => {
@@ -154,7 +160,7 @@ export class EmbeddedRuntime implements Component {
     rmSync(o.socketPath, { force: true });
     const listener = await server.listen({ unix: o.socketPath });
     chmodSync(o.socketPath, 0o600);
-    return { lock, images, containers, streaming, listener };
+    return { lock, images, containers, streaming, listener, plugins };
   }
 
   async stop(): Promise<void> {
@@ -163,6 +169,7 @@ export class EmbeddedRuntime implements Component {
     this.#running = undefined;
     this.#problem = "stopped";
     running.containers.close();
+    running.plugins?.stop();
     await Promise.all([running.listener.close(), running.streaming.stop()]);
     await Promise.race([running.images.settled(), delay(DISK_PATIENCE, undefined, { ref: false })]);
     rmSync(this.#options.socketPath, { force: true });

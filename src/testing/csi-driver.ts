@@ -61,10 +61,10 @@ export class TestCsiDriver implements AsyncDisposable {
   }
 
   /** Makes itself known to a kubelet; resolves with what that says. */
-  async register(registry: string): Promise<string> {
+  async register(registry: string, endpoint = this.socket): Promise<string> {
     const { promise, resolve } = Promise.withResolvers<string>();
     const registration = service(Registration, {
-      getInfo: () => ({ type: "CSIPlugin", name: this.name, endpoint: this.socket, supportedVersions: ["1.0.0"] }),
+      getInfo: () => ({ type: "CSIPlugin", name: this.name, endpoint, supportedVersions: ["1.0.0"] }),
       notifyRegistrationStatus: ({ pluginRegistered, error }) => {
         resolve(pluginRegistered ? "" : error);
         return {};

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, rmSync, wr
 import { join } from "node:path";
 import { writeAtomic } from "../../platform/files.ts";
 
-const SHARED_DIR = "/run/kubun";
+export const SHARED_DIR = "/run/kubun";
 
 /** Values as they were before kubun, by what they belong to. */
 export interface Notes {

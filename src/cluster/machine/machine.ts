@@ -1,5 +1,7 @@
 // The machine as nodes need it, and as it was before them.
+
 import { isUsed, removeNotes, setNeeded } from "./changes.ts";
+import { removeMountPoints } from "./mount-points.ts";
 import { restoreMounts } from "./shared-mounts.ts";
 import { ensureSysctl, restoreSysctls, setSysctl } from "./sysctls.ts";
 import { removeTransitTables } from "./transit.ts";
@@ -10,6 +12,7 @@ export function restoreMachine(): void {
   restoreSysctls();
   removeTransitTables();
   restoreMounts();
+  removeMountPoints();
   removeNotes();
 }
 

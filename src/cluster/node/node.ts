@@ -21,6 +21,7 @@ import { Access, share } from "../model/owner.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
+import { kubeletPaths } from "./paths.ts";
 import { obtainPodCidrs } from "./registration.ts";
 import { makeRuntime } from "./runtime.ts";
 
@@ -113,7 +114,7 @@ async function startComponents(
     nodeLabels: { ...settings.labels },
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
-    rootDir: join(host.dir, "kubelet"),
+    ...kubeletPaths(host, runtime.netnsDir),
     serving: {
       host: host.address,
       port: 10250,

@@ -4,10 +4,17 @@ import { join } from "node:path";
 import type { CniPrograms } from "../../network/cni.ts";
 import type { Component } from "../../platform/component.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { netnsDir as containerdNetnsDir } from "../../runtime/containerd/config.ts";
 import { programsDir } from "../../runtime/containerd/programs.ts";
+import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { NodeHome } from "../model/node-layout.ts";
+<<<<<<< HEAD
+=======
+import { installedPlugins } from "./paths.ts";
+import type { NodeSpec } from "./spec.ts";
+>>>>>>> 8177e956 (Give pods the usual paths of a node)
 
 /** Where distributions put containerd's socket. */
 export const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
@@ -18,10 +25,17 @@ export interface NodeRuntime {
   endpoint: string;
   /** The runtime where it runs in this process. */
   component?: Component;
+  /** Where it pins the network namespaces of pods, unless it is external. */
+  netnsDir?: string;
 }
 
+<<<<<<< HEAD
 /** Where containerd looks for CNI plugins: first for those that run in this process, where there are any. */
 export const containerdPlugins = ({ runDir }: Pick<NodeHome, "runDir">) => {
+=======
+/** Where a runtime looks for CNI plugins: first for those that run in this process and those that pods have installed. */
+export const containerdPlugins = ({ runDir }: Pick<NodeSpec, "runDir">) => {
+>>>>>>> 8177e956 (Give pods the usual paths of a node)
   const dir = join(runDir, "cni");
   return { dir, cniBinDirs: [programsDir(dir), ...runtimeOptions.cniBinDirs.fallback] };
 };
@@ -55,20 +69,33 @@ export async function makeRuntime(
   cniPrograms: CniPrograms | undefined,
   ended: (containerId: string) => void,
 ): Promise<NodeRuntime> {
-  const cni = { cniConfDir: spec.cniConfDir, cniBinDirs: runtimeOptions.cniBinDirs.fallback };
+  const { dir, cniBinDirs } = containerdPlugins(spec);
+  const cni = (netnsDir: string) => ({
+    cniConfDir: spec.cniConfDir,
+    cniBinDirs,
+    installedPlugins: installedPlugins(spec, programsDir(dir), netnsDir),
+  });
   if (spec.runtime === "external") return { kind: "external", endpoint: spec.externalEndpoint || CONTAINERD_SOCKET };
   if (spec.runtime === "containerd") {
     const { Containerd } = await import("../../runtime/containerd/mod.ts");
-    const [paths, { dir, cniBinDirs }] = [containerdPaths(spec), containerdPlugins(spec)];
+    const paths = containerdPaths(spec);
+    const netnsDir = containerdNetnsDir(paths);
     const command = (socket: string) => selfCommand("calico", "cni", `--socket=${socket}`);
     const programs = cniPrograms && { ownPlugins: { dir, programs: cniPrograms, command } };
-    return { kind: "containerd", endpoint: paths.socket, component: new Containerd({ ...paths, ...cni, cniBinDirs, ...programs }, ended) };
+    return {
+      kind: "containerd",
+      endpoint: paths.socket,
+      netnsDir,
+      component: new Containerd({ ...paths, ...cni(netnsDir), ...programs }, ended),
+    };
   }
   const { EmbeddedRuntime } = await import("../../runtime/mod.ts");
   const paths = embeddedPaths(spec);
+  const netnsDir = embeddedNetnsDir(paths);
   return {
     kind: "embedded",
     endpoint: paths.socketPath,
-    component: new EmbeddedRuntime({ ...paths, ...cni, cniPrograms, clusterId: spec.clusterId, cgroupParent: spec.cgroupRoot }),
+    netnsDir,
+    component: new EmbeddedRuntime({ ...paths, ...cni(netnsDir), cniPrograms, clusterId: spec.clusterId, cgroupParent: spec.cgroupRoot }),
   };
 }

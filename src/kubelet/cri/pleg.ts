@@ -26,6 +26,8 @@ export interface PlegOptions {
   log: Logger;
   /** Called for each pod of which something changed. */
   changed(uid: string): void;
+  /** Called with every state that is read, also the empty one of a pod that is gone. */
+  observed?(pod: RuntimePod): void;
   /** Tells of trouble with the runtime, and of its end with undefined. */
   trouble(text: string | undefined): void;
 }
@@ -212,6 +214,7 @@ export class Pleg {
   }
 
   #keep(pod: RuntimePod): void {
+    this.#options.observed?.(pod);
     if (pod.sandboxes.length === 0 && pod.containers.length === 0) {
       for (const c of this.#pods.get(pod.uid)?.containers ?? []) this.#exited.delete(c.id);
       this.#pods.delete(pod.uid);

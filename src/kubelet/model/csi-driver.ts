@@ -5,5 +5,7 @@ import type { Client } from "../../rpc/model/types.ts";
 export interface CsiDriver {
   readonly name: string;
   readonly node: Client<typeof Node>;
+  /** The name that the driver has for a path of the machine. */
+  pathFor(path: string): string;
   can(what: keyof typeof Capability): boolean;
 }

@@ -69,6 +69,7 @@ export class CsiDrivers implements PluginHandler {
         endpoint,
         version,
         counted: performance.now(),
+        pathFor: plugin.pathFor ?? ((path) => path),
         can: (what) => types.has(Capability[what]),
       });
     } catch (error) {

@@ -1,18 +1,22 @@
 // Plugins of the node, each with a socket in <root>/plugins_registry: what is
 // there is asked what it is, and told whether it was taken (upstream's
 // pkg/kubelet/pluginmanager).
+
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import type { Logger } from "../../platform/log.ts";
 import { watchFolder } from "../../platform/watch-folder.ts";
 import { Registration } from "../../rpc/gen/kubelet/registration_pb.ts";
 import { rpcMessage } from "../cri/client.ts";
+import type { NodePaths } from "../model/node-paths.ts";
 
 export interface PluginInfo {
   name: string;
   /** Path of the plugin's own socket. */
   endpoint: string;
   versions: readonly string[];
+  /** The name that the plugin has for a path of the machine. By default the path itself. */
+  pathFor?: ((path: string) => string) | undefined;
 }
 
 /** What takes plugins of one type. */
@@ -26,6 +30,7 @@ export interface PluginHandler {
 
 export interface PluginRegistryOptions {
   rootDir: string;
+  paths?: NodePaths;
   /** By type: "CSIPlugin". */
   handlers: Readonly<Record<string, PluginHandler>>;
   log: Logger;
@@ -130,7 +135,11 @@ export class PluginRegistry {
     const channel = connect({ unix: path });
     const client = createClient(Registration, channel);
     try {
-      const { type, name, endpoint, supportedVersions: versions } = await client.getInfo({}, { timeout: GREETING_TIMEOUT });
+      const { type, name, endpoint: named, supportedVersions: versions } = await client.getInfo({}, { timeout: GREETING_TIMEOUT });
+      const { paths } = this.#o;
+      const endpoint = (paths?.actual(named) ?? named) || path;
+      // A plugin that registers a socket below /var/lib/kubelet has the rest of that directory mounted there too.
+      const pathFor = paths?.mappingOf(named) && ((actual: string) => paths.usual(actual));
       const handler = Object.hasOwn(this.#o.handlers, type) ? this.#o.handlers[type]! : undefined;
       let refused: string | undefined;
       try {
@@ -138,7 +147,7 @@ export class PluginRegistry {
           throw new Error(
             `plugins of type ${type} are not supported by this kubelet; supported types are ${Object.keys(this.#o.handlers)}`,
           );
-        await handler.register({ name, endpoint: endpoint || path, versions });
+        await handler.register({ name, endpoint, versions, pathFor });
         this.#o.log.info("Registered plugin", { type, plugin: name });
       } catch (error) {
         refused = rpcMessage(error);
@@ -150,7 +159,7 @@ export class PluginRegistry {
         .catch((error: unknown) =>
           this.#o.log.warn("Failed to send the registration status to plugin", { plugin: name, err: rpcMessage(error) }),
         );
-      if (refused === undefined) return { type, name, endpoint: endpoint || path };
+      if (refused === undefined) return { type, name, endpoint };
       return handler ? undefined : {};
     } catch (error) {
       // A socket that nobody serves is left over, or about to be served.

@@ -9,6 +9,7 @@ import { type CgroupLayout, podCgroup } from "../model/cgroup-names.ts";
 import { expand, TextBudget } from "../model/expand.ts";
 import { containerAnnotations, containerLabels, sandboxAnnotations, sandboxLabels } from "../model/labels.ts";
 import { memoryControls, type NodeMemory } from "../model/memory.ts";
+import type { NodePaths } from "../model/node-paths.ts";
 import { containerResources, cpuQuota, cpuShares, podTotals } from "../model/resources.ts";
 import type { ContainerConfig, ImageUser, MountConfig, SandboxConfig } from "../model/runtime-config.ts";
 import type { DeviceGrant } from "../plugins/devices.ts";
@@ -20,6 +21,7 @@ import type { PodUsers, UserNamespace } from "./user-namespaces.ts";
 export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
   rootDir: string;
   podLogsDir: string;
+  paths?: NodePaths | undefined;
   /** The node's own host name. */
   hostname: string;
   clusterDomain: string;
@@ -117,6 +119,7 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
   const given = parts.devices?.given ?? [];
   const users = node.users.of(pod);
   const { targetId } = parts;
+  const actual = (path: string) => node.paths?.actual(path) ?? path;
   return {
     metadata: { name: container.name, attempt: parts.restartCount },
     image: { image: parts.imageRef, userSpecifiedImage: container.image ?? "" },
@@ -130,7 +133,7 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
     mounts: [
       ...seenBy(users, parts.mounts),
       ...given.flatMap((g) =>
-        (g.mounts ?? []).map((m) => ({ containerPath: m.containerPath, hostPath: m.hostPath, readonly: m.readOnly })),
+        (g.mounts ?? []).map((m) => ({ containerPath: m.containerPath, hostPath: actual(m.hostPath ?? ""), readonly: m.readOnly })),
       ),
     ],
     devices: [

@@ -278,6 +278,7 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ImageFoun
     ...(input.images ? { images: input.images } : {}),
     podDir: ctx.volumes.podDir(pod.metadata.uid!),
     hostsFile: hostsPath(ctx, pod),
+    paths: ctx.node.paths,
     async recursiveReadOnly() {
       const [{ runtimeHandlers }, name] = await Promise.all([ctx.cri.runtime.status({}), runtimeHandler(ctx, pod)]);
       return runtimeHandlers.find((h) => h.name === name)?.features?.recursiveReadOnlyMounts ?? false;

@@ -137,7 +137,7 @@ async function stage(found: Found, { pod, host }: VolumePlace, publishContext: R
   const request = {
     volumeId: handle,
     publishContext,
-    stagingTargetPath: path,
+    stagingTargetPath: driver.pathFor(path),
     volumeCapability: capabilityOf(found, pod.spec.securityContext?.fsGroup),
     secrets: await secretOf(host, volume!.spec.csi!.nodeStageSecretRef),
     volumeContext: found.attributes,
@@ -177,8 +177,8 @@ async function publish(found: Found, place: VolumePlace, publishContext: Record<
   const request = {
     volumeId: handle,
     publishContext,
-    stagingTargetPath: staging,
-    targetPath: path,
+    stagingTargetPath: staging && driver.pathFor(staging),
+    targetPath: driver.pathFor(path),
     volumeCapability: capabilityOf(found, pod.spec.securityContext?.fsGroup),
     readonly: found.readOnly,
     secrets: { ...(await secretOf(host, ref)), ...(isSecret ? asked : {}) },
@@ -226,7 +226,7 @@ async function unstage(host: VolumeHost, data: VolumeData): Promise<void> {
   if (!staged) return;
   const driver = host.csi.driver(data.driverName);
   if (!staged.vacant && driver.can("STAGE_UNSTAGE_VOLUME"))
-    await driver.node.nodeUnstageVolume({ volumeId: data.volumeHandle, stagingTargetPath: path }, { timeout: TIMEOUT });
+    await driver.node.nodeUnstageVolume({ volumeId: data.volumeHandle, stagingTargetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
   await removeTarget(path);
   host.csi.changed();
 }
@@ -237,7 +237,7 @@ export async function tearDown(path: string, host: VolumeHost): Promise<void> {
   await inTurn(`${data.driverName}^${data.volumeHandle}`, async () => {
     if (!data.vacant) {
       const driver = host.csi.driver(data.driverName);
-      await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: path }, { timeout: TIMEOUT });
+      await driver.node.nodeUnpublishVolume({ volumeId: data.volumeHandle, targetPath: driver.pathFor(path) }, { timeout: TIMEOUT });
     }
     if (data.volumeLifecycleMode !== "Ephemeral" && !(await isUsed(host.csi.rootDir, data, path))) await unstage(host, data);
     // Last, for by its note the next attempt finds what has failed.
@@ -252,9 +252,9 @@ async function expand(found: Found, { path, host }: VolumePlace): Promise<void> 
   await expandIfDue(volume, host, async ({ spec }, size) => {
     const request = {
       volumeId: handle,
-      volumePath: path,
+      volumePath: driver.pathFor(path),
       capacityRange: { requiredBytes: BigInt(toBytes(size)) },
-      stagingTargetPath: driver.can("STAGE_UNSTAGE_VOLUME") ? stagingPath(host, driver.name, handle) : "",
+      stagingTargetPath: driver.can("STAGE_UNSTAGE_VOLUME") ? driver.pathFor(stagingPath(host, driver.name, handle)) : "",
       volumeCapability: capabilityOf(found, undefined),
       secrets: await secretOf(host, spec.csi?.nodeExpandSecretRef),
     };
@@ -270,7 +270,7 @@ export async function usage(path: string, host: VolumeHost): Promise<VolumeUsage
   const driver = data && host.csi.driver(data.driverName);
   if (!driver?.can("GET_VOLUME_STATS")) return fileSystemUsage(path);
   const { usage: parts } = await driver.node.nodeGetVolumeStats(
-    { volumeId: data!.volumeHandle, volumePath: path },
+    { volumeId: data!.volumeHandle, volumePath: driver.pathFor(path) },
     { timeout: STATS_TIMEOUT },
   );
   const of = (unit: Unit) => parts.find((part) => part.unit === unit);

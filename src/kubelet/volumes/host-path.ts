@@ -12,18 +12,24 @@ const checks: Record<string, [what: string, is: (found: Stats) => boolean]> = {
   BlockDevice: ["a block device", (found) => found.isBlockDevice()],
 };
 
+const find = (path: string): Promise<Stats | undefined> =>
+  stat(path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+    return undefined;
+  });
+
 export const hostPath: MountPlugin<"hostPath"> = {
   type: "hostPath",
   folder: "host-path",
   path: ({ path }) => path,
-  async setUp({ path, type = "" }) {
-    const found = await stat(path).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== "ENOENT") throw error;
-    });
+  async setUp({ path: named, type = "" }, { path, host: { paths } }) {
+    // /etc/cni exists for pods even where the machine has none.
+    if (!(await find(path))) for (const { usual } of paths?.below(named) ?? []) paths!.ensureMountPoint(usual);
+    const found = await find(path);
     if (!found && type === "FileOrCreate") return writeFile(path, "", { mode: 0o644, flag: "a" });
     // Without a type the runtime makes a folder where nothing is, as upstream's do.
     if (!found && (type === "DirectoryOrCreate" || !(type in checks))) return void (await mkdir(path, { recursive: true, mode: 0o755 }));
     const check = checks[type.replace("OrCreate", "")];
-    if (check && !(found && check[1](found))) throw new VolumeError(`hostPath type check failed: ${path} is not ${check[0]}`);
+    if (check && !(found && check[1](found))) throw new VolumeError(`hostPath type check failed: ${named} is not ${check[0]}`);
   },
 };

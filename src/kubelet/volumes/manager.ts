@@ -38,6 +38,8 @@ export interface VolumeOptions extends VolumeHost {
 export interface Volume {
   /** On the host. */
   readonly path: string;
+  /** Of a directory of the node: the path as the pod names it. */
+  readonly named?: string | undefined;
   /** Shows API objects: it can change, but not by containers. */
   readonly live: boolean;
   /** No container may write to it. */
@@ -217,11 +219,12 @@ export class VolumeManager {
     }
     const { readOnly = false, claim, fsGroup, volume: behind } = claimed ?? {};
     const folder = () => join(this.#folderOf(pod.metadata.uid!, plugin), behind?.metadata.name ?? name);
-    const path = plugin.path?.(source as never) ?? join(folder(), plugin.inner ?? "");
+    const named = plugin.path?.(source as never);
+    const path = named === undefined ? join(folder(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
     const live = plugin.live ?? false;
     const place = { pod, name, path, host: this.#options, signal, ...(behind ? { volume: behind } : {}) };
     const block = behind?.spec.volumeMode === "Block";
-    return { plugin, source, place, path, live, readOnly: live || readOnly, block, claim, fsGroup };
+    return { plugin, source, place, path, named, live, readOnly: live || readOnly, block, claim, fsGroup };
   }
 
   /** Where a kind of volume has those of a pod. */

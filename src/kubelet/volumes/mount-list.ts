@@ -2,7 +2,7 @@
 // hosts file, and the file for its last words.
 
 import { chmod, mkdir, open, realpath, stat, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { dirname, join, relative } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { makeFoldersInside, withPathInside } from "../../platform/linux/inside.ts";
 import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
@@ -12,9 +12,11 @@ import { removeTree } from "../../platform/remove-tree.ts";
 import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
 import { ConfigError } from "../model/config-error.ts";
 import { expand } from "../model/expand.ts";
+import type { NodePaths } from "../model/node-paths.ts";
 import type { MountConfig } from "../model/runtime-config.ts";
 import type { Volume } from "./manager.ts";
 import { makeMountPoints, type Placed } from "./mount-points.ts";
+import { mountsInside } from "./node-mounts.ts";
 
 const log = logger("kubelet");
 
@@ -38,6 +40,7 @@ export interface MountInput {
   volume(name: string): Volume;
   podDir: string;
   hostsFile: string;
+  paths?: NodePaths | undefined;
   /** Whether the pod's runtime handler can make mounts read-only with all that is mounted in them. */
   recursiveReadOnly(): Promise<boolean>;
 }
@@ -70,10 +73,16 @@ function checkSubPath(subPath: string): void {
   if (subPath.split("/").includes("..")) throw new ConfigError(`unable to provision SubPath \`${subPath}\`: must not contain '..'`);
 }
 
+/** The directory that a sub-path has to stay in, and the rest of it. The sub-path "pods" of /var/log is the node's own directory. */
+function subPathRoot({ path, named }: Volume, subPath: string, paths: NodePaths | undefined): [root: string, subPath: string] {
+  const entered = named === path ? paths?.mappingOf(join(path, subPath)) : undefined;
+  return entered ? [entered.actual, relative(entered.usual, join(path, subPath))] : [path, subPath];
+}
+
 /** A sub-path of a volume as a mount of its own, so that no link in it can lead outside. */
-async function subPathMount(input: MountInput, volume: string, subPath: string, index: number): Promise<string> {
-  checkSubPath(subPath);
-  const root = input.volume(volume).path;
+async function subPathMount(input: MountInput, volume: string, asked: string, index: number): Promise<string> {
+  checkSubPath(asked);
+  const [root, subPath] = subPathRoot(input.volume(volume), asked, input.paths);
   await orRefuse(input, volume, "reach subPath", () => checkResponsive(join(root, subPath)));
   if (!(await exists(join(root, subPath))))
     await orRefuse(input, volume, "create subPath directory", async () => makeFoldersInside(root, subPath));
@@ -114,6 +123,8 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
   const mounts: ContainerMount[] = [];
   /** Those of volumes that show API objects, which no container may change. */
   const closed: ContainerMount[] = [];
+  /** Those of directories of the node, with the path that the pod has named. */
+  const ofNode = new Map<ContainerMount, string>();
   for (const [index, m] of (container.volumeMounts ?? []).entries()) {
     if (!pod.spec.volumes?.some((v) => v.name === m.name))
       throw new ConfigError(`cannot find volume ${JSON.stringify(m.name)} to mount into container ${JSON.stringify(container.name)}`);
@@ -130,7 +141,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
       mounts.push({ hostPath: "", containerPath: absolute(m.mountPath), readonly: true, image, imageSubPath: subPath });
       continue;
     }
-    const { path, live, readOnly } = input.volume(m.name);
+    const { path, named, live, readOnly } = input.volume(m.name);
     const mount: ContainerMount = {
       hostPath: subPath ? await subPathMount(input, m.name, subPath, index) : path,
       containerPath: absolute(m.mountPath),
@@ -140,7 +151,10 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     };
     mounts.push(mount);
     if (live) closed.push(mount);
+    if (named !== undefined) ofNode.set(mount, join(named, subPath));
   }
+  const { paths } = input;
+  if (paths) mounts.push(...[...ofNode].flatMap(([mount, named]) => mountsInside(mount, named, mounts, paths)));
   if (!mounts.some((m) => m.containerPath === "/etc/hosts")) mounts.push({ hostPath: input.hostsFile, containerPath: "/etc/hosts" });
   if (container.terminationMessagePath) {
     const path = join(

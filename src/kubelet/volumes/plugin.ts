@@ -1,11 +1,13 @@
 // What the kubelet has to know of one kind of volume. A new kind is a file with
 // its plugin, and a line in plugins.ts.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import type { ObjectCache } from "../config/objects.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
 import type { Allocatable, PodAddresses } from "../model/field-path.ts";
+import type { NodePaths } from "../model/node-paths.ts";
 import type { VolumeUsage } from "./usage.ts";
 
 /** What only a PersistentVolume can be. */
@@ -39,6 +41,8 @@ export interface VolumeHost {
   claim(namespace: string, name: string): Promise<coreV1.PersistentVolumeClaim>;
   persistentVolume(name: string): Promise<coreV1.PersistentVolume>;
   csi: CsiHost;
+  /** Without it, every path that a pod names is the machine's. */
+  paths?: NodePaths | undefined;
 }
 
 /** What volumes of storage drivers need besides. */
@@ -79,7 +83,7 @@ export interface MountPlugin<T extends VolumeType = VolumeType> {
   readonly folder: string;
   /** It shows API objects: setting it up again brings it up to date, and containers can't write to it. */
   readonly live?: boolean;
-  /** Where a volume stands that has no folder below its pod's. */
+  /** Where a volume stands that has no folder below its pod's, as the pod names it. */
   path?(source: VolumeSource<T>): string;
   /** The place that is mounted, in the volume's folder; the folder itself without it. */
   readonly inner?: string;

@@ -1,6 +1,8 @@
 // Debian's containerd as a private one: nothing of it outside three folders.
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import type { InstalledPluginsOptions } from "../cni/installed-plugins.ts";
 import { standardFolders } from "../images/registry-hosts.ts";
 import type { ProgramsOptions } from "./programs.ts";
 
@@ -18,10 +20,15 @@ export interface ContainerdOptions extends ContainerdPaths {
   cniBinDirs: readonly string[];
   /** Plugins that run in this process. */
   ownPlugins?: ProgramsOptions | undefined;
+  /** Plugins that pods install. Its `searchDir` is that of `ownPlugins`. */
+  installedPlugins?: InstalledPluginsOptions;
 }
 
 /** Bytes of a path that leave room for three others and their layers in 4096. */
 const LONG = 512;
+
+/** Where `netns_mounts_under_state_dir` puts the network namespaces. */
+export const netnsDir = ({ state }: Pick<ContainerdPaths, "state">): string => join(state, "io.containerd.grpc.v1.cri/netns");
 
 export const PAUSE_IMAGE = "kubun.dev/pause:1";
 

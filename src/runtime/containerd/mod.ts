@@ -30,6 +30,7 @@ import { which } from "../../platform/runtime/which.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
+import { InstalledPlugins } from "../cni/installed-plugins.ts";
 import { BUN_REPOSITORY } from "../images/bun.ts";
 import { message } from "../model/errors.ts";
 import { type ContainerdOptions, containerdConfig, PAUSE_IMAGE, rootFor } from "./config.ts";
@@ -145,6 +146,7 @@ export class Containerd implements Component {
   readonly #stop = new AbortController();
   readonly #ended: (containerId: string) => void;
   #plugins: HttpServer | undefined;
+  #installed: InstalledPlugins | undefined;
 
   /** `ended` is told of each container and sandbox whose first process ended, maybe before the CRI says so. */
   constructor(options: ContainerdOptions, ended: (containerId: string) => void = () => {}) {
@@ -166,6 +168,8 @@ export class Containerd implements Component {
     try {
       // First, as containerd is told where they are.
       if (o.ownPlugins) this.#plugins = servePrograms(o.ownPlugins, o.cniBinDirs);
+      this.#installed = o.installedPlugins && new InstalledPlugins(o.installedPlugins);
+      this.#installed?.start();
       // Older versions leave their database, with each container's environment, and /dev/shm of pods open (CVE-2024-25621).
       for (const dir of [o.root, join(o.state, "io.containerd.grpc.v1.cri")]) makePrivateDirectory(dir);
       // With containerd 2 the root user of a pod with `hostUsers: false` has to reach its bundle.
@@ -231,6 +235,7 @@ export class Containerd implements Component {
   async stop(): Promise<void> {
     this.#stop.abort();
     this.#problem = "stopped";
+    this.#installed?.stop();
     await Promise.all([...this.#settling, this.#plugins?.stop()]);
   }
 

@@ -1,10 +1,12 @@
 // CNI plugins of kubun's own process for containerd, which calls programs: each of
 // them is a small one that hands its call over on a socket.
+
 import { chmodSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { CniCall, CniPrograms } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
+import { shellQuote } from "../model/shell-quote.ts";
 
 export interface ProgramsOptions {
   /** A folder of their own, below which a socket fits. */
@@ -14,7 +16,6 @@ export interface ProgramsOptions {
   command(socket: string): readonly string[];
 }
 
-const quoted = (text: string) => `'${text.replaceAll("'", "'\\''")}'`;
 const socketIn = (dir: string) => join(dir, "socket");
 
 /** Where containerd finds them, beside all other plugins. */
@@ -27,7 +28,7 @@ export function servePrograms({ dir, programs, command }: ProgramsOptions, binDi
   mkdirSync(bin, { recursive: true, mode: 0o700 });
   for (const name of programs.keys()) {
     const file = join(bin, name);
-    writeAtomic(file, `#!/bin/sh\nexec ${command(unix).map(quoted).join(" ")}\n`);
+    writeAtomic(file, `#!/bin/sh\nexec ${command(unix).map(shellQuote).join(" ")}\n`);
     chmodSync(file, 0o700);
   }
   for (const from of binDirs.filter((d) => d !== bin && existsSync(d)))

@@ -17,6 +17,9 @@ export const containerDir = (p: RuntimePaths, id: string): string => join(p.root
 export const exits = (p: RuntimePaths): string => join(p.root, "exits");
 export const runcRoot = (p: RuntimePaths): string => join(p.runDir, "oci");
 export const namespaceDir = (p: RuntimePaths, sandbox: string): string => join(p.runDir, "ns", sandbox);
+/** Pods see it at /var/run/netns. The names in it are those that containerd uses. */
+export const netnsDir = (p: Pick<RuntimePaths, "runDir">): string => join(p.runDir, "netns");
+export const netnsFile = (p: RuntimePaths, sandbox: string): string => join(netnsDir(p), `cni-${sandbox}`);
 export const shmDir = (p: RuntimePaths, sandbox: string): string => join(p.runDir, "shm", sandbox);
 /** What holds the data of pods and images. Other users can learn the IDs below them from the process list. */
 export const privateDirs = (p: RuntimePaths): string[] => [images(p), sandboxes(p), containers(p), join(p.runDir, "shm")];

@@ -142,7 +142,7 @@ export class Sandboxes {
       config,
       // A pod on the host's network has the host's name too.
       namespaces: {
-        ...(hostNetwork ? {} : { net: pin("net"), uts: pin("uts") }),
+        ...(hostNetwork ? {} : { net: layout.netnsFile(this.#options, id), uts: pin("uts") }),
         ...(hostIpc ? {} : { ipc: pin("ipc") }),
         ...(users ? { user: pin("user") } : {}),
       },
@@ -295,7 +295,7 @@ export class Sandboxes {
 
   /** Gives back the addresses and ports of a sandbox of which only the ID is known. */
   async #leaveNetwork(id: string): Promise<void> {
-    const net = join(layout.namespaceDir(this.#options, id), "net");
+    const net = layout.netnsFile(this.#options, id);
     const target = {
       containerId: id,
       netns: existsSync(net) ? net : "",
@@ -346,6 +346,8 @@ export class Sandboxes {
 /** Lets go of the namespaces and the shared memory of a sandbox; fine if they are gone. */
 export async function releaseKernelState(paths: layout.RuntimePaths, id: string): Promise<void> {
   const namespaces = layout.namespaceDir(paths, id);
+  removeNamespace(layout.netnsFile(paths, id));
+  // Earlier versions pinned "net" here too.
   for (const kind of ["net", "ipc", "uts", "user"]) removeNamespace(join(namespaces, kind));
   await removeTree(namespaces);
   const shm = layout.shmDir(paths, id);

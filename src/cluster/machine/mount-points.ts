@@ -1,0 +1,42 @@
+// Empty directories that containers need on the machine to have a node's own directories mounted over them. Removing one would unmount
+// it in every container, so they stay until the last cluster stops.
+
+import { appendFileSync, chmodSync, existsSync, mkdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { readText } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import { removeEmpty } from "../../platform/remove-tree.ts";
+import { SHARED_DIR } from "./changes.ts";
+
+/** One path per line. Nodes in several processes append to it at the same time. */
+const createdFile = join(SHARED_DIR, "mount-points");
+
+function create(path: string): void {
+  if (existsSync(path)) return;
+  create(dirname(path));
+  appendFileSync(createdFile, `${path}\n`);
+  // Recursive, because another node may create it at the same time.
+  mkdirSync(path, { recursive: true });
+  chmodSync(path, 0o755);
+}
+
+/** False where the directory cannot be created, as on a read-only file system. */
+export function ensureMountPoint(path: string): boolean {
+  try {
+    create(path);
+    return true;
+  } catch (error) {
+    logger("kubun").warn("Failed to create a mount point; pods see the node's directory only through a hostPath of its own", {
+      path,
+      err: error,
+    });
+    return false;
+  }
+}
+
+/** Leaves those that are no longer empty. */
+export function removeMountPoints(): void {
+  const deepestFirst = (readText(createdFile) ?? "").split("\n").sort((a, b) => b.length - a.length);
+  for (const path of deepestFirst) if (existsSync(path)) removeEmpty(path);
+  rmSync(createdFile, { force: true });
+}

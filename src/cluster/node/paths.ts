@@ -1,0 +1,53 @@
+// Where a node keeps the directories that DaemonSets expect at their usual paths.
+import { mkdirSync } from "node:fs";
+import { join } from "node:path";
+import type { KubeletOptions } from "../../kubelet/mod.ts";
+import { NodePaths, type PathMapping } from "../../kubelet/model/node-paths.ts";
+import { realPath } from "../../platform/real-path.ts";
+import type { InstalledPluginsOptions } from "../../runtime/cni/installed-plugins.ts";
+import { ensureMountPoint } from "../machine/mount-points.ts";
+import { cniConfDirOf, type NodeHome } from "../model/node-layout.ts";
+
+const kubeletDir = (home: NodeHome): string => join(home.dir, "kubelet");
+const cniBinDir = (home: NodeHome): string => join(home.dir, "cni/bin");
+
+const mapping = (usual: string, actual: string): PathMapping => ({ usual, actual: realPath(actual) });
+
+/** Pods with a hostPath of the usual directory expect it to exist. */
+function created(mappings: readonly PathMapping[]): readonly PathMapping[] {
+  for (const { actual } of mappings) mkdirSync(actual, { recursive: true, mode: 0o755 });
+  return mappings;
+}
+
+/** @param netnsDir undefined with an external runtime, which uses the machine's CNI directories */
+export function kubeletPaths(home: NodeHome, netnsDir: string | undefined): Required<Pick<KubeletOptions, "rootDir" | "paths">> {
+  const rootDir = kubeletDir(home);
+  const own = [
+    mapping("/var/lib/kubelet", rootDir),
+    mapping("/var/log/pods", join(rootDir, "logs")),
+    mapping("/var/log/containers", join(rootDir, "container-logs")),
+  ];
+  if (netnsDir !== undefined)
+    own.push(
+      mapping("/etc/cni/net.d", cniConfDirOf(home)),
+      mapping("/opt/cni/bin", cniBinDir(home)),
+      mapping("/run/netns", netnsDir),
+      mapping("/var/run/netns", netnsDir),
+    );
+  return { rootDir, paths: new NodePaths(created(own), ensureMountPoint) };
+}
+
+/** How the runtime finds and runs the plugins that pods install. */
+export function installedPlugins(home: NodeHome, searchDir: string, netnsDir: string): InstalledPluginsOptions {
+  const mounts = [
+    mapping("/etc/cni/net.d", cniConfDirOf(home)),
+    mapping("/run/netns", netnsDir),
+    mapping("/var/lib/kubelet", kubeletDir(home)),
+  ];
+  return {
+    installDir: realPath(cniBinDir(home)),
+    searchDir,
+    netnsDir: realPath(netnsDir),
+    mounts: () => created(mounts).filter(({ usual }) => ensureMountPoint(usual)),
+  };
+}

@@ -1,0 +1,52 @@
+// Directories that pods know by their usual path, such as /var/lib/kubelet, and that the node keeps elsewhere because it shares its
+// machine with other nodes.
+import { join, relative, resolve } from "node:path";
+
+export interface PathMapping {
+  /** As pods name it. */
+  readonly usual: string;
+  /** On the machine, without symbolic links. */
+  readonly actual: string;
+}
+
+/** Whether `path` is `dir` or below it. Both are absolute and normalized. */
+export const isWithin = (path: string, dir: string): boolean => path === dir || path.startsWith(dir === "/" ? dir : `${dir}/`);
+
+export class NodePaths {
+  readonly #mappings: readonly PathMapping[];
+  /** Creates a usual directory on the machine, empty, so that a container can have the node's mounted over it. False if it cannot. */
+  readonly ensureMountPoint: (usual: string) => boolean;
+
+  /** Without mappings, every path is the machine's. */
+  constructor(mappings: readonly PathMapping[] = [], ensureMountPoint: (usual: string) => boolean = () => false) {
+    this.#mappings = mappings;
+    this.ensureMountPoint = ensureMountPoint;
+  }
+
+  /** The mapping that covers a path that a pod has named. */
+  mappingOf(path: string): PathMapping | undefined {
+    const clean = resolve("/", path);
+    // The data directory itself may be below a usual path.
+    if (this.#mappings.some(({ actual }) => isWithin(clean, actual))) return undefined;
+    return this.#mappings.find(({ usual }) => isWithin(clean, usual));
+  }
+
+  /** Where a path that a pod has named is on the machine. */
+  actual(path: string): string {
+    const mapping = this.mappingOf(path);
+    return mapping ? join(mapping.actual, relative(mapping.usual, resolve("/", path))) : path;
+  }
+
+  /** How pods name a path of the machine. */
+  usual(path: string): string {
+    // The longest first: the pod logs are inside the kubelet's directory.
+    const [mapping] = this.#mappings.filter(({ actual }) => isWithin(path, actual)).sort((a, b) => b.actual.length - a.actual.length);
+    return mapping ? join(mapping.usual, relative(mapping.actual, path)) : path;
+  }
+
+  /** The mappings below a directory that is itself the machine's, such as /var/log. */
+  below(dir: string): PathMapping[] {
+    const clean = resolve("/", dir);
+    return this.#mappings.filter(({ usual }) => usual !== clean && isWithin(usual, clean));
+  }
+}

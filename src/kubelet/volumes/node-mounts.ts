@@ -1,0 +1,32 @@
+// A hostPath such as /var/log or / is the machine's directory, with the node's own directories mounted inside it.
+
+import { lstatSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+import { MountPropagation } from "../../rpc/gen/cri/runtime_pb.ts";
+import { isWithin, type NodePaths } from "../model/node-paths.ts";
+import type { MountConfig } from "../model/runtime-config.ts";
+import type { Placed } from "./mount-points.ts";
+
+/** A link such as /var/run leads elsewhere in a container. */
+function crossesLink(dir: string, path: string): boolean {
+  const names = path.split("/");
+  return names.some((_, i) => lstatSync(join(dir, ...names.slice(0, i + 1)), { throwIfNoEntry: false })?.isSymbolicLink());
+}
+
+/**
+ * The mounts that show the node's directories inside a hostPath mount.
+ * @param named the directory as the pod names it
+ * @param all the container's mounts, which take precedence
+ */
+export function mountsInside<M extends MountConfig & Placed>(mount: M, named: string, all: readonly Placed[], paths: NodePaths): M[] {
+  // They would propagate to the machine and hide its own directories.
+  if (mount.propagation === MountPropagation.PROPAGATION_BIDIRECTIONAL) return [];
+  const outer = resolve("/", mount.containerPath);
+  const inner = all.map((m) => resolve("/", m.containerPath)).filter((path) => path !== outer && isWithin(path, outer));
+  return paths.below(named).flatMap(({ usual, actual }) => {
+    const path = relative(named, usual);
+    const containerPath = join(outer, path);
+    if (inner.some((other) => isWithin(containerPath, other)) || crossesLink(named, path) || !paths.ensureMountPoint(usual)) return [];
+    return [{ ...mount, hostPath: actual, containerPath }];
+  });
+}

@@ -1,0 +1,112 @@
+// CNI plugins that pods install into the node's /opt/cni/bin. They read their kubeconfig from /etc/cni/net.d and pass the pod's network
+// namespace to their agent by its path, so they run in a mount namespace that has the node's directories at the usual paths.
+import { chmodSync, type FSWatcher, lstatSync, mkdirSync, readdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { writeAtomic } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import { watchFolder } from "../../platform/watch-folder.ts";
+import { shellQuote } from "../model/shell-quote.ts";
+
+export interface InstalledPluginsOptions {
+  /** Where pods install plugins. */
+  installDir: string;
+  /** Where the runtime looks for plugins first. Its path contains no colon. */
+  searchDir: string;
+  /** Where the runtime pins network namespaces. Plugins see it at /var/run/netns. */
+  netnsDir: string;
+  /** The directories to mount for a plugin. */
+  mounts(): readonly { usual: string; actual: string }[];
+}
+
+const log = logger("cri-runtime");
+
+function launcherScript({ netnsDir, mounts }: InstalledPluginsOptions, plugins: string): string {
+  const binds = mounts().map(({ usual, actual }) => `mount --rbind ${shellQuote(actual)} ${shellQuote(usual)}`);
+  return `#!/bin/sh
+set -e
+[ "$1" = --unshared ] || exec unshare --mount --propagation slave "$0" --unshared
+${binds.join("\n")}
+case $CNI_NETNS in ${shellQuote(netnsDir)}/*) export CNI_NETNS="/var/run/netns/\${CNI_NETNS##*/}" ;; esac
+export CNI_PATH=${shellQuote(plugins)}:"$CNI_PATH"
+exec ${shellQuote(plugins)}/"\${0##*/}"
+`;
+}
+
+function replaceLink(target: string, path: string): void {
+  const temporary = `${path}.new`;
+  rmSync(temporary, { force: true });
+  symlinkSync(target, temporary);
+  renameSync(temporary, path);
+}
+
+/** Keeps a link to one launcher script in `searchDir` for each installed plugin. */
+export class InstalledPlugins {
+  readonly #options: InstalledPluginsOptions;
+  /** Not in `searchDir`, which may be on a file system that is mounted noexec. */
+  readonly #launcher: string;
+  /** By the plugin's name, the machine's plugin that its link pointed to before. */
+  readonly #replaced = new Map<string, string | undefined>();
+  #watcher: FSWatcher | undefined;
+
+  constructor(options: InstalledPluginsOptions) {
+    this.#options = options;
+    this.#launcher = join(dirname(options.installDir), "run-plugin");
+  }
+
+  start(): void {
+    const { installDir, searchDir } = this.#options;
+    mkdirSync(installDir, { recursive: true, mode: 0o755 });
+    mkdirSync(searchDir, { recursive: true, mode: 0o700 });
+    for (const name of readdirSync(searchDir)) if (this.#target(name) === this.#launcher) rmSync(join(searchDir, name));
+    try {
+      this.#watcher = watchFolder(installDir, () => this.#update());
+    } catch (error) {
+      log.warn("Failed to watch for CNI plugins; new ones are found when the node restarts", { path: installDir, err: error });
+    }
+    this.#update();
+  }
+
+  stop(): void {
+    this.#watcher?.close();
+  }
+
+  /** Undefined for what is not a link. */
+  #target(name: string): string | undefined {
+    const path = join(this.#options.searchDir, name);
+    return lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() ? readlinkSync(path) : undefined;
+  }
+
+  #update(): void {
+    try {
+      const names = new Set(readdirSync(this.#options.installDir));
+      if (names.size > 0 && this.#replaced.size === 0) this.#writeLauncher();
+      for (const name of names) if (!this.#replaced.has(name)) this.#add(name);
+      for (const name of this.#replaced.keys()) if (!names.has(name)) this.#remove(name);
+    } catch (error) {
+      log.error("Failed to register the CNI plugins that pods have installed", error, { path: this.#options.installDir });
+    }
+  }
+
+  #writeLauncher(): void {
+    // CNI_PATH cannot contain a path with a colon, which that of the data directory may have.
+    const plugins = join(dirname(this.#options.searchDir), "installed");
+    replaceLink(this.#options.installDir, plugins);
+    writeAtomic(this.#launcher, launcherScript(this.#options, plugins));
+    chmodSync(this.#launcher, 0o700);
+  }
+
+  #add(name: string): void {
+    const path = join(this.#options.searchDir, name);
+    // The plugins of the cluster's own pod network take precedence.
+    if (lstatSync(path, { throwIfNoEntry: false })?.isFile()) return;
+    this.#replaced.set(name, this.#target(name));
+    replaceLink(this.#launcher, path);
+  }
+
+  #remove(name: string): void {
+    const [path, before] = [join(this.#options.searchDir, name), this.#replaced.get(name)];
+    this.#replaced.delete(name);
+    if (before === undefined) rmSync(path, { force: true });
+    else replaceLink(before, path);
+  }
+}
