@@ -8,9 +8,9 @@ import type { Informer } from "../../client/informer.ts";
 import { type Collection, cronJobs, jobs, keyOf } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
-import { OwnWrites } from "../framework/own-writes.ts";
 import { byController, controllerOf, isControlledBy } from "../framework/owners.ts";
 import { messageOf } from "../framework/pod-control.ts";
+import { UnseenWrites } from "../framework/unseen-writes.ts";
 import { create, updateStatus } from "../framework/write.ts";
 import { finishedCondition } from "../job/core.ts";
 import { isNoted, reconcileCronJob, started } from "./core.ts";
@@ -30,11 +30,12 @@ class CronJobController implements Controller {
   readonly #crons: Informer<batchV1.CronJob>;
   readonly #jobs: Informer<batchV1.Job>;
   readonly #queue: WorkQueue;
-  readonly #writes = new OwnWrites();
+  readonly #writes: UnseenWrites;
   #timer: Timer | undefined;
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
+    this.#writes = new UnseenWrites(ctx.clock);
     this.#events = ctx.events("cronjob-controller");
     this.#crons = ctx.informers.for(cronJobs);
     this.#jobs = ctx.informers.for(jobs).addIndex(byController.name, byController.values);

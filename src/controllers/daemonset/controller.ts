@@ -12,6 +12,7 @@ import { hashOf, REVISION_LABEL, syncHistory, truncateHistory } from "../framewo
 import { PodControl } from "../framework/pod-control.ts";
 import { untilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
+import { RECHECK_INTERVAL } from "../framework/unseen-writes.ts";
 import { updateStatus } from "../framework/write.ts";
 import { reconcileDaemonSet } from "./core.ts";
 import { placement } from "./placement.ts";
@@ -114,6 +115,7 @@ class DaemonSetController implements Controller {
     const live = new Set(pods.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""));
     await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10));
     const again = untilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
+    if (!settled) return { requeueAfter: Math.min(again ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
     return again === undefined ? undefined : { requeueAfter: again };
   }
 

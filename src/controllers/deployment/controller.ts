@@ -11,7 +11,7 @@ import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, confirmAlive, execute, queueOptions, settleClaims } from "../framework/context.ts";
 import { sameTemplate } from "../framework/hash.ts";
 import { byController, claim, controllerOf, isControlledBy } from "../framework/owners.ts";
-import { Unseen } from "../framework/seen.ts";
+import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
 import { updateStatus, type Write } from "../framework/write.ts";
 import { reconcileDeployment } from "./core.ts";
 import { hasProgressDeadline } from "./numbers.ts";
@@ -29,7 +29,7 @@ class DeploymentController implements Controller {
   readonly #pods: Informer<coreV1.Pod>;
   readonly #queue: WorkQueue;
   /** ReplicaSets as they were written. */
-  readonly #unseen: Unseen;
+  readonly #unseen: UnseenWrites;
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
@@ -38,7 +38,7 @@ class DeploymentController implements Controller {
     this.#deployments = ctx.informers.for(deployments);
     this.#sets = ctx.informers.for(replicaSets).addIndex(byController.name, byController.values);
     this.#pods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
-    this.#unseen = new Unseen(ctx.clock);
+    this.#unseen = new UnseenWrites(ctx.clock);
     const enqueue = (d: appsV1.Deployment) => this.#queue.add(keyOf(d));
     this.#deployments.on({ add: enqueue, update: (_, d) => enqueue(d), delete: enqueue });
     this.#sets.on({
@@ -47,11 +47,7 @@ class DeploymentController implements Controller {
         if (controllerOf(before)?.uid !== controllerOf(after)?.uid) this.#setChanged(before);
         this.#setChanged(after);
       },
-      delete: (rs) => {
-        const owner = this.#ownerOf(rs);
-        if (owner) this.#unseen.gone(keyOf(owner), rs);
-        this.#setChanged(rs);
-      },
+      delete: (rs) => this.#setChanged(rs),
     });
     this.#pods.on({ delete: (pod) => this.#podGone(pod) });
   }
@@ -96,22 +92,20 @@ class DeploymentController implements Controller {
       this.#unseen.forget(key);
       return;
     }
-    const candidates = [
-      ...this.#sets.lister.byIndex(byController.name, byController.of(d)),
-      ...this.#sets.lister.byIndex(byController.name, byController.orphans(d.metadata.namespace)),
-    ];
+    const controlled = () => this.#sets.lister.byIndex(byController.name, byController.of(d));
+    const live = async () => {
+      const { items } = await resource(this.#ctx.transport, replicaSets, d.metadata.namespace).list();
+      return items.filter((set) => isControlledBy(set, d));
+    };
+    await this.#unseen.confirm(key, live, controlled);
+    // A decision by sizes that have changed since would make too many pods, or too few.
+    if (this.#unseen.pending(key, this.#sets).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+    const candidates = [...controlled(), ...this.#sets.lister.byIndex(byController.name, byController.orphans(d.metadata.namespace))];
     const claimed = claim(deployments, d, replicaSets, candidates, labelMatcher(d.spec.selector));
     if (claimed.adopt.length > 0) await confirmAlive(this.#ctx.transport, deployments, d);
     await settleClaims(this.#ctx.transport, this.#events, claimed);
     // A set just adopted has a new version; its event brings us back here.
     if (claimed.adopt.length > 0) return;
-    await this.#unseen.confirm(key, async () => {
-      const { items } = await resource(this.#ctx.transport, replicaSets, d.metadata.namespace).list();
-      return { items: items.filter((set) => isControlledBy(set, d)) };
-    });
-    // A decision by sizes that have changed since would make too many pods, or too few.
-    const behind = this.#unseen.behind(key, claimed.owned);
-    if (behind !== undefined) return { requeueAfter: behind };
     const plan = reconcileDeployment({
       deployment: d,
       sets: claimed.owned,

@@ -12,7 +12,7 @@ import { endpointSlices, keyOf, nodes, pods, resource, services } from "../../cl
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Pace } from "../framework/pace.ts";
-import { Unseen } from "../framework/seen.ts";
+import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
 import { HINTS_ENABLED, reconcileSlices } from "./core.ts";
 import { labels, SLICE_MANAGER } from "./endpoints.ts";
 import { followsTopology, zoneShares } from "./topology.ts";
@@ -33,7 +33,7 @@ class EndpointSliceController implements Controller {
   readonly #pods: Informer<coreV1.Pod>;
   readonly #slices: Informer<discoveryV1.EndpointSlice>;
   readonly #nodes: Informer<coreV1.Node>;
-  readonly #unseen: Unseen;
+  readonly #unseen: UnseenWrites;
   readonly #times = new TriggerTimes();
   readonly #pace: Pace;
   /** By Service, what its events said last. */
@@ -44,7 +44,7 @@ class EndpointSliceController implements Controller {
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
     this.#events = ctx.events("endpoint-slice-controller");
-    this.#unseen = new Unseen(ctx.clock);
+    this.#unseen = new UnseenWrites(ctx.clock);
     this.#pace = new Pace(ctx.clock);
     this.#queue = new WorkQueue("endpoint_slice", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     this.#services = ctx.informers.for(services);
@@ -64,10 +64,7 @@ class EndpointSliceController implements Controller {
         wake(before);
         wake(after);
       },
-      delete: (slice) => {
-        this.#unseen.gone(serviceKey(slice) ?? "", slice);
-        wake(slice);
-      },
+      delete: wake,
     });
     const wakeAll = () => {
       for (const s of this.#services.lister.list()) enqueue(s);
@@ -117,12 +114,12 @@ class EndpointSliceController implements Controller {
     if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0 || service.metadata.deletionTimestamp)
       return;
     const labelSelector = `${labels.serviceName}=${service.metadata.name},${labels.managedBy}=${SLICE_MANAGER}`;
-    await this.#unseen.confirm(key, () =>
-      resource(this.#ctx.transport, endpointSlices, service.metadata.namespace).list({ labelSelector }),
-    );
-    const slices = this.#slices.lister.byIndex(SERVICE_INDEX, key);
-    const behind = this.#unseen.behind(key, slices);
-    if (behind !== undefined) return { requeueAfter: behind };
+    const cached = () => this.#slices.lister.byIndex(SERVICE_INDEX, key);
+    const live = async () =>
+      (await resource(this.#ctx.transport, endpointSlices, service.metadata.namespace).list({ labelSelector })).items;
+    await this.#unseen.confirm(key, live, cached);
+    if (this.#unseen.pending(key, this.#slices).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+    const slices = cached();
     const wait = this.#pace.wait(key);
     if (wait !== undefined) return { requeueAfter: wait };
     const writes = this.#pace.look(key, () => {

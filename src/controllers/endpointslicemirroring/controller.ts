@@ -7,7 +7,7 @@ import { endpointSlices, endpoints, keyOf, resource, services, splitKey } from "
 import { WorkQueue } from "../../client/workqueue.ts";
 import { labels } from "../endpointslice/endpoints.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { Unseen } from "../framework/seen.ts";
+import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
 import { remove } from "../framework/write.ts";
 import { MIRROR_MANAGER, mirror } from "./core.ts";
 
@@ -18,7 +18,7 @@ const LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader";
 /** @param limit Most addresses taken over from a subset. */
 export function endpointSliceMirroringController(ctx: ControllerContext, workers: number, limit: number): Controller {
   const sink = ctx.events("endpoint-slice-mirroring-controller");
-  const unseen = new Unseen(ctx.clock);
+  const unseen = new UnseenWrites(ctx.clock);
   const allServices = ctx.informers.for(services);
   const allEndpoints = ctx.informers.for(endpoints);
   const mirrored = ctx.informers.for(endpointSlices).addIndex(INDEX, (s) => (mirroredOf(s) ? [mirroredOf(s)!] : []));
@@ -27,10 +27,14 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
     async (key) => {
       const { namespace, name } = splitKey(key);
       const labelSelector = `${labels.serviceName}=${name},${labels.managedBy}=${MIRROR_MANAGER}`;
-      await unseen.confirm(key, () => resource(ctx.transport, endpointSlices, namespace).list({ labelSelector }));
-      const slices = mirrored.lister.byIndex(INDEX, key);
-      const behind = unseen.behind(key, slices);
-      if (behind !== undefined) return { requeueAfter: behind };
+      const cached = () => mirrored.lister.byIndex(INDEX, key);
+      await unseen.confirm(
+        key,
+        async () => (await resource(ctx.transport, endpointSlices, namespace).list({ labelSelector })).items,
+        cached,
+      );
+      if (unseen.pending(key, mirrored).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+      const slices = cached();
       const found = allEndpoints.lister.get(key);
       const wanted = found && isMirrored(found, allServices.lister.get(key));
       const writes = wanted ? mirror({ endpoints: found, slices, limit }) : slices.map((s) => remove(endpointSlices, s));
@@ -62,10 +66,7 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
       wakeOwner(before);
       wakeOwner(after);
     },
-    delete: (slice) => {
-      unseen.gone(mirroredOf(slice) ?? "", slice);
-      wakeOwner(slice);
-    },
+    delete: wakeOwner,
   });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

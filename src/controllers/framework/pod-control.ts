@@ -9,10 +9,9 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, keyOf, pods } from "../../client/resources.ts";
 import { type ControllerContext, confirmAlive, execute, settleClaims } from "./context.ts";
-import { Expectations } from "./expectations.ts";
 import { byController, claim, controllerOf, isControlledBy } from "./owners.ts";
-import { compareVersions, isRefusal } from "./seen.ts";
 import { slowStart } from "./slow-start.ts";
+import { UnseenWrites } from "./unseen-writes.ts";
 import { create, remove } from "./write.ts";
 
 /** Why a try to make or delete pods did not work. */
@@ -40,16 +39,14 @@ export class PodControl<T extends KubeObject> {
   readonly pods: Informer<coreV1.Pod>;
   readonly #ctx: ControllerContext;
   readonly #options: PodControlOptions<T>;
-  readonly #expectations: Expectations;
+  readonly #unseen: UnseenWrites;
   /** How many pods were made last, none of which was refused, and for which generation of the owner. */
   readonly #accepted = new Map<string, { generation: number | undefined; count: number }>();
-  /** Owners for whom something may have been written that nobody confirmed. */
-  readonly #unsure = new Set<string>();
 
   constructor(ctx: ControllerContext, options: PodControlOptions<T>) {
     this.#ctx = ctx;
     this.#options = options;
-    this.#expectations = new Expectations(ctx.clock);
+    this.#unseen = new UnseenWrites(ctx.clock);
     this.owners = ctx.informers.for(options.of).addIndex(byController.name, byController.values);
     this.pods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
     this.owners.on({ delete: (o) => this.forget(keyOf(o)) });
@@ -62,36 +59,16 @@ export class PodControl<T extends KubeObject> {
 
   /** The cache shows all that was done for this owner. */
   async settled(key: string, owner: T): Promise<boolean> {
-    if (this.#unsure.has(key)) await this.#recount(key, owner);
-    return this.#expectations.satisfied(key);
-  }
-
-  /** An answer was lost: the apiserver tells what was made and deleted nevertheless, so that it is not done twice. */
-  async #recount(key: string, owner: T): Promise<void> {
-    const { items, metadata } = await this.#ctx.transport.list<coreV1.Pod>({ ...pods, namespace: owner.metadata.namespace });
-    const version = metadata.resourceVersion ?? "";
-    this.#unsure.delete(key);
-    if (compareVersions(this.pods.resourceVersion, version) >= 0) {
-      this.#expectations.forget(key);
-      return;
-    }
-    const live = new Map(items.filter((pod) => isControlledBy(pod, owner)).map((pod) => [pod.metadata.uid ?? "", pod]));
-    const cached = new Map(this.pods.lister.byIndex(byController.name, byController.of(owner)).map((pod) => [pod.metadata.uid ?? "", pod]));
-    const made = [...live].filter(([uid, pod]) => !cached.has(uid) && !pod.metadata.deletionTimestamp);
-    const gone = [...cached].filter(
-      ([uid, pod]) => !pod.metadata.deletionTimestamp && live.get(uid)?.metadata.deletionTimestamp !== undefined,
-    );
-    const lost = [...cached].filter(([uid, pod]) => !live.has(uid) && compareVersions(pod.metadata.resourceVersion ?? "", version) <= 0);
-    this.#expectations.expect(
-      key,
-      made.length,
-      [...gone, ...lost].map(([uid]) => uid),
-    );
+    const live = async (): Promise<coreV1.Pod[]> => {
+      const { items } = await this.#ctx.transport.list<coreV1.Pod>({ ...pods, namespace: owner.metadata.namespace });
+      return items.filter((pod) => isControlledBy(pod, owner));
+    };
+    await this.#unseen.confirm(key, live, () => this.pods.lister.byIndex(byController.name, byController.of(owner)));
+    return this.#unseen.pending(key, this.pods).length === 0;
   }
 
   forget(key: string): void {
-    this.#expectations.forget(key);
-    this.#unsure.delete(key);
+    this.#unseen.forget(key);
     this.#accepted.delete(key);
   }
 
@@ -109,17 +86,13 @@ export class PodControl<T extends KubeObject> {
       return;
     }
     const key = this.ownerKey(pod);
-    if (key) {
-      this.#expectations.created(key);
-      this.#options.wake(key, pod);
-    } else if (!controllerOf(pod)) this.#wakeAdopters(pod);
+    if (key) this.#options.wake(key, pod);
+    else if (!controllerOf(pod)) this.#wakeAdopters(pod);
   }
 
   #updated(before: coreV1.Pod, after: coreV1.Pod): void {
     const key = this.ownerKey(after);
     const past = this.ownerKey(before);
-    // Graceful deletion shows as an update first; the replacement should not wait for its end.
-    if (key && after.metadata.deletionTimestamp) this.#expectations.deleted(key, after.metadata.uid ?? "");
     if (past && past !== key) this.#options.wake(past, after);
     if (key) this.#options.wake(key, after);
     else if (!controllerOf(after) && !after.metadata.deletionTimestamp) this.#wakeAdopters(after);
@@ -127,9 +100,7 @@ export class PodControl<T extends KubeObject> {
 
   #deleted(pod: coreV1.Pod): void {
     const key = this.ownerKey(pod);
-    if (!key) return;
-    this.#expectations.deleted(key, pod.metadata.uid ?? "");
-    this.#options.wake(key, pod);
+    if (key) this.#options.wake(key, pod);
   }
 
   #wakeAdopters(pod: coreV1.Pod): void {
@@ -152,44 +123,32 @@ export class PodControl<T extends KubeObject> {
   }
 
   /** Makes the pods, in growing batches. */
-  create(key: string, owner: T, wanted: readonly coreV1.Pod[]): Promise<Failed | undefined> {
-    this.#expectations.expectCreations(key, wanted.length);
-    return this.#create(key, owner, wanted);
-  }
-
-  async #create(key: string, owner: T, wanted: readonly coreV1.Pod[]): Promise<Failed | undefined> {
+  async create(key: string, owner: T, wanted: readonly coreV1.Pod[]): Promise<Failed | undefined> {
     const { events } = this.#options;
     const { generation } = owner.metadata;
     const before = this.#accepted.get(key);
     const make = async (i: number) => {
       try {
         const made = await execute(this.#ctx.transport, events, create(pods, wanted[i]!));
+        if (made) this.#unseen.wrote(key, made);
         this.#say(owner, "Normal", "SuccessfulCreate", `Created pod: ${made?.metadata.name}`);
       } catch (error) {
         if (isNamespaceTerminating(error)) return;
-        if (!isRefusal(error)) this.#unsure.add(key);
+        this.#unseen.failed(key, error);
         this.#say(owner, "Warning", "FailedCreate", `Error creating: ${messageOf(error)}`);
         throw error;
       }
     };
     // Pods like these were accepted a moment ago, so there is no need to begin with one.
-    const { successes, error } = await slowStart(wanted.length, make, before?.generation === generation ? before?.count : 1);
+    const { error } = await slowStart(wanted.length, make, before?.generation === generation ? before?.count : 1);
     if (error === undefined && wanted.length > 0) this.#accepted.set(key, { generation, count: wanted.length });
     else if (error !== undefined) this.#accepted.delete(key);
     if (error === undefined) return undefined;
-    this.#expectations.created(key, wanted.length - successes);
     return { reason: "FailedCreate", message: messageOf(error), error };
   }
 
-  remove(key: string, owner: T, victims: readonly coreV1.Pod[]): Promise<Failed | undefined> {
-    this.#expectations.expectDeletions(
-      key,
-      victims.map((p) => p.metadata.uid ?? ""),
-    );
-    return this.#remove(key, owner, victims);
-  }
-
-  async #remove(
+  /** `prepare` is done to each pod before it is deleted. */
+  async remove(
     key: string,
     owner: T,
     victims: readonly coreV1.Pod[],
@@ -197,18 +156,13 @@ export class PodControl<T extends KubeObject> {
   ): Promise<Failed | undefined> {
     const results = await Promise.allSettled(
       victims.map(async (pod) => {
-        try {
-          await prepare?.(pod);
-        } catch (error) {
-          this.#expectations.deleted(key, pod.metadata.uid ?? "");
-          throw error;
-        }
+        await prepare?.(pod);
         try {
           await execute(this.#ctx.transport, this.#options.events, remove(pods, pod));
+          this.#unseen.deleted(key, pod);
           this.#say(owner, "Normal", "SuccessfulDelete", `Deleted pod: ${pod.metadata.name}`);
         } catch (error) {
-          this.#expectations.deleted(key, pod.metadata.uid ?? "");
-          if (!isRefusal(error)) this.#unsure.add(key);
+          this.#unseen.failed(key, error);
           this.#say(owner, "Warning", "FailedDelete", `Error deleting: ${messageOf(error)}`);
           throw error;
         }
@@ -218,7 +172,7 @@ export class PodControl<T extends KubeObject> {
     return failed ? { reason: "FailedDelete", message: messageOf(failed.reason), error: failed.reason } : undefined;
   }
 
-  /** Both in one go, for kinds that replace pods. `prepare` is done to each pod before it is deleted. */
+  /** Both in one go, for kinds that replace pods. */
   async createAndRemove(
     key: string,
     owner: T,
@@ -227,12 +181,7 @@ export class PodControl<T extends KubeObject> {
     prepare?: (pod: coreV1.Pod) => Promise<void>,
   ): Promise<Failed | undefined> {
     if (wanted.length === 0 && victims.length === 0) return undefined;
-    this.#expectations.expect(
-      key,
-      wanted.length,
-      victims.map((p) => p.metadata.uid ?? ""),
-    );
-    const [made, gone] = await Promise.all([this.#create(key, owner, wanted), this.#remove(key, owner, victims, prepare)]);
+    const [made, gone] = await Promise.all([this.create(key, owner, wanted), this.remove(key, owner, victims, prepare)]);
     return made ?? gone;
   }
 

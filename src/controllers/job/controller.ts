@@ -8,10 +8,9 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import { jobs, keyOf, pods } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { LIFETIME as EXPECTATION_LIFETIME } from "../framework/expectations.ts";
-import { OwnWrites } from "../framework/own-writes.ts";
 import { byController, controllerOf } from "../framework/owners.ts";
 import { PodControl } from "../framework/pod-control.ts";
+import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
 import { patch, updateStatus } from "../framework/write.ts";
 import type { Backoff } from "./backoff.ts";
 import { finishedCondition, type JobPlan, reconcileJob } from "./core.ts";
@@ -31,11 +30,12 @@ class JobController implements Controller {
   readonly #queue: WorkQueue;
   /** Pods that no Job will count. */
   readonly #orphans: WorkQueue;
-  readonly #writes = new OwnWrites();
+  readonly #writes: UnseenWrites;
   readonly #backoffs = new Map<string, Backoff>();
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
+    this.#writes = new UnseenWrites(ctx.clock);
     this.#events = ctx.events("job-controller");
     this.#queue = new WorkQueue("job", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     this.#orphans = new WorkQueue("job_orphan_pod", (key) => this.#free(key), queueOptions(ctx, 1));
@@ -111,7 +111,7 @@ class JobController implements Controller {
     }
     const settled = await this.#control.settled(key, job);
     const owned = (await this.#control.claim(job)).map((pod) => this.#writes.latest(key, pod));
-    if (!settled) return { requeueAfter: EXPECTATION_LIFETIME };
+    if (!settled) return { requeueAfter: RECHECK_INTERVAL };
     const backoff = this.#backoffs.get(key);
     const plan = reconcileJob({ job, pods: owned, now: this.#ctx.clock.now(), ...(backoff ? { backoff } : {}) });
     const withdrawn = new Set(plan.withdraw);

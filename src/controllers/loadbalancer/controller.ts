@@ -6,6 +6,7 @@ import { isAlreadyExists } from "../../api/status.ts";
 import { ipAddresses, keyOf, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import { UnseenWrites } from "../framework/unseen-writes.ts";
 import { create, event, patch, remove } from "../framework/write.ts";
 import { plan } from "./core.ts";
 
@@ -42,24 +43,17 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string): 
     return holder ? [holder] : [];
   });
 
-  /** Who has what was taken a moment ago, until the cache has seen it. */
-  const unseen = new Map<string, string>();
-  const hold = async (key: string, ip: string) => {
-    unseen.set(ip, key);
-    try {
-      await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip)));
-    } catch (error) {
-      unseen.delete(ip);
-      throw error;
-    }
-  };
+  const unseen = new UnseenWrites(ctx.clock);
+  const hold = async (key: string, ip: string) =>
+    unseen.wrote(INDEX, (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!);
 
   const reconcile = async (key: string): Promise<void> => {
     const service = all.lister.get(key);
     const held = addresses.lister.byIndex(INDEX, key);
-    const fresh = [...unseen].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
-    const isTaken = (ip: string) => unseen.has(ip) || addresses.lister.get(ip) !== undefined;
-    const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...fresh], isTaken, networks });
+    const fresh = new Map(unseen.pending(INDEX, addresses).map((a) => [a.metadata.name!, holderOf(a as networking.IPAddress)]));
+    const own = [...fresh].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
+    const isTaken = (ip: string) => fresh.has(ip) || addresses.lister.get(ip) !== undefined;
+    const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...own], isTaken, networks });
     for (const ip of next.take) await hold(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
@@ -100,12 +94,10 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string): 
   addresses.on({
     // Its Service may have gone while nobody looked.
     add: (a) => {
-      unseen.delete(a.metadata.name!);
       const holder = holderOf(a);
       if (holder) queue.add(holder);
     },
     delete: (a) => {
-      unseen.delete(a.metadata.name!);
       const holder = holderOf(a);
       if (holder) queue.add(holder);
       for (const key of waiting) queue.add(key);

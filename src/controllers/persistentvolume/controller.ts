@@ -8,7 +8,7 @@ import { isNotFound } from "../../api/status.ts";
 import { keyOf, persistentVolumeClaims, persistentVolumes, pods, storageClasses } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { OwnWrites } from "../framework/own-writes.ts";
+import { UnseenWrites } from "../framework/unseen-writes.ts";
 import { remove, type Write } from "../framework/write.ts";
 import { reconcileClaim } from "./claim.ts";
 import { folderOf, reconcileVolume } from "./volume.ts";
@@ -32,7 +32,7 @@ export function persistentVolumeBinder(ctx: ControllerContext): Controller {
   );
 
   // Else the next claim would want the volume that this one has just been given.
-  const own = new OwnWrites();
+  const own = new UnseenWrites(ctx.clock);
   const latest = <T extends KubeObject>(cached: T): T => own.latest(cached.metadata.uid!, cached);
   const carryOut = async (key: string, writes: readonly Write[]) => {
     for (const write of writes) {

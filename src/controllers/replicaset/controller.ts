@@ -8,11 +8,11 @@ import type { EventSink } from "../../client/events.ts";
 import { type Collection, keyOf, replicaSets, replicationControllers } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { LIFETIME as EXPECTATION_LIFETIME } from "../framework/expectations.ts";
 import { byController, controllerOf } from "../framework/owners.ts";
 import { Pace } from "../framework/pace.ts";
 import { type Failed, PodControl } from "../framework/pod-control.ts";
 import { podFromTemplate } from "../framework/pods.ts";
+import { RECHECK_INTERVAL } from "../framework/unseen-writes.ts";
 import { updateStatus } from "../framework/write.ts";
 import { manage, nextLook, nextStatus, type ReplicaSpec, type ReplicaStatus } from "./core.ts";
 
@@ -109,7 +109,7 @@ class ReplicaController<T extends KubeObject> implements Controller {
     const settled = await this.#control.settled(key, owner);
     const owned = await this.#pace.look(key, () => this.#control.claim(owner));
     // What the cache does not show yet would be missing in the status, too, by which others go.
-    if (!settled) return { requeueAfter: EXPECTATION_LIFETIME };
+    if (!settled) return { requeueAfter: RECHECK_INTERVAL };
     const failed = await this.#manage(key, owner, spec, owned);
     const now = this.#ctx.clock.now();
     const status = nextStatus(spec, owner.metadata.generation, this.#flavor.status(owner), owned, failed, now);

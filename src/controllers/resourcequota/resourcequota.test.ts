@@ -2,8 +2,8 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { fromMilli, toMilli } from "../../api/quantity.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 import { seeded } from "../../testing/seed.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";

@@ -1,0 +1,106 @@
+// What a controller has written and its cache does not show yet, so that it does
+// nothing twice. Takes the place of upstream's ControllerExpectations and
+// EndpointSliceTracker.
+import type { KubeObject } from "../../api/object.ts";
+import { StatusError } from "../../api/status.ts";
+import type { Clock } from "../../client/clock.ts";
+import { keyOf } from "../../client/resources.ts";
+
+/** Milliseconds after which a waiting controller checks again: a relist can skip the event that would wake it. */
+export const RECHECK_INTERVAL = 10_000;
+/** Milliseconds after which a write is forgotten. Only a cache whose resource version went back needs this. */
+const WRITE_LIFETIME = 300_000;
+
+/** Orders resource versions, which are decimal numbers (KEP-5504). */
+export function compareVersions(a: string, b: string): number {
+  return a.length - b.length || (a < b ? -1 : a > b ? 1 : 0);
+}
+
+const versionOf = (object: KubeObject): string => object.metadata.resourceVersion ?? "";
+const uidOf = (object: KubeObject): string => object.metadata.uid ?? "";
+
+/** An informer without a selector. */
+export interface Cache {
+  readonly resourceVersion: string;
+  readonly lister: { get(key: string): KubeObject | undefined };
+}
+
+interface Write {
+  object: KubeObject;
+  deleted: boolean;
+  since: number;
+}
+
+function shows(cache: Cache, { object, deleted }: Write): boolean {
+  if (!deleted) return compareVersions(cache.resourceVersion, versionOf(object)) >= 0;
+  const cached = cache.lister.get(keyOf(object))?.metadata;
+  return cached?.uid !== object.metadata.uid || cached?.deletionTimestamp !== undefined;
+}
+
+/** Writes are kept by group, usually the key that the controller was working on. */
+export class UnseenWrites {
+  readonly #clock: Clock;
+  readonly #groups = new Map<string, Map<string, Write>>();
+  /** Groups with a request that may have been carried out although it failed. */
+  readonly #unsure = new Set<string>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** @param object as the API server returned it */
+  wrote(group: string, object: KubeObject): void {
+    this.#add(group, object, false);
+  }
+
+  deleted(group: string, object: KubeObject): void {
+    this.#add(group, object, true);
+  }
+
+  #add(group: string, object: KubeObject, deleted: boolean): void {
+    const writes = this.#groups.get(group) ?? new Map<string, Write>();
+    this.#groups.set(group, writes.set(uidOf(object), { object, deleted, since: this.#clock.elapsed() }));
+  }
+
+  /** Only a refusal is known to have changed nothing: after any other error, the response may have been lost. */
+  failed(group: string, error: unknown): void {
+    if (!(error instanceof StatusError && error.code < 500)) this.#unsure.add(group);
+  }
+
+  /** After such an error, asks the API server for the group's objects, and counts every difference from the cache as a write. */
+  async confirm(group: string, live: () => Promise<readonly KubeObject[]>, cached: () => readonly KubeObject[]): Promise<void> {
+    if (!this.#unsure.has(group)) return;
+    const before = cached();
+    const objects = await live();
+    this.#unsure.delete(group);
+    for (const object of objects) this.wrote(group, object);
+    const present = new Set(objects.map(uidOf));
+    for (const object of before) if (!present.has(uidOf(object))) this.deleted(group, object);
+  }
+
+  /** The written or deleted objects that the cache does not show yet. If there are none, whatever is read from it afterwards can be trusted. */
+  pending(group: string, cache: Cache): KubeObject[] {
+    const writes = this.#groups.get(group);
+    if (!writes) return [];
+    const expired = this.#clock.elapsed() - WRITE_LIFETIME;
+    for (const [uid, write] of writes) if (write.since < expired || shows(cache, write)) writes.delete(uid);
+    if (writes.size === 0) this.#groups.delete(group);
+    return Array.from(writes.values(), (write) => write.object);
+  }
+
+  /** For a controller that need not wait: the newer of the cached object and what it wrote to it. */
+  latest<T extends KubeObject>(group: string, cached: T): T {
+    const writes = this.#groups.get(group);
+    const written = writes?.get(uidOf(cached))?.object;
+    if (!written) return cached;
+    if (compareVersions(versionOf(written), versionOf(cached)) > 0) return written as T;
+    writes!.delete(uidOf(cached));
+    if (writes!.size === 0) this.#groups.delete(group);
+    return cached;
+  }
+
+  forget(group: string): void {
+    this.#unsure.delete(group);
+    this.#groups.delete(group);
+  }
+}
