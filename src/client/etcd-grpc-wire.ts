@@ -1,7 +1,7 @@
 // The messages of every write and every change as bytes, without protobuf-es:
 // transactions as an apiserver sends them, their answers, and events. What holds
 // anything else is left to protobuf-es.
-import { Cursor } from "../rpc/model/cursor.ts";
+import { leaveFastPath, type Reader, readCommon } from "../api/codec/wire.ts";
 import type { Compare, KeyValue, Op, OpResult, TxnResult, WatchEvent } from "./etcd.ts";
 
 /** Field numbers are those of rpc.proto and kv.proto, with the wire type in the last three bits. */
@@ -95,77 +95,55 @@ function operation(out: Backwards, field: number, op: Op): void {
   out.message(field, end);
 }
 
-const cursor = new Cursor();
-
-/** The revision that an answer's header tells. */
-function header(c: Cursor, end: number): number {
+/** The revision in a response's header. */
+function readHeader(r: Reader): number {
   let revision = 0;
-  while (c.at < end && !c.odd) {
-    const t = c.number(end);
-    if (t === tag(3, VARINT)) revision = c.number(end);
-    else if (t === tag(1, VARINT) || t === tag(2, VARINT) || t === tag(4, VARINT)) c.skip(end);
-    else c.give();
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 3) revision = r.uint();
+    else r.skip();
   }
   return revision;
 }
 
-function keyValue(c: Cursor, end: number): KeyValue {
+const nothing = new Uint8Array(0);
+
+function readKeyValue(r: Reader): KeyValue {
   const kv: KeyValue = { key: nothing, value: nothing, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
-  while (c.at < end && !c.odd) {
-    const t = c.number(end);
-    if (t === tag(1, BYTES)) kv.key = data(c, end);
-    else if (t === tag(2, VARINT)) kv.createRevision = c.number(end);
-    else if (t === tag(3, VARINT)) kv.modRevision = c.number(end);
-    else if (t === tag(4, VARINT)) kv.version = c.number(end);
-    else if (t === tag(5, BYTES)) kv.value = data(c, end);
-    else if (t === tag(6, VARINT)) kv.lease = c.id(end);
-    else c.give();
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) kv.key = r.bytes();
+    else if (field === 2) kv.createRevision = r.uint();
+    else if (field === 3) kv.modRevision = r.uint();
+    else if (field === 4) kv.version = r.uint();
+    else if (field === 5) kv.value = r.bytes();
+    else if (field === 6) kv.lease = r.int64();
+    else leaveFastPath();
   }
   return kv;
 }
 
-const nothing = new Uint8Array(0);
+/** The answer to a transaction that only puts; undefined for others. */
+export const decodeTxn = (bytes: Uint8Array): TxnResult | undefined => readCommon(bytes, 0, readTxn);
 
-function data(c: Cursor, end: number): Uint8Array {
-  const to = c.length(end);
-  const found = c.bytes.subarray(c.at, to);
-  c.at = to;
-  return found;
-}
-
-/** The answer to a transaction that only puts, deletes and counts; undefined for others. */
-export function decodeTxn(bytes: Uint8Array): TxnResult | undefined {
-  const c = cursor;
-  c.open(bytes, 0);
-  const end = bytes.length;
+function readTxn(r: Reader): TxnResult {
   const result: TxnResult = { revision: 0, succeeded: false, results: [] };
-  while (c.at < end && !c.odd) {
-    const t = c.number(end);
-    if (t === tag(1, BYTES)) result.revision = header(c, c.length(end));
-    else if (t === tag(2, VARINT)) result.succeeded = c.flag(end);
-    else if (t === tag(3, BYTES)) {
-      const to = c.length(end);
-      const answered = opResult(c, to);
-      if (answered) result.results.push(answered);
-    } else c.give();
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) result.revision = readHeader(r.nested());
+    else if (field === 2) result.succeeded = r.bool();
+    else if (field === 3) result.results.push(readPutResult(r.nested()));
+    else leaveFastPath();
   }
-  return c.odd ? undefined : result;
+  return result;
 }
 
-function opResult(c: Cursor, end: number): OpResult | undefined {
-  const t = c.number(end);
-  const to = c.length(end);
-  // Of others than puts there is more to tell.
-  if (t !== tag(2, BYTES) || to !== end) {
-    c.give();
-    return undefined;
-  }
+function readPutResult(op: Reader): OpResult {
+  if (op.next() !== 2) leaveFastPath();
+  const r = op.nested();
+  if (!op.done) leaveFastPath();
   let prevKv: KeyValue | undefined;
-  while (c.at < to && !c.odd) {
-    const part = c.number(to);
-    if (part === tag(1, BYTES)) header(c, c.length(to));
-    else if (part === tag(2, BYTES)) prevKv = keyValue(c, c.length(to));
-    else c.give();
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) r.skip();
+    else if (field === 2) prevKv = readKeyValue(r.nested());
+    else leaveFastPath();
   }
   return prevKv ? { type: "put", prevKv } : { type: "put" };
 }
@@ -179,33 +157,31 @@ export interface WatchEvents {
 }
 
 /** What a watch tells of changes; undefined where an answer tells of something else. */
-export function decodeEvents(bytes: Uint8Array): WatchEvents | undefined {
-  const c = cursor;
-  c.open(bytes, 0);
-  const end = bytes.length;
+export const decodeEvents = (bytes: Uint8Array): WatchEvents | undefined => readCommon(bytes, 0, readEvents);
+
+function readEvents(r: Reader): WatchEvents | undefined {
   const found = { watchId: 0, revision: 0, fragment: false, events: [] as WatchEvent[] };
-  while (c.at < end && !c.odd) {
-    const t = c.number(end);
-    if (t === tag(1, BYTES)) found.revision = header(c, c.length(end));
-    else if (t === tag(2, VARINT)) found.watchId = c.number(end);
-    else if (t === tag(7, VARINT)) found.fragment = c.flag(end);
-    else if (t === tag(11, BYTES)) found.events.push(event(c, c.length(end)));
-    else c.give();
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) found.revision = readHeader(r.nested());
+    else if (field === 2) found.watchId = r.uint();
+    else if (field === 7) found.fragment = r.bool();
+    else if (field === 11) found.events.push(readEvent(r.nested()));
+    else return undefined;
   }
-  return c.odd || found.events.length === 0 ? undefined : found;
+  return found.events.length === 0 ? undefined : found;
 }
 
-function event(c: Cursor, end: number): WatchEvent {
+const eventTypes = ["put", "delete"] as const;
+
+function readEvent(r: Reader): WatchEvent {
   let type: WatchEvent["type"] = "put";
   let kv: KeyValue | undefined;
   let prevKv: KeyValue | undefined;
-  while (c.at < end && !c.odd) {
-    const t = c.number(end);
-    if (t === tag(1, VARINT)) type = c.flag(end) ? "delete" : "put";
-    else if (t === tag(2, BYTES)) kv = keyValue(c, c.length(end));
-    else if (t === tag(3, BYTES)) prevKv = keyValue(c, c.length(end));
-    else c.give();
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) type = eventTypes[r.uint()] ?? leaveFastPath();
+    else if (field === 2) kv = readKeyValue(r.nested());
+    else if (field === 3) prevKv = readKeyValue(r.nested());
+    else leaveFastPath();
   }
-  if (!kv) c.give();
-  return { type, kv: kv!, ...(prevKv && { prevKv }) };
+  return { type, kv: kv ?? leaveFastPath(), ...(prevKv && { prevKv }) };
 }

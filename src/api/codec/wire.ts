@@ -168,16 +168,20 @@ function sharedString(text: string, hash: number): string {
   return text;
 }
 
-/** Reads forwards. Throws a WireError where the bytes end early. */
+/** Reads the fields of one message. Throws a WireError where the bytes end early or are not what was asked for. */
 export class Reader {
-  readonly #buffer: Buffer;
+  /** All bytes, also those outside this message. */
+  readonly source: Uint8Array;
+  #asBuffer: Buffer | undefined;
   #at: number;
   readonly #end: number;
+  /** Of the field that next() found. */
+  #wire: number | undefined;
   /** Messages that are the same may be one value: nobody changes what is read. */
   readonly shares: boolean;
 
   constructor(bytes: Uint8Array, start = 0, end = bytes.length, shares = false) {
-    this.#buffer = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.source = bytes;
     this.#at = start;
     this.#end = end;
     this.shares = shares;
@@ -187,6 +191,31 @@ export class Reader {
     return this.#at >= this.#end;
   }
 
+  /** The offset in `source` of what is read next. */
+  get position(): number {
+    return this.#at;
+  }
+
+  /** The number of the next field, 0 at the end. The value that is read next must have that field's wire type. */
+  next(): number {
+    if (this.done) return 0;
+    const tag = this.#varint();
+    if (tag < 8 || tag > 0xffff_ffff) throw new WireError(`proto: illegal tag ${tag}`);
+    this.#wire = tag & 7;
+    return tag >>> 3;
+  }
+
+  /** Made when it is needed: most messages of the store have no string. */
+  get #buffer(): Buffer {
+    const { source } = this;
+    this.#asBuffer ??= Buffer.isBuffer(source) ? source : Buffer.from(source.buffer, source.byteOffset, source.byteLength);
+    return this.#asBuffer;
+  }
+
+  #expect(wire: Wire): void {
+    if (this.#wire !== undefined && this.#wire !== wire) throw new WireError(`proto: wrong wireType = ${this.#wire}`);
+  }
+
   #take(size: number): number {
     const at = this.#at;
     if (size < 0 || at + size > this.#end) throw new WireError("unexpected EOF");
@@ -194,38 +223,73 @@ export class Reader {
     return at;
   }
 
-  varint(): number {
+  #varint(): number {
+    const start = this.#at;
     let value = 0;
-    let factor = 1;
-    for (let i = 0; i < 10; i++) {
-      const byte = this.#buffer[this.#take(1)]!;
-      // Beyond 49 bits only a negative number, or one that is no safe integer, has more.
-      if (i === 7) return this.#long(value, byte);
+    for (let factor = 1; factor < 2 ** 49; factor *= 128) {
+      const byte = this.source[this.#take(1)]!;
       value += (byte & 127) * factor;
       if (byte < 128) return value;
-      factor *= 128;
+    }
+    // Beyond 49 bits only a negative number, or one that may be no safe integer, has more.
+    this.#at = start;
+    return Number(this.#int64());
+  }
+
+  #int64(): bigint {
+    let low = 0;
+    let high = 0;
+    for (let shift = 0; shift < 70; shift += 7) {
+      const byte = this.source[this.#take(1)]!;
+      const part = byte & 127;
+      if (shift < 32) low |= part << shift;
+      if (shift >= 28) high |= shift === 28 ? part >> 4 : part << (shift - 32);
+      if (byte < 128) return high === 0 ? BigInt(low >>> 0) : (BigInt(high) << 32n) | BigInt(low >>> 0);
     }
     throw new WireError("proto: integer overflow");
   }
 
-  #long(low: number, first: number): number {
-    let value = BigInt(low);
-    let byte = first;
-    for (let shift = 49n; ; shift += 7n) {
-      value |= BigInt(byte & 127) << shift;
-      if (byte < 128) return Number(BigInt.asIntN(64, value));
-      if (shift >= 63n) throw new WireError("proto: integer overflow");
-      byte = this.#buffer[this.#take(1)]!;
-    }
+  /** A signed number, rounded beyond 2^53. */
+  varint(): number {
+    this.#expect(Wire.Varint);
+    return this.#varint();
+  }
+
+  /** A safe integer that is not negative. */
+  uint(): number {
+    const value = this.varint();
+    if (value < 0 || value > Number.MAX_SAFE_INTEGER) throw new WireError("proto: integer out of range");
+    return value;
+  }
+
+  bool(): boolean {
+    return this.varint() !== 0;
+  }
+
+  int64(): bigint {
+    this.#expect(Wire.Varint);
+    return this.#int64();
+  }
+
+  fixed64(): bigint {
+    this.#expect(Wire.Fixed64);
+    return this.#buffer.readBigUInt64LE(this.#take(8));
   }
 
   double(): number {
+    this.#expect(Wire.Fixed64);
     return this.#buffer.readDoubleLE(this.#take(8));
   }
 
+  /** Passes over a length-delimited value. Returns its offset in `source`; it ends at `position`. */
+  delimited(): number {
+    this.#expect(Wire.Bytes);
+    return this.#take(this.#varint());
+  }
+
   string(): string {
-    const size = this.varint();
-    const at = this.#take(size);
+    const at = this.delimited();
+    const size = this.#at - at;
     const buffer = this.#buffer;
     if (size >= 256) return utf8.decode(buffer.subarray(at, at + size));
     const text = buffer.toString("utf8", at, at + size);
@@ -234,16 +298,19 @@ export class Reader {
     return sharedString(text, size * 523 + first * 31 + middle * 131 + last * 1031);
   }
 
+  /** A view, which keeps all of `source` in memory. */
   bytes(): Uint8Array {
-    const size = this.varint();
-    const at = this.#take(size);
-    return this.#buffer.subarray(at, at + size);
+    return this.source.subarray(this.delimited(), this.#at);
+  }
+
+  copy(): Uint8Array {
+    const at = this.delimited();
+    // A Buffer's own slice() returns a view.
+    return Buffer.isBuffer(this.source) ? new Uint8Array(this.source.subarray(at, this.#at)) : this.source.slice(at, this.#at);
   }
 
   base64(): string {
-    const size = this.varint();
-    const at = this.#take(size);
-    return this.#buffer.toString("base64", at, at + size);
+    return this.#buffer.toString("base64", this.delimited(), this.#at);
   }
 
   /** All that is left, a character a byte; undefined where it is nothing, or more than `most` bytes. */
@@ -254,17 +321,41 @@ export class Reader {
 
   /** A reader over the message that stands here. */
   nested(): Reader {
-    const size = this.varint();
-    const at = this.#take(size);
-    return new Reader(this.#buffer, at, at + size, this.shares);
+    const reader = new Reader(this.source, this.delimited(), this.#at, this.shares);
+    reader.#asBuffer = this.#asBuffer;
+    return reader;
+  }
+
+  /** Adds the elements of a repeated field, packed or not. */
+  addFixed64(to: bigint[]): void {
+    if (this.#wire === Wire.Fixed64) to.push(this.fixed64());
+    else for (const packed = this.nested(); !packed.done; ) to.push(packed.fixed64());
   }
 
   /** Passes over a value of an unknown field. */
-  skip(wire: number): void {
-    if (wire === Wire.Varint) this.varint();
+  skip(wire = this.#wire): void {
+    if (wire === Wire.Varint) this.#varint();
     else if (wire === Wire.Fixed64) this.#take(8);
-    else if (wire === Wire.Bytes) this.#take(this.varint());
+    else if (wire === Wire.Bytes) this.#take(this.#varint());
     else if (wire === Wire.Fixed32) this.#take(4);
     else throw new WireError(`proto: illegal wireType ${wire}`);
+  }
+}
+
+/** Made once: leaving a fast path is no fault, and a stack trace would cost more than the slow path. */
+const uncommon = new WireError("an uncommon message");
+
+/** Ends the `read` of {@link readCommon}. */
+export function leaveFastPath(): never {
+  throw uncommon;
+}
+
+/** For a decoder of a message's common forms. Undefined for other and malformed bytes, which are left to protobuf-es. */
+export function readCommon<T>(bytes: Uint8Array, start: number, read: (reader: Reader) => T): T | undefined {
+  try {
+    return read(new Reader(bytes, start));
+  } catch (error) {
+    if (error instanceof WireError) return undefined;
+    throw error;
   }
 }

@@ -4,7 +4,6 @@
 const VARINT = 0;
 const FIXED64 = 1;
 const BYTES = 2;
-const FIXED32 = 5;
 
 /** Bytes that a number takes. */
 export function varintBytes(n: number): number {
@@ -115,118 +114,5 @@ export class Writer {
   #resize(length: number): void {
     this.#bytes = new Uint8Array(length);
     this.#view = new DataView(this.#bytes.buffer);
-  }
-}
-
-/** Reads the fields of one message; those that are not asked for are passed over. */
-export class Reader {
-  readonly #bytes: Uint8Array;
-  #at: number;
-  readonly #end: number;
-  #wire = 0;
-
-  constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
-    this.#bytes = bytes;
-    this.#at = start;
-    this.#end = end;
-  }
-
-  /** The number of the next field, 0 at the end. */
-  next(): number {
-    if (this.#at >= this.#end) return 0;
-    const tag = this.#varint();
-    this.#wire = tag & 7;
-    return Math.floor(tag / 8);
-  }
-
-  uint(): number {
-    this.#expect(VARINT);
-    return this.#varint();
-  }
-
-  bool(): boolean {
-    return this.uint() !== 0;
-  }
-
-  fixed64(): bigint {
-    this.#expect(FIXED64);
-    return this.#view.getBigUint64(this.#take(8), true);
-  }
-
-  double(): number {
-    this.#expect(FIXED64);
-    return this.#view.getFloat64(this.#take(8), true);
-  }
-
-  /** A view of the bytes read, not a copy. */
-  bytes(): Uint8Array {
-    const [start, end] = this.#range();
-    return this.#bytes.subarray(start, end);
-  }
-
-  /** A copy, which does not keep the message. */
-  copy(): Uint8Array {
-    const [start, end] = this.#range();
-    return this.#bytes.slice(start, end);
-  }
-
-  message(): Reader {
-    const [start, end] = this.#range();
-    return new Reader(this.#bytes, start, end);
-  }
-
-  /** Elements of a list, packed or not. */
-  addFixed64(to: bigint[]): void {
-    if (this.#wire === FIXED64) {
-      to.push(this.fixed64());
-      return;
-    }
-    const [start, end] = this.#range();
-    if ((end - start) % 8 !== 0) throw new RangeError("a list of fixed64 has a length that is no multiple of 8");
-    const view = this.#view;
-    for (let at = start; at < end; at += 8) to.push(view.getBigUint64(at, true));
-  }
-
-  skip(): void {
-    if (this.#wire === VARINT) this.#varint();
-    else if (this.#wire === FIXED64) this.#take(8);
-    else if (this.#wire === FIXED32) this.#take(4);
-    else this.#range();
-  }
-
-  #range(): [number, number] {
-    this.#expect(BYTES);
-    const length = this.#varint();
-    const start = this.#take(length);
-    return [start, start + length];
-  }
-
-  /** Made when it is needed: most messages are entries, which need none. */
-  get #view(): DataView {
-    return new DataView(this.#bytes.buffer, this.#bytes.byteOffset, this.#bytes.byteLength);
-  }
-
-  #take(n: number): number {
-    const start = this.#at;
-    if (start + n > this.#end) throw new RangeError("a message ends early");
-    this.#at += n;
-    return start;
-  }
-
-  #varint(): number {
-    const first = this.#bytes[this.#take(1)]!;
-    if (first < 0x80) return first;
-    let n = first & 0x7f;
-    for (let scale = 0x80; ; scale *= 0x80) {
-      const b = this.#bytes[this.#take(1)]!;
-      n += (b & 0x7f) * scale;
-      if (b < 0x80) break;
-    }
-    if (!Number.isSafeInteger(n)) throw new RangeError("a number of a message is too large");
-    return n;
-  }
-
-  #expect(wire: number): void {
-    if (this.#wire !== wire) throw new RangeError(`a field has wire type ${this.#wire}, not ${wire}`);
   }
 }

@@ -2,6 +2,7 @@
 import { expect, test } from "bun:test";
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
+import { WireError } from "../../api/codec/wire.ts";
 import { MessageBatchSchema, type MessageSchema } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import { rounds } from "../../testing/seed.ts";
 import type { Configuration, Entry } from "./entry.ts";
@@ -132,7 +133,7 @@ test("bytes that are cut or flipped are refused or read as something else, never
         try {
           decodeMessages(broken);
         } catch (error) {
-          expect(error).toBeInstanceOf(RangeError);
+          expect(error).toBeInstanceOf(WireError);
         }
       }
     }),

@@ -2,9 +2,10 @@
 // proto/kubun/store/raft.proto. What comes in is checked here, once: the core
 // trusts its peers' messages to be well-formed.
 
+import { Reader, WireError } from "../../api/codec/wire.ts";
 import { type Configuration, type Entry, EntryType, type Refusal, type SnapshotMeta } from "./entry.ts";
 import type { Message } from "./messages.ts";
-import { Reader, varintBytes, Writer } from "./protobuf.ts";
+import { varintBytes, Writer } from "./protobuf.ts";
 
 const writer = new Writer();
 
@@ -19,7 +20,7 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
  * for a view would keep the whole batch in memory. Kinds that this version
  * doesn't know are left out.
  *
- * @throws RangeError on bytes that are no such message
+ * @throws WireError on bytes that are no such message
  */
 export function decodeMessages(bytes: Uint8Array): Message[] {
   const messages: Message[] = [];
@@ -27,7 +28,7 @@ export function decodeMessages(bytes: Uint8Array): Message[] {
   for (let field = r.next(); field !== 0; field = r.next()) {
     if (field !== 1) r.skip();
     else {
-      const m = readMessage(r.message());
+      const m = readMessage(r.nested());
       if (m) messages.push(m);
     }
   }
@@ -40,7 +41,7 @@ export function encodeMeta(meta: SnapshotMeta): Uint8Array {
   return writer.take();
 }
 
-/** Throws RangeError on bytes that are none. */
+/** Throws WireError on bytes that are none. */
 export function decodeMeta(bytes: Uint8Array): SnapshotMeta {
   return readMeta(new Reader(bytes));
 }
@@ -174,7 +175,7 @@ function readMessage(r: Reader): Message | undefined {
     else if (field === 3) term = r.uint();
     else {
       kind = field;
-      body = r.message();
+      body = r.nested();
     }
   }
   return body && readBody(kind, body, { from, to, term });
@@ -251,12 +252,12 @@ function readAppend(r: Reader, head: Head): Message {
   const entries: Entry[] = [];
   for (let field = r.next(); field !== 0; field = r.next()) {
     if (field < 4) numbers[field] = r.uint();
-    else if (field === 4) entries.push(readEntry(r.message()));
+    else if (field === 4) entries.push(readEntry(r.nested()));
     else r.skip();
   }
   const [, prevIndex, prevTerm, commit] = numbers as [number, number, number, number];
   for (const [i, e] of entries.entries()) {
-    if (e.index !== prevIndex + 1 + i) throw new RangeError(`an append after ${prevIndex} has entry ${e.index} at place ${i}`);
+    if (e.index !== prevIndex + 1 + i) throw new WireError(`an append after ${prevIndex} has entry ${e.index} at place ${i}`);
   }
   return { type: "append", ...head, prevIndex, prevTerm, commit, entries };
 }
@@ -280,7 +281,7 @@ const noData = new Uint8Array(0);
 
 function entryType(n: number): EntryType {
   if (n !== EntryType.normal && n !== EntryType.confChange && n !== EntryType.empty)
-    throw new RangeError(`an entry has an unknown type ${n}`);
+    throw new WireError(`an entry has an unknown type ${n}`);
   return n;
 }
 
@@ -320,7 +321,7 @@ function readPropose(r: Reader, head: Head): Message {
     else if (field === 3) context = r.uint();
     else r.skip();
   }
-  if (kind !== EntryType.normal && kind !== EntryType.confChange) throw new RangeError(`a proposal has an unknown type ${kind}`);
+  if (kind !== EntryType.normal && kind !== EntryType.confChange) throw new WireError(`a proposal has an unknown type ${kind}`);
   return { type: "propose", ...head, kind, datas, context };
 }
 
@@ -331,7 +332,7 @@ function readMeta(r: Reader): SnapshotMeta {
   for (let field = r.next(); field !== 0; field = r.next()) {
     if (field === 1) index = r.uint();
     else if (field === 2) term = r.uint();
-    else if (field === 3) configuration = readConfiguration(r.message());
+    else if (field === 3) configuration = readConfiguration(r.nested());
     else r.skip();
   }
   return { index, term, configuration };

@@ -2,42 +2,37 @@
 // objects in between: as every client writes them. What is not, protobuf-es
 // reads (server/messages.ts), so that it has one meaning and one error.
 
-import { Cursor } from "../../rpc/model/cursor.ts";
+import { leaveFastPath, type Reader, readCommon } from "../../api/codec/wire.ts";
 import { keyTextAt } from "../mvcc/key.ts";
 import { type Compare, type Op, PutInPlace, type RangeRequest, type TxnRequest } from "../mvcc/types.ts";
 
-const cursor = new Cursor();
+type RangeOp = { type: "range" } & RangeRequest;
+type DeleteOp = Extract<Op, { type: "delete" }>;
+
 const nothing: readonly never[] = [];
+const noKey: Uint8Array = new Uint8Array(0);
 
 /** A put, if its request is as clients write it: the key first. The request's bytes are kept. */
-export function readPutRequest(bytes: Uint8Array, at = 0): PutInPlace | undefined {
-  if (bytes[at] !== 0x0a) return undefined;
-  cursor.open(bytes, at);
-  const put = putAt(bytes.length);
-  return cursor.odd ? undefined : put;
-}
+export const readPutRequest = (bytes: Uint8Array, at = 0): PutInPlace | undefined =>
+  bytes[at] === 0x0a ? readCommon(bytes, at, readPut) : undefined;
 
-export function readRangeRequest(bytes: Uint8Array): ({ type: "range" } & RangeRequest) | undefined {
-  cursor.open(bytes, 0);
-  const range = rangeAt(bytes.length);
-  return cursor.odd ? undefined : range;
-}
+export const readRangeRequest = (bytes: Uint8Array): RangeOp | undefined => readCommon(bytes, 0, readRange);
 
-export function readDeleteRequest(bytes: Uint8Array): Extract<Op, { type: "delete" }> | undefined {
-  cursor.open(bytes, 0);
-  const op = deleteAt(bytes.length);
-  return cursor.odd ? undefined : op;
-}
+export const readDeleteRequest = (bytes: Uint8Array): DeleteOp | undefined => readCommon(bytes, 0, readDelete);
 
 /** A transaction that starts at `at`. The request's bytes may be kept. */
-export function readTxnRequest(bytes: Uint8Array, at = 0): TxnRequest | undefined {
-  cursor.open(bytes, at);
-  const txn = txnAt(bytes.length);
-  return cursor.odd ? undefined : txn;
+export const readTxnRequest = (bytes: Uint8Array, at = 0): TxnRequest | undefined => readCommon(bytes, at, readTxn);
+
+/** What is read here goes into the log as it is, so it must stay within what earlier releases read there. */
+function readNumber(r: Reader, limit = 2 ** 49): number {
+  const value = r.uint();
+  return value < limit ? value : leaveFastPath();
 }
 
-function putAt(end: number): PutInPlace {
-  const c = cursor;
+const readFlag = (r: Reader): boolean => readNumber(r, 2) === 1;
+
+function readPut(r: Reader): PutInPlace {
+  const { source } = r;
   let text = "";
   let valueAt = 0;
   let valueEnd = 0;
@@ -45,203 +40,110 @@ function putAt(end: number): PutInPlace {
   let prevKv = false;
   let ignoreValue = false;
   let ignoreLease = false;
-  while (c.at < end && !c.odd) {
-    switch (c.number(end)) {
-      case 0x0a: {
-        const to = c.length(end);
-        text = keyTextAt(c.bytes, c.at, to);
-        c.at = to;
-        break;
-      }
-      case 0x12:
-        valueEnd = c.length(end);
-        valueAt = c.at;
-        c.at = valueEnd;
-        break;
-      case 0x18:
-        lease = c.id(end);
-        break;
-      case 0x20:
-        prevKv = c.flag(end);
-        break;
-      case 0x28:
-        ignoreValue = c.flag(end);
-        break;
-      case 0x30:
-        ignoreLease = c.flag(end);
-        break;
-      default:
-        c.odd = true;
-    }
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) text = keyTextAt(source, r.delimited(), r.position);
+    else if (field === 2) {
+      valueAt = r.delimited();
+      valueEnd = r.position;
+    } else if (field === 3) lease = r.int64();
+    else if (field === 4) prevKv = readFlag(r);
+    else if (field === 5) ignoreValue = readFlag(r);
+    else if (field === 6) ignoreLease = readFlag(r);
+    else leaveFastPath();
   }
   const flags = prevKv || ignoreValue || ignoreLease ? { prevKv, ignoreValue, ignoreLease } : undefined;
   // A small value would keep a large request.
-  if ((valueEnd - valueAt) * 2 < c.bytes.length && c.bytes.length > 256) {
-    const value = c.bytes.slice(valueAt, valueEnd);
+  if ((valueEnd - valueAt) * 2 < source.length && source.length > 256) {
+    const value = source.slice(valueAt, valueEnd);
     return new PutInPlace(text, value, 0, value.length, lease, flags);
   }
-  return new PutInPlace(text, c.bytes, valueAt, valueEnd, lease, flags);
+  return new PutInPlace(text, source, valueAt, valueEnd, lease, flags);
 }
 
-function bytesAt(end: number): Uint8Array {
-  const to = cursor.length(end);
-  const bytes = cursor.bytes.slice(cursor.at, to);
-  cursor.at = to;
-  return bytes;
-}
-
-/** The same of a field that says nothing when it is empty. */
-function endAt(end: number): Uint8Array | undefined {
-  const bytes = bytesAt(end);
+/** The end of a range, which says nothing when it is empty. */
+function readEnd(r: Reader): Uint8Array | undefined {
+  const bytes = r.copy();
   return bytes.length > 0 ? bytes : undefined;
 }
 
-const noKey: Uint8Array = new Uint8Array(0);
-
-function rangeAt(end: number): { type: "range" } & RangeRequest {
-  const c = cursor;
-  const r: { type: "range" } & RangeRequest = { type: "range", key: noKey, end: undefined, serializable: false };
-  while (c.at < end && !c.odd) {
-    switch (c.number(end)) {
-      case 0x0a:
-        r.key = bytesAt(end);
-        break;
-      case 0x12:
-        r.end = endAt(end);
-        break;
-      case 0x18:
-        r.limit = c.number(end);
-        break;
-      case 0x20:
-        r.revision = c.number(end);
-        break;
-      case 0x38:
-        r.serializable = c.flag(end);
-        break;
-      case 0x40:
-        r.keysOnly = c.flag(end);
-        break;
-      case 0x48:
-        r.countOnly = c.flag(end);
-        break;
-      default:
-        // Sorting and bounds are rare.
-        c.odd = true;
-    }
-  }
-  return r;
-}
-
-function deleteAt(end: number): Extract<Op, { type: "delete" }> {
-  const c = cursor;
-  const op = { type: "delete" as const, key: noKey, end: undefined as Uint8Array | undefined, prevKv: false };
-  while (c.at < end && !c.odd) {
-    switch (c.number(end)) {
-      case 0x0a:
-        op.key = bytesAt(end);
-        break;
-      case 0x12:
-        op.end = endAt(end);
-        break;
-      case 0x18:
-        op.prevKv = c.flag(end);
-        break;
-      default:
-        c.odd = true;
-    }
+function readRange(r: Reader): RangeOp {
+  const op: RangeOp = { type: "range", key: noKey, end: undefined, serializable: false };
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) op.key = r.copy();
+    else if (field === 2) op.end = readEnd(r);
+    else if (field === 3) op.limit = readNumber(r);
+    else if (field === 4) op.revision = readNumber(r);
+    else if (field === 7) op.serializable = readFlag(r);
+    else if (field === 8) op.keysOnly = readFlag(r);
+    else if (field === 9) op.countOnly = readFlag(r);
+    // Sorting and bounds are rare.
+    else leaveFastPath();
   }
   return op;
 }
 
-function txnAt(end: number): TxnRequest {
-  const c = cursor;
+function readDelete(r: Reader): DeleteOp {
+  const op = { type: "delete" as const, key: noKey, end: undefined as Uint8Array | undefined, prevKv: false };
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) op.key = r.copy();
+    else if (field === 2) op.end = readEnd(r);
+    else if (field === 3) op.prevKv = readFlag(r);
+    else leaveFastPath();
+  }
+  return op;
+}
+
+function readTxn(r: Reader): TxnRequest {
   let compare: Compare[] | undefined;
   let success: Op[] | undefined;
   let failure: Op[] | undefined;
-  while (c.at < end && !c.odd) {
-    const tag = c.number(end);
-    const to = c.length(end);
-    if (tag === 0x0a) {
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) {
       compare ??= [];
-      compare.push(compareAt(to));
-    } else if (tag === 0x12) {
+      compare.push(readCompare(r.nested()));
+    } else if (field === 2) {
       success ??= [];
-      success.push(opAt(to));
-    } else if (tag === 0x1a) {
+      success.push(readOp(r.nested()));
+    } else if (field === 3) {
       failure ??= [];
-      failure.push(opAt(to));
-    } else c.odd = true;
+      failure.push(readOp(r.nested()));
+    } else leaveFastPath();
   }
   return { compare: compare ?? nothing, success: success ?? nothing, failure: failure ?? nothing };
 }
 
-function opAt(end: number): Op {
-  const c = cursor;
-  const tag = c.number(end);
-  const to = c.length(end);
+function readOp(r: Reader): Op {
+  const field = r.next();
+  const request = r.nested();
   // Several of a oneof are merged, or the last one holds.
-  if (to !== end) c.odd = true;
-  switch (tag) {
-    case 0x0a:
-      return rangeAt(to);
-    case 0x12:
-      return putAt(to);
-    case 0x1a:
-      return deleteAt(to);
-    case 0x22:
-      return { type: "txn", ...txnAt(to) };
-    default:
-      c.odd = true;
-      return deleteAt(to);
-  }
+  if (!r.done) leaveFastPath();
+  if (field === 1) return readRange(request);
+  if (field === 2) return readPut(request);
+  if (field === 3) return readDelete(request);
+  return field === 4 ? { type: "txn", ...readTxn(request) } : leaveFastPath();
 }
 
 const results = ["=", ">", "<", "!="] as const;
+/** The fields from 4 on hold what each of these is compared with. */
 const targets = ["version", "createRevision", "modRevision", "value", "lease"] as const;
-/** The tags of the fields that hold what each target is compared with. */
-const unionTags = [0x20, 0x28, 0x30, 0x3a, 0x40];
 
-function compareAt(end: number): Compare {
-  const c = cursor;
+function readCompare(r: Reader): Compare {
   let result = 0;
   let target = 0;
   let key: Uint8Array = noKey;
-  let rangeEnd: Uint8Array | undefined;
-  let union = 0;
+  let end: Uint8Array | undefined;
+  let valueField = 0;
   let value: number | bigint | Uint8Array = 0;
-  while (c.at < end && !c.odd) {
-    const tag = c.number(end);
-    switch (tag) {
-      case 0x08:
-        result = c.choice(end, results.length);
-        break;
-      case 0x10:
-        target = c.choice(end, targets.length);
-        break;
-      case 0x1a:
-        key = bytesAt(end);
-        break;
-      case 0x202:
-        rangeEnd = endAt(end);
-        break;
-      case 0x20:
-      case 0x28:
-      case 0x30:
-        value = c.number(end);
-        union = tag;
-        break;
-      case 0x3a:
-        value = bytesAt(end);
-        union = tag;
-        break;
-      case 0x40:
-        value = c.id(end);
-        union = tag;
-        break;
-      default:
-        c.odd = true;
-    }
+  for (let field = r.next(); field !== 0; field = r.next()) {
+    if (field === 1) result = readNumber(r, results.length);
+    else if (field === 2) target = readNumber(r);
+    else if (field === 3) key = r.copy();
+    else if (field === 64) end = readEnd(r);
+    else if (field <= 8) {
+      value = field === 7 ? r.copy() : field === 8 ? r.int64() : readNumber(r);
+      valueField = field;
+    } else leaveFastPath();
   }
-  if (union !== unionTags[target]) c.odd = true;
-  return { key, end: rangeEnd, op: results[result], target: targets[target], value } as Compare;
+  if (valueField !== 4 + target) leaveFastPath();
+  return { key, end, op: results[result], target: targets[target], value } as Compare;
 }
