@@ -16,6 +16,11 @@ export interface KeyValue {
   lease: bigint;
 }
 
+/** A copy with another value. Spreading would lose the key, which the built-in store computes on demand. */
+export function withValue({ key, createRevision, modRevision, version, lease }: KeyValue, value: Uint8Array): KeyValue {
+  return { key, value, createRevision, modRevision, version, lease };
+}
+
 export interface RangeOptions {
   /** End of the range, exclusive. Absent: the one key. */
   end?: Uint8Array;

@@ -1,18 +1,19 @@
 // A store whose values are encrypted: what stands on it reads and writes them as they are.
-import type {
-  Compare,
-  KeyValue,
-  Op,
-  OpResult,
-  RangeOptions,
-  RangeResult,
-  RenewingStore,
-  StoreClient,
-  TxnResult,
-  Watch,
-  WatchEvent,
-  WatchHandler,
-  WatchOptions,
+import {
+  type Compare,
+  type KeyValue,
+  type Op,
+  type OpResult,
+  type RangeOptions,
+  type RangeResult,
+  type RenewingStore,
+  type StoreClient,
+  type TxnResult,
+  type Watch,
+  type WatchEvent,
+  type WatchHandler,
+  type WatchOptions,
+  withValue,
 } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { type Rules, resourceAt, type Sealings, sealingsFor } from "./providers.ts";
@@ -96,7 +97,7 @@ export class EncryptedStore implements RenewingStore {
       }
       this.#opened.set(kv.value, plain);
     }
-    return plain === kv.value ? kv : { ...kv, value: plain };
+    return plain === kv.value ? kv : withValue(kv, plain);
   }
 
   /** Resolves when all of these can be opened; undefined where they can be now. */

@@ -1,7 +1,7 @@
 // The collections that are held in memory: found by the keys of the store, read
 // from it, and kept up to date by the events of its watch.
 import type { KubeObject } from "../../api/object.ts";
-import type { KeyValue, WatchEvent } from "../../client/etcd.ts";
+import { type KeyValue, type WatchEvent, withValue } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { Bucket } from "./bucket.ts";
 import type { Codec } from "./codec.ts";
@@ -155,7 +155,7 @@ export class Collections {
   /** The same pair, with the very bytes that this process has sent, where it is its own: the codec knows what they hold. */
   #own(path: string, kv: KeyValue): KeyValue {
     const sent = this.#sent.get(path);
-    return sent && sent !== kv.value && Buffer.compare(sent, kv.value) === 0 ? { ...kv, value: sent } : kv;
+    return sent && sent !== kv.value && Buffer.compare(sent, kv.value) === 0 ? withValue(kv, sent) : kv;
   }
 
   /** What collections keep of the past goes with time, also where nothing changes any more. */
