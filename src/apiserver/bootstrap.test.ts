@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import type * as rbac from "../api/gen/rbac/v1.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { withdrawn } from "./auth/bootstrap-roles.ts";
 import { AUTOUPDATE } from "./auth/reconcile.ts";
 import { ApiServer } from "./mod.ts";

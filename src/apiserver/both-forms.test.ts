@@ -1,8 +1,8 @@
 // A store whose values were written as JSON, and later in upstream's protobuf.
 import { expect, test } from "bun:test";
 import type { ApiTransport } from "../client/transport.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
 
 const maps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
 const map = (name: string) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: { a: "", b: "ü" } });

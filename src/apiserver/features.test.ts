@@ -1,7 +1,7 @@
 // Feature gates as clients of an apiserver meet them.
 import { expect, test } from "bun:test";
+import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "../testing/api-server.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
 
 const pod = (name: string, spec: object) => ({
   apiVersion: "v1",

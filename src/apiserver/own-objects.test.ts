@@ -5,7 +5,7 @@ import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
 import { issue } from "../platform/crypto/certificate.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { proxiedHeaders } from "./aggregation/trust.ts";
 import { ApiServer, type ApiServerOptions } from "./mod.ts";
 

@@ -1,8 +1,8 @@
 // --runtime-config as clients of an apiserver meet it.
 import { expect, test } from "bun:test";
 import { resourceKinds } from "../api/kinds/mod.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "../testing/api-server.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
 import { lacks } from "../testing/needs.ts";
 import { isSwitchedOff, runtimeConfig, runtimeConfigWarnings } from "./model/runtime-config.ts";
 

@@ -4,7 +4,7 @@ import { createServer, type Socket } from "node:net";
 import type { KubeObject } from "../api/object.ts";
 import { isNotFound } from "../api/status.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { until } from "../testing/until.ts";
 import { ApiServer } from "./mod.ts";
 import { hostnameLabel } from "./upkeep/identity.ts";

@@ -3,9 +3,9 @@
 import { expect, test } from "bun:test";
 import { EtcdClient } from "../client/etcd-grpc.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { startEtcdMembers } from "../testing/etcd.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
 import { lacks } from "../testing/needs.ts";
 
 const admin = (s: TestApiServer): ApiTransport => s.api.transport({ name: "admin", groups: ["system:masters"] });

@@ -8,8 +8,8 @@ import type * as coordinationV1 from "../api/gen/coordination/v1.ts";
 import { ApiServer } from "../apiserver/mod.ts";
 import { configMaps, leases, namespaces, resource, serviceAccounts } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { testPki } from "../testing/certificates.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
 
 let dir: string;
 let api: ApiServer;

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { MemoryStore } from "../testing/memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { UsageError } from "./model/flags.ts";
 import { openOverrides, serversOverrides } from "./servers-overrides.ts";
 

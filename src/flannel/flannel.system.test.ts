@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { deepEqual } from "../api/equal.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { hosts, lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
 import { Flannel, type FlannelOptions } from "./flannel.ts";

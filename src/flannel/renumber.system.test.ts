@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { MemoryStore } from "../testing/memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { hosts, lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
 import { Flannel } from "./flannel.ts";

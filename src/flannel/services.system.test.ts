@@ -12,7 +12,7 @@ import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import type { Component } from "../platform/component.ts";
 import { Proxy as KubeProxy } from "../proxy/mod.ts";
-import { MemoryStore } from "../testing/memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { hosts, lacks } from "../testing/needs.ts";
 import { Flannel } from "./flannel.ts";
 import { NodeSubnetManager } from "./subnets/mod.ts";

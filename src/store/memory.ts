@@ -2,7 +2,7 @@
 // process. It has the same state as any member; only what drives it is missing.
 import type { StoreClient } from "../client/etcd.ts";
 import { DirectClient, type DirectHost } from "./direct.ts";
-import { LeaseClock } from "./lease/clock.ts";
+import { backgroundTime, LeaseClock, type LeaseTime } from "./lease/clock.ts";
 import { freeLeaseId } from "./lease/id.ts";
 import { Watches } from "./member/watches.ts";
 import type { Alarm, AnswerOf, Command } from "./model/command.ts";
@@ -12,24 +12,21 @@ import { StateMachine } from "./state/machine.ts";
 /** Revisions that are read for a watcher that is behind before other work has its turn. */
 const SLICE = 512;
 
-/**
- * ```ts
- * const store = new MemoryStore();
- * const client = store.client();
- * ```
- */
-export class MemoryStore implements DirectHost {
+class MemoryHost implements DirectHost {
   readonly state = new StateMachine();
   readonly watches = new Watches(this.state.mvcc, SLICE);
   readonly alarms: readonly Alarm[] = [];
   readonly failure = undefined;
   readonly consensus = { readBarrier: () => undefined };
   readonly keeper = { renew: async (id: bigint) => this.#leases.renew(id)?.ttl ?? 0 };
-  readonly #leases = new LeaseClock(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }));
+  readonly #time: LeaseTime;
+  readonly #leases: LeaseClock;
   #running = true;
   #publishing = false;
 
-  constructor() {
+  constructor(time: LeaseTime) {
+    this.#time = time;
+    this.#leases = new LeaseClock(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), time);
     this.#leases.start();
   }
 
@@ -37,14 +34,10 @@ export class MemoryStore implements DirectHost {
     return this.#running;
   }
 
-  client(): StoreClient {
-    return new DirectClient(this);
-  }
-
   /** Rejects with Refused. */
   async propose<C extends Command>(command: C): Promise<AnswerOf<C>> {
     if (!this.#running) throw new Refused("unavailable");
-    const answer = this.state.apply(this.state.index + 1, 1, command, performance.now());
+    const answer = this.state.apply(this.state.index + 1, 1, command, this.#time.elapsed());
     this.#leases.wake();
     this.#publish();
     return answer;
@@ -60,7 +53,6 @@ export class MemoryStore implements DirectHost {
     this.state.mvcc.prune();
   }
 
-  /** Ends its watches, and keeps nothing. */
   stop(): void {
     this.#running = false;
     this.#leases.stop();
@@ -75,5 +67,27 @@ export class MemoryStore implements DirectHost {
       this.#publishing = false;
       if (this.#running) this.watches.publish();
     });
+  }
+}
+
+/** The store, and a first client of it. */
+export class MemoryStore extends DirectClient {
+  readonly #host: MemoryHost;
+
+  /** @param time what leases expire by */
+  constructor(time: LeaseTime = backgroundTime) {
+    const host = new MemoryHost(time);
+    super(host);
+    this.#host = host;
+  }
+
+  /** A client that can be closed by itself. */
+  client(): StoreClient {
+    return new DirectClient(this.#host);
+  }
+
+  /** Ends its watches, and keeps nothing. */
+  stop(): void {
+    this.#host.stop();
   }
 }

@@ -8,7 +8,7 @@ import type { StoreClient } from "../client/etcd.ts";
 import { type KeyPair, Pki } from "../cluster/certificates/pki.ts";
 import { explainers } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
-import { MemoryStore } from "./memory-store.ts";
+import { MemoryStore } from "../store/memory.ts";
 
 /** What the API answered: its code, its headers, and the parsed JSON. */
 export interface Answered {

@@ -16,8 +16,8 @@ import { deployments, endpointSlices, endpoints, jobs, namespaces, nodes, pods, 
 import { AccountTransports } from "../client/service-account.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { ControllerManager } from "../controllers/mod.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { testPki } from "./certificates.ts";
-import { MemoryStore } from "./memory-store.ts";
 import { lacks } from "./needs.ts";
 import { until } from "./until.ts";
 

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { Encryption } from "../apiserver/encryption/mod.ts";
 import { resource, secrets, storageVersionMigrations } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
-import { MemoryStore } from "./memory-store.ts";
 import { lacks } from "./needs.ts";
 import { until } from "./until.ts";
 

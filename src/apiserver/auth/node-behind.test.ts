@@ -2,8 +2,8 @@
 // needs, before that one has heard of it.
 import { expect, test } from "bun:test";
 import type { StoreClient } from "../../client/etcd.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 
 /** The same store, whose events come only when they are let through. */
 function behind(store: StoreClient) {

@@ -1,8 +1,8 @@
 // Definitions as their users see them: made, served, changed, gone.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { decodeCbor } from "../../api/codec/cbor.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 
 const store = new MemoryStore();
 let s: TestApiServer;

@@ -1,8 +1,8 @@
 // Definitions that a version of kubun stored which did not serve them yet: as
 // they came, and not checked.
 import { expect, test } from "bun:test";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 
 const stored = (plural: string, kind: string, schema: object) => ({
   kind: "CustomResourceDefinition",

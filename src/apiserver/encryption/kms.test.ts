@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { KeyManagementService } from "../../rpc/gen/kms/v2_pb.ts";
 import { createRpcServer, service } from "../../rpc/server.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 import { Encryption } from "./mod.ts";
 
 /** Turns bytes around by a number that the key has; enough to tell that it was asked. */

@@ -2,8 +2,8 @@
 // take, how they are counted, and how a server ends.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { type ClientHttp2Session, connect } from "node:http2";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 import { lacks } from "../../testing/needs.ts";
 import { untilTrue } from "../../testing/until.ts";
 import { decodePath, resourcePath } from "./path.ts";

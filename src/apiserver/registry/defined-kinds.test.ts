@@ -8,8 +8,8 @@ import { untyped } from "../../api/merge-type.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../api/printers/column.ts";
 import { MessageSchema, messageSchema } from "../../api/schema.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 
 interface Widget extends KubeObject {
   spec?: { colour?: string; size?: number };

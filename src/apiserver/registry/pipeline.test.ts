@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { loopback } from "../model/request.ts";
 import { Storage } from "../storage/storage.ts";
 import { Storages } from "../storage/storages.ts";

@@ -5,7 +5,7 @@ import { definedKind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { StatusError } from "../../api/status.ts";
 import type { ListOptions } from "../../client/transport.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { objectKey } from "../storage/keys.ts";
 import { Storage } from "../storage/storage.ts";
 import { Storages } from "../storage/storages.ts";

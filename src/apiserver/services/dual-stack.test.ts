@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { ApiServer } from "../mod.ts";
 
 const services = { group: "", version: "v1", resource: "services", namespace: "default" };

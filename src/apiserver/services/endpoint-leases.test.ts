@@ -3,7 +3,7 @@ import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import type { StoreClient } from "../../client/etcd.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { ApiServer, type ApiServerOptions } from "../mod.ts";
 
 const undo: (() => Promise<void>)[] = [];

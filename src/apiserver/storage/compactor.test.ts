@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { Compactor } from "./compactor.ts";
 
 const key = Buffer.from("/registry/a");

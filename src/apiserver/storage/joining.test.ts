@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import type { StoreClient } from "../../client/etcd.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { Storage } from "./storage.ts";
 
 const json = { decode: () => ({ metadata: {} }), encode: () => undefined };

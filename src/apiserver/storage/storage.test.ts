@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
-import type { KeyValue, StoreClient, WatchEvent } from "../../client/etcd.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { type KeyValue, type StoreClient, type WatchEvent, withValue } from "../../client/etcd.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { Storage } from "./storage.ts";
 
 const undo: (() => void)[] = [];
@@ -15,7 +15,7 @@ const magic = Buffer.from("k8s\0");
 async function remote() {
   const store = new MemoryStore();
   const counts = { ranges: 0, decoded: 0 };
-  const copied = (kv: KeyValue): KeyValue => ({ ...kv, value: new Uint8Array(kv.value) });
+  const copied = (kv: KeyValue): KeyValue => withValue(kv, new Uint8Array(kv.value));
   const client: StoreClient = Object.create(store, {
     range: {
       value: async (...all: Parameters<StoreClient["range"]>) => {

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { StatusError } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { Recorder } from "./recorder.ts";
 
 test("what a cluster uses and how fast it answers is remembered, of nodes that don't tell as well", async () => {

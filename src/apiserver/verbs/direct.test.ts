@@ -6,8 +6,8 @@ import type * as core from "../../api/gen/core/v1.ts";
 import type { StatusError } from "../../api/status.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport, WatchEvent } from "../../client/transport.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 import { lacks } from "../../testing/needs.ts";
 import { ApiServer } from "../mod.ts";
 

@@ -5,8 +5,8 @@ import { formatNetwork } from "../../api/rules/ip.ts";
 import { SimulatedClock } from "../../client/clock.ts";
 import { type StoreClient, StoreError, type Watch } from "../../client/etcd.ts";
 import { setLogWriter } from "../../platform/log.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import { Random } from "../../store/raft/sim/random.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
 import { EtcdSubnetManager } from "./etcd.ts";
 import { host, PREFIX, put, remove, subnets } from "./testing.ts";
 
@@ -139,7 +139,11 @@ async function history(seed: number): Promise<void> {
       const name = Object.keys(await subnets(store))[n];
       if (name) await remove(store, `${PREFIX}/subnets/${name}`);
     },
-    compact: async () => store.compact((await store.status()).revision),
+    compact: async () => {
+      // A revision can be compacted only once.
+      const { revision } = await store.txn([], [{ type: "put", key: Buffer.from("/other"), value: new Uint8Array() }]);
+      await store.compact(revision);
+    },
     sleep: () => clock.set(random.below(30) * HOUR),
     minutes: () => pass(random.below(10 * MINUTE)),
     hours: () => pass(random.below(30) * HOUR),

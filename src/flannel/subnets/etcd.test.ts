@@ -5,7 +5,7 @@ import { SimulatedClock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { StoreError } from "../../client/etcd.ts";
 import { setLogWriter } from "../../platform/log.ts";
-import { MemoryStore } from "../../testing/memory-store.ts";
+import { MemoryStore } from "../../store/memory.ts";
 import type { Lease } from "../model/types.ts";
 import { EtcdSubnetManager, type EtcdSubnetManagerOptions, renewIn } from "./etcd.ts";
 import { host, leaseOfHost, never, PREFIX, put, remove, subnets } from "./testing.ts";

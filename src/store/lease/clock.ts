@@ -1,4 +1,5 @@
 // The leader's clock: one timer, set to when the next lease may have expired.
+import type { Clock, Timer } from "../../client/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Lease, Lessor } from "./lessor.ts";
@@ -8,16 +9,29 @@ const MOST_AT_ONCE = 500;
 const RETRY = 500;
 const LONGEST_TIMER = 2 ** 31 - 1;
 
+export type LeaseTime = Pick<Clock, "elapsed" | "after">;
+
+/** Its timers do not keep the process running. */
+export const backgroundTime: LeaseTime = {
+  elapsed: () => performance.now(),
+  after(ms, fn) {
+    const timer = setTimeout(fn, ms).unref();
+    return { cancel: () => clearTimeout(timer) };
+  },
+};
+
 export class LeaseClock {
   readonly #lessor: Lessor;
   readonly #revoke: (id: bigint) => Promise<unknown>;
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  readonly #time: LeaseTime;
+  #timer: Timer | undefined;
   #due = Number.POSITIVE_INFINITY;
   #running = false;
   /** Leases whose time was up, for metrics. */
   expired = 0;
 
-  constructor(lessor: Lessor, revoke: (id: bigint) => Promise<unknown>) {
+  constructor(lessor: Lessor, revoke: (id: bigint) => Promise<unknown>, time = backgroundTime) {
+    this.#time = time;
     this.#lessor = lessor;
     this.#revoke = revoke;
   }
@@ -29,18 +43,18 @@ export class LeaseClock {
 
   stop(): void {
     this.#running = false;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#due = Number.POSITIVE_INFINITY;
   }
 
   /** Starts a lease's time again; undefined if there is none. */
   renew(id: bigint): Lease | undefined {
-    return this.#lessor.renew(id, performance.now());
+    return this.#lessor.renew(id, this.#time.elapsed());
   }
 
   /** Whole seconds left, not below 0. */
   remaining(lease: Lease): number {
-    return Math.max(0, Math.floor((lease.expiry - performance.now()) / 1000));
+    return Math.max(0, Math.floor((lease.expiry - this.#time.elapsed()) / 1000));
   }
 
   /** Sets the timer if a lease may expire before it fires. */
@@ -48,20 +62,19 @@ export class LeaseClock {
     if (!this.#running) return;
     const next = this.#lessor.nextExpiry();
     if (next === undefined || next >= this.#due) return;
-    clearTimeout(this.#timer);
+    this.#timer?.cancel();
     this.#due = next;
-    this.#timer = setTimeout(() => this.#fire(), Math.min(Math.max(0, next - performance.now()) + 1, LONGEST_TIMER));
-    this.#timer.unref();
+    this.#timer = this.#time.after(Math.min(Math.max(0, next - this.#time.elapsed()) + 1, LONGEST_TIMER), () => this.#fire());
   }
 
   #fire(): void {
     this.#due = Number.POSITIVE_INFINITY;
-    for (const lease of this.#lessor.expired(performance.now(), MOST_AT_ONCE)) {
+    for (const lease of this.#lessor.expired(this.#time.elapsed(), MOST_AT_ONCE)) {
       this.expired++;
       this.#revoke(lease.id).catch((error: unknown) => {
         if (error instanceof Refused && error.refusal === "lease-not-found") return;
         logger("etcd").error("Failed to revoke expired lease; will retry", error, { lease: lease.id.toString(16) });
-        this.#lessor.requeue(lease, performance.now() + RETRY);
+        this.#lessor.requeue(lease, this.#time.elapsed() + RETRY);
         this.wake();
       });
     }

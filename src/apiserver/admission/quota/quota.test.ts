@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { MemoryStore } from "../../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
-import { MemoryStore } from "../../../testing/memory-store.ts";
 
 let s: TestApiServer;
 beforeAll(async () => {
