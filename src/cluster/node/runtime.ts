@@ -10,11 +10,7 @@ import { netnsDir as embeddedNetnsDir } from "../../runtime/model/layout.ts";
 import { runtimeOptions } from "../../runtime/settings.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { NodeHome } from "../model/node-layout.ts";
-<<<<<<< HEAD
-=======
 import { installedPlugins } from "./paths.ts";
-import type { NodeSpec } from "./spec.ts";
->>>>>>> 8177e956 (Give pods the usual paths of a node)
 
 /** Where distributions put containerd's socket. */
 export const CONTAINERD_SOCKET = "/run/containerd/containerd.sock";
@@ -29,13 +25,8 @@ export interface NodeRuntime {
   netnsDir?: string;
 }
 
-<<<<<<< HEAD
-/** Where containerd looks for CNI plugins: first for those that run in this process, where there are any. */
-export const containerdPlugins = ({ runDir }: Pick<NodeHome, "runDir">) => {
-=======
 /** Where a runtime looks for CNI plugins: first for those that run in this process and those that pods have installed. */
-export const containerdPlugins = ({ runDir }: Pick<NodeSpec, "runDir">) => {
->>>>>>> 8177e956 (Give pods the usual paths of a node)
+export const containerdPlugins = ({ runDir }: Pick<NodeHome, "runDir">) => {
   const dir = join(runDir, "cni");
   return { dir, cniBinDirs: [programsDir(dir), ...runtimeOptions.cniBinDirs.fallback] };
 };
