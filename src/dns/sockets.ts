@@ -29,7 +29,7 @@ const MAX_PIPELINED = 100;
 /** Answers that wait for a TCP client that does not read. */
 const MAX_UNSENT = 256;
 /** TCP connections of one address, and its queries that wait for an upstream server: half of what all may have by default. */
-const MAX_PER_SOURCE = 500;
+export const MAX_PER_SOURCE = 500;
 const TRIES = 20;
 
 export class Endpoint {
