@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { kubun, ok, pidOf, residentMiB, root } from "./cluster.ts";
+import { clusterMiB, kubun, ok, root } from "./cluster.ts";
 import { type BenchOptions, type Row, spread } from "./report.ts";
 
 interface Figures {
@@ -46,16 +46,15 @@ async function once(rests: boolean): Promise<Figures> {
     }
     const served = (performance.now() - applied) / 1000;
     await ok(["kubectl", "delete", "-f", join(root, "examples/hello"), "--wait"], env);
-    const pid = pidOf(data);
     // Idle means that its caches have settled: two readings alike.
-    let memory = residentMiB(pid);
+    let memory = clusterMiB(data);
     for (let i = 0; i < 20; i++) {
       await Bun.sleep(250);
-      const now = residentMiB(pid);
+      const now = clusterMiB(data);
       if (Math.abs(now - memory) < 0.5) break;
       memory = now;
     }
-    const rested = rests ? await Bun.sleep(REST).then(() => residentMiB(pid)) : undefined;
+    const rested = rests ? await Bun.sleep(REST).then(() => clusterMiB(data)) : undefined;
     await kubun("down", `--data-dir=${data}`);
     const again = await up();
     return { ready, again, served, memory, rested };
@@ -82,7 +81,7 @@ export default async function boot({ quick }: BenchOptions): Promise<Row[]> {
     row("from nothing to every component ready and the node Ready", "s", (f) => f.ready, "< 1, goal 0.5"),
     row("the same with an existing data directory", "s", (f) => f.again, "< 1, goal 0.5"),
     row("from kubectl apply to the first served request", "s", (f) => f.served, "< 1, goal 0.5"),
-    row("resident memory of all of kubun, idle", "MiB", (f) => f.memory, "< 200, goal 100"),
-    row("the same after 20 s of quiet", "MiB", (f) => f.rested, "< 200, goal 100"),
+    row("memory (PSS) of all of kubun's processes, idle", "MiB", (f) => f.memory, "< 150, goal 100"),
+    row("the same after 20 s of quiet", "MiB", (f) => f.rested, "< 150, goal 100"),
   ];
 }

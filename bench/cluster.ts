@@ -1,6 +1,8 @@
 // What benchmarks of a whole cluster share.
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { findProcesses } from "../src/cluster/processes/find.ts";
+import { memoryOf } from "./processes.ts";
 
 export const root = join(import.meta.dirname, "..");
 
@@ -16,5 +18,11 @@ export const kubun = (...args: string[]): Promise<string> => ok([process.execPat
 
 /** The process of the cluster in a data folder. */
 export const pidOf = (data: string): number => JSON.parse(readFileSync(join(data, "cluster.json"), "utf8")).pid;
+
+/** MiB of proportional set size over all processes of the cluster in a data directory. */
+export function clusterMiB(data: string): number {
+  const found = findProcesses((args) => (args.includes(`--data-dir=${data}`) ? {} : undefined));
+  return memoryOf(found.map(({ process }) => process.pid)).pss;
+}
 
 export const residentMiB = (pid: number): number => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;

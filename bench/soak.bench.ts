@@ -9,7 +9,7 @@ import { StatusError } from "../src/api/status.ts";
 import { HttpTransport } from "../src/client/http.ts";
 import { loadKubeconfig } from "../src/client/kubeconfig.ts";
 import type { Target } from "../src/client/transport.ts";
-import { kubun, ok, pidOf, residentMiB } from "./cluster.ts";
+import { clusterMiB, kubun, ok } from "./cluster.ts";
 import { type BenchOptions, type Row, spread } from "./report.ts";
 
 async function until(what: string, done: () => Promise<boolean>): Promise<void> {
@@ -118,15 +118,12 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
   const data = join(dir, "data");
   const kubeconfig = join(data, "admin.kubeconfig");
   const flags = [`--data-dir=${data}`, "--port=0", "--pod-cidr=10.245.0.0/16", "--service-cidr=10.97.0.0/16", "--runtime=embedded"];
-  const up = async () => {
-    await kubun("up", "--detach", ...flags);
-    return pidOf(data);
-  };
+  const up = () => kubun("up", "--detach", ...flags);
   try {
     mkdirSync(join(dir, "image/bin"), { recursive: true });
     cpSync("/bin/busybox", join(dir, "image/bin/busybox"));
     for (const name of ["sh", "sleep", "ls", "true", "echo"]) symlinkSync("busybox", join(dir, "image/bin", name));
-    const pid = await up();
+    await up();
     await kubun("image", "build", join(dir, "image"), "-t", "soak:local", `--data-dir=${data}`);
     const api = new HttpTransport(await loadKubeconfig(kubeconfig));
     const memory: number[] = [];
@@ -139,14 +136,14 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
       }
       // What a busy minute leaves is given back within seconds.
       await Bun.sleep(5000);
-      memory.push(residentMiB(pid));
+      memory.push(clusterMiB(data));
       console.error(`  ${((Date.now() - began) / 60_000).toFixed(1)} min, ${rounds} rounds: ${memory.at(-1)!.toFixed(0)} MiB`);
     }
     // The history of the last busy minutes goes with the second compaction.
     if (!quick) await Bun.sleep(660_000);
-    const idle = residentMiB(pid);
+    const idle = clusterMiB(data);
     await kubun("down", `--data-dir=${data}`);
-    const anew = await up();
+    await up();
     await Bun.sleep(5000);
     const row = (metric: string, unit: string, values: number[], aim: string): Row => ({
       name: "soak",
@@ -163,7 +160,7 @@ export default async function soak({ quick }: BenchOptions): Promise<Row[]> {
       row("memory, first third", "MiB", memory.slice(0, stretches / 3), ""),
       row("memory, last third", "MiB", memory.slice(-stretches / 3), "as in the first third"),
       ...(quick ? [] : [row("after 11 idle minutes", "MiB", [idle], "")]),
-      row("after a restart", "MiB", [residentMiB(anew)], ""),
+      row("after a restart", "MiB", [clusterMiB(data)], ""),
     ];
   } finally {
     await kubun("down", "--purge", `--data-dir=${data}`);
