@@ -12,6 +12,7 @@ import { basename, join, relative, resolve } from "node:path";
 import { keepParts } from "./earlier-parts.ts";
 
 const front = ["cmd/{main,up,doctor/preflight}.ts", "cluster/settle.ts"];
+const rpc = ["rpc/{client,server}.ts", "rpc/model/protobuf-wire.ts"];
 
 /** What each kind of process always imports dynamically, below src/. If a module is missing here, a start only opens more files. */
 const always: Readonly<Record<string, readonly string[]>> = {
@@ -23,7 +24,9 @@ const always: Readonly<Record<string, readonly string[]>> = {
     "{apiserver,controllers,scheduler,store}/mod.ts",
     "apiserver/sockets.ts",
     "controllers/*/{controller,approver,cleaner,signer}.ts",
+    "cluster/addons/{classes,dns}.ts",
     "network/{bridge,firewall/keeper}.ts",
+    ...rpc,
   ],
   node: [
     "cmd/{main,node}.ts",
@@ -31,8 +34,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
     "calico/felix/mod.ts",
     "kubelet/server/server.ts",
     "network/bridge.ts",
-    "rpc/{client,server}.ts",
-    "rpc/model/protobuf-wire.ts",
+    ...rpc,
   ],
   dns: ["cmd/{main,addon}.ts", "cluster/dns/program.ts"],
 };

@@ -1,11 +1,16 @@
 // The entry: `kubun <command>`.
-import { fromBundle } from "./cmd/bundle.ts";
-import { commandOf, wordsOfProcess } from "./cmd/names.ts";
-import { isExecutable } from "./platform/program.ts";
+import { loadBundle, wasBundleChecked } from "./cmd/bundle.ts";
 import { interpretTheStart } from "./platform/runtime/jit.ts";
 
 interpretTheStart();
-const words = wordsOfProcess();
-const compiled = !isExecutable && commandOf(words)?.isLarge ? fromBundle() : undefined;
-const main = compiled ?? (await import("./cmd/main.ts")).main;
-main(words);
+// A process that kubun starts has no source but these few compiled, which saves it time and memory.
+if (wasBundleChecked()) loadBundle()(process.argv.slice(2));
+else {
+  const [{ commandOf, wordsOfProcess }, { currentBundle }] = await Promise.all([
+    import("./cmd/names.ts"),
+    import("./platform/program-files.ts"),
+  ]);
+  const words = wordsOfProcess();
+  const main = commandOf(words)?.isLarge && currentBundle() ? loadBundle() : (await import("./cmd/main.ts")).main;
+  main(words);
+}

@@ -1,8 +1,8 @@
 // Installs and downloads what the root tiers use, before jobs start that have no network.
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { bundleOf } from "../../src/cmd/bundle.ts";
 import { installPackages } from "../../src/cmd/doctor/packages.ts";
+import { bundleOf } from "../../src/platform/program-files.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";

@@ -1,6 +1,7 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
 import { startFetch } from "../platform/runtime/start-fetch.ts";
 import type { UpOptions } from "./model/up-options.ts";
+import { endLeftovers } from "./processes/process-group.ts";
 import type { ClusterStatus } from "./processes/status-socket.ts";
 import type { Progress } from "./progress/progress.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
@@ -39,6 +40,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
   const [node] = await Promise.all([startFirstNode(start, machine, plane), startAddons("withControlPlane", addons)]);
   const workers = await startWorkerNodes(start, machine, plane);
   await startAddons("afterNodes", addons);
+  if (start.cluster.pid !== undefined) await endLeftovers(start.dir);
   recordStart(start, { server: plane.server, runtimeEndpoint: node?.runtimeEndpoint, hostCidr: machine.hosts?.cidr });
   return {
     dir: start.dir,

@@ -73,7 +73,8 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
 /** The rows of components in their order; one that stands for other processes has theirs. */
 async function rowsOf(components: readonly Component[], node: string): Promise<ComponentStatus[]> {
   await Promise.all(components.map((c) => c.refresh?.()));
-  return (await Promise.all(components.map((c) => c.rows?.() ?? componentRows([c], node)))).flat();
+  const own = componentRows(components, node);
+  return (await Promise.all(components.map((c, i) => c.rows?.() ?? own[i]!))).flat();
 }
 
 const componentProblem = ({ name, node, message }: ComponentStatus): Problem =>

@@ -50,7 +50,7 @@ export interface PartOptions {
   start(start: PartStart): Promise<Part>;
 }
 
-/** Blocks until `ProcessGroup.start` writes a line; false if the pipe is closed instead. */
+/** Blocks until `launch` writes a line; false if the pipe is closed instead. */
 const isReleased = (): boolean => readSync(0, Buffer.alloc(1)) === 1;
 
 export const partCommand = ({ name, summary, index: [value, what, range], argument, load, start }: PartOptions) =>

@@ -3,7 +3,7 @@
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, problem } from "../cluster/model/problems.ts";
-import type { ClusterStatus } from "../cluster/processes/status-socket.ts";
+import type { ClusterStatus, ComponentStatus } from "../cluster/processes/status-socket.ts";
 import { isRestarting, restartProblems } from "../cluster/processes/supervisor.ts";
 import { rowTitle } from "./model/component-names.ts";
 import { consoleLine } from "./model/console-line.ts";
@@ -13,6 +13,8 @@ import { output } from "./model/shared-flags.ts";
 import { columns } from "./model/text-table.ts";
 
 const mib = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
+/** The processes share most of Bun's pages, so a sum of resident sizes would be far too high. */
+const memoryOf = (c: ComponentStatus): number => c.proportionalMemory ?? c.memory;
 
 function render(s: ClusterStatus, name: string | undefined): string {
   const components = [
@@ -24,14 +26,14 @@ function render(s: ClusterStatus, name: string | undefined): string {
       c.version || "-",
       c.address || "-",
       c.pid ? String(c.pid) : "-",
-      c.pid ? mib(c.memory) : "-",
+      c.pid ? mib(memoryOf(c)) : "-",
     ]),
   ];
   const nodes = [
     ["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME", "PODS"],
     ...s.nodes.map((n) => [n.name, n.ready ? "Ready" : "NotReady", n.address, n.version, n.runtime, String(n.pods)]),
   ];
-  const processes = new Map(s.components.filter((c) => c.pid > 0).map((c) => [c.pid, c.memory]));
+  const processes = new Map(s.components.filter((c) => c.pid > 0).map((c) => [c.pid, memoryOf(c)]));
   const total = [...processes.values()].reduce((a, b) => a + b, 0);
   return `cluster ${name ? `${name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}: ${s.starting ? "starting" : s.ready ? "ready" : "not ready"}, ${mib(total)} in ${processes.size} process${processes.size === 1 ? "" : "es"}\n${s.server ? consoleLine(s.server) : ""}\n${columns(components)}\n${s.nodes.length ? `\n${columns(nodes)}\n` : ""}`;
 }

@@ -26,6 +26,7 @@ import { settingRows } from "../cluster/spec/table.ts";
 import { notify } from "../platform/linux/systemd.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
 import { selfCommand } from "../platform/program.ts";
+import { selfEnvironment } from "../platform/program-files.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { simulationOptions } from "../simulation/settings.ts";
 import type { NodeFacts } from "./doctor/node-facts.ts";
@@ -214,6 +215,7 @@ async function detach(options: UpOptions): Promise<number> {
   const [program, ...args] = selfCommand(...process.argv.slice(2), "--detached-child");
   const child = spawn(program!, args, {
     detached: true,
+    env: selfEnvironment(),
     stdio: ["ignore", "pipe", log],
   });
   closeSync(log);

@@ -35,6 +35,8 @@ export interface ComponentStatus {
   pid: number;
   /** Resident bytes of the process it runs in. */
   memory: number;
+  /** The same, with each shared page divided among the processes that map it (PSS). */
+  proportionalMemory?: number | undefined;
   /** On the first component of a process that keeps exiting: how often, and why. */
   crashLoop?: string;
 }

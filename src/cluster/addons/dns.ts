@@ -2,6 +2,8 @@
 import { addressIn } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { DnsProcess } from "../dns/process.ts";
+import { apiAccess } from "../processes/api-access.ts";
 import type { PlaneContext } from "./addon.ts";
 import { type AddonObject, type Body, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
 
@@ -61,17 +63,19 @@ export async function publishDns(api: ApiTransport, clusterIP: string, endpoint:
   await Promise.all([writeSlice(api, slice, await find(api, slice.target)), createIfMissing(api, dnsService(clusterIP))]);
 }
 
-export async function startDns({ cluster, plane, api, progress, adopt, setup }: PlaneContext, host: string): Promise<void> {
-  const { DnsServer } = await import("../../dns/mod.ts");
-  const dns = new DnsServer({
-    transport: plane.transport("system:coredns"),
+export async function startDns(context: PlaneContext, host: string): Promise<void> {
+  const { options, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
+  const certificate = renewal.issue(plane.pki, { name: "coredns-client", commonName: "system:coredns" });
+  const dns = new DnsProcess({
+    dir,
+    runDir: cluster.runDir,
+    verbosity: options.verbosity,
+    api: apiAccess(plane.server, dir.file("pki/ca.crt"), certificate),
+    ip: host,
     domain: cluster.clusterDomain,
-    listen: [{ host, port: 0 }],
-    resolvConf: "/etc/resolv.conf",
-    corefile: { namespace: "kube-system", name: "coredns" },
   });
   adopt(dns);
-  await progress.run(dns.name, async () => {
+  await progress.run(DNS, async () => {
     await dns.start();
     const port = Number(new URL(dns.address).port);
     await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));

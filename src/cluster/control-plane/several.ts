@@ -80,7 +80,6 @@ const users = (node: string): [user: string, file: string, ...groups: string[]][
   ["system:kubun", "admin", ADMIN],
   [`system:node:${node}`, `${node}-kubelet-client`, "system:nodes"],
   [AGENT_PREFIX + node, `${node}-agent-client`, AGENT_GROUP],
-  ["system:coredns", "coredns-client"],
 ];
 
 async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile, addresses: readonly string[], hosts: readonly string[]) {

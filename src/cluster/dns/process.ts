@@ -4,17 +4,14 @@ import { join } from "node:path";
 import { AddonProcess, type AddonProcessOptions, addonRunDir } from "../processes/addon-process.ts";
 import type { DnsProgramSettings } from "./program.ts";
 
-export interface DnsProcessOptions extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> {
-  /** Called at each start, so that the process can be preloaded before the API server has an address. */
-  settings(): Omit<DnsProgramSettings, "portFile">;
-}
+export type DnsProcessOptions = Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> & Omit<DnsProgramSettings, "portFile">;
 
 export class DnsProcess extends AddonProcess {
   readonly #portFile: string;
 
-  constructor(options: DnsProcessOptions) {
-    const portFile = join(addonRunDir(options.runDir, "dns"), "port");
-    super({ ...options, name: "dns", settings: (): DnsProgramSettings => ({ ...options.settings(), portFile }) });
+  constructor({ dir, runDir, verbosity, ...settings }: DnsProcessOptions) {
+    const portFile = join(addonRunDir(runDir, "dns"), "port");
+    super({ name: "dns", dir, runDir, verbosity, settings: { ...settings, portFile } satisfies DnsProgramSettings });
     this.#portFile = portFile;
   }
 

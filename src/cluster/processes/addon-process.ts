@@ -2,6 +2,7 @@
 import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { MAIN_LOG } from "./launch.ts";
 import { ProcessGroup } from "./process-group.ts";
 import type { ComponentStatus } from "./status-socket.ts";
 
@@ -10,13 +11,13 @@ export const addonRunDir = (runDir: string, name: string): string => join(runDir
 export const addonSettingsFile = (runDir: string, name: string): string => join(addonRunDir(runDir, name), "settings.json");
 
 export interface AddonProcessOptions {
-  /** A key of `addonPrograms`. */
+  /** A key of `addonPrograms` in src/cmd/addon.ts. */
   name: string;
   dir: DataDir;
   /** The cluster's. */
   runDir: string;
-  /** JSON for the program; a function is called at each start. */
-  settings: object | (() => object);
+  /** JSON for the program. */
+  settings: object;
   verbosity: number;
 }
 
@@ -33,9 +34,9 @@ export class AddonProcess implements Component {
       name: () => "",
       inside: () => [],
       runDir: () => addonRunDir(runDir, name),
-      logFile: () => "log/kubun.log",
+      logFile: () => MAIN_LOG,
       verbosity,
-      settings: () => ({ file: addonSettingsFile(runDir, name), content: typeof settings === "function" ? settings() : settings }),
+      settings: () => ({ file: addonSettingsFile(runDir, name), content: settings }),
       prepare: () => {},
     });
   }
@@ -43,11 +44,6 @@ export class AddonProcess implements Component {
   /** That of the program's component, once it has started. */
   get address(): string {
     return this.#group.lastRows(0)[0]?.address ?? "";
-  }
-
-  /** See {@link ProcessGroup.preload}. */
-  preload(): void {
-    this.#group.preload(0);
   }
 
   /** Adopts the process of an earlier start, or starts one. */

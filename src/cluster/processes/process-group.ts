@@ -1,21 +1,19 @@
 // Processes of a cluster beside the main one: each is started again when it
 // ends, and found after a crash by its command line.
-import { spawn } from "node:child_process";
-import { closeSync, existsSync, mkdirSync, readFileSync } from "node:fs";
-import { basename } from "node:path";
-import type { Readable, Writable } from "node:stream";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import type { Readable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { alive, identify, type ProcessId } from "../../platform/process.ts";
-import { selfCommand } from "../../platform/program.ts";
 import { codeOnDisk } from "../../platform/program-files.ts";
 import { isSamePath } from "../../platform/real-path.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
 import { endProcesses, findProcesses } from "./find.ts";
+import { DATA_DIR, type GroupCommand, isPreloaded, launch } from "./launch.ts";
 import { type ComponentStatus, fetchComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
@@ -30,10 +28,9 @@ const ADOPT_TIMEOUT = 10_000;
 /** Milliseconds between two looks at a process that is not a child. */
 const FOLLOW = 100;
 
-const DATA_DIR = "--data-dir=";
-
-/** The commands that run such processes: `kubun node --data-dir=… --index=…`. */
-export type GroupCommand = "node" | "control-plane" | "balancer" | "addon" | `addon ${string}`;
+/** The processes that a group of this process stands for. */
+const kept = new Set<string>();
+const keyOf = (dir: DataDir, command: string, index: number): string => `${dir.path} ${command} ${index}`;
 
 /** What a process is told, and where it reads that. */
 export interface Settings {
@@ -76,8 +73,6 @@ interface Child {
   isReady?: boolean;
   /** Why it could not start, as it says itself. */
   failure?: Extract<DetachedMessage, { type: "failed" }>;
-  /** Set while it is preloaded: the pipe on which it waits for its start. */
-  held?: Writable | undefined;
   /** Gets the steps of its start. */
   progress?: Progress | undefined;
 }
@@ -100,24 +95,12 @@ export class ProcessGroup {
 
   constructor(options: ProcessGroupOptions) {
     this.#options = options;
-  }
-
-  /**
-   * Lets a process load its code while its settings are not known yet; it does nothing
-   * else until `start`. Does nothing if there is a process that may be adopted.
-   */
-  preload(index: number): void {
-    if (this.#found(index).length === 0) this.#spawn(index, true);
+    for (const index of options.indexes) kept.add(keyOf(options.dir, options.command, index));
   }
 
   /** Starts one that was not adopted; resolves once it serves, rejects when it can't. */
   async start(index: number, progress?: Progress): Promise<void> {
     const child = this.#children.get(index) ?? this.#spawn(index);
-    if (child.held) {
-      this.#configure(index);
-      child.held.end("\n");
-      child.held = undefined;
-    }
     child.progress = progress;
     await child.serving.promise;
   }
@@ -130,7 +113,7 @@ export class ProcessGroup {
   #found(index: number): ProcessId[] {
     const { dir, command, runDir } = this.#options;
     if (!existsSync(runDir(index))) return [];
-    return processesOf(dir, command).flatMap((p) => (p.index === index ? [p.process] : []));
+    return processesOf(dir, command).flatMap((p) => (p.index === index && !isPreloaded(p.process.pid) ? [p.process] : []));
   }
 
   /** What the process of an index is told now, and the code that it would run. */
@@ -199,7 +182,7 @@ export class ProcessGroup {
       const child = this.#children.get(index);
       const message = child?.isReady ? `does not answer: ${(e as Error).message}` : "restarting";
       const known = this.#lastRows.get(index) ?? [{ name: command, node: "", version: "", address: "" }];
-      return known.map((row) => ({ ...row, healthy: false, message, pid: child?.process?.pid ?? 0, memory: 0 }));
+      return known.map((row) => ({ ...row, healthy: false, message, pid: child?.process?.pid ?? 0, memory: 0, proportionalMemory: 0 }));
     }
   }
 
@@ -218,37 +201,24 @@ export class ProcessGroup {
     this.#stopping = true;
     for (const timer of this.#restarts.values()) clearTimeout(timer);
     for (const { reject } of this.#awaited.values()) reject(new Error("stopped before it was ready"));
-    const children = [...this.#children.values()];
-    for (const { held } of children) held?.end();
-    const processes = children.flatMap((c) => c.process ?? []);
+    const processes = [...this.#children.values()].flatMap((c) => c.process ?? []);
     await endProcesses(processes, GRACE);
   }
 
-  #configure(index: number): void {
-    const { runDir, prepare } = this.#options;
+  #spawn(index: number): Child {
+    const { dir, command, inside, runDir, logFile, verbosity, prepare } = this.#options;
     mkdirSync(runDir(index), { recursive: true, mode: 0o711 });
     const settings = this.#settings(index);
     writeAtomic(settings.file, settings.text, 0o600);
     prepare(index);
-  }
-
-  #spawn(index: number, preload = false): Child {
-    const { dir, command, inside, logFile, verbosity } = this.#options;
-    if (!preload) this.#configure(index);
     const file = dir.file(logFile(index));
-    const output = dir.openLog(basename(file));
-    const flags = [`${DATA_DIR}${dir.path}`, `--index=${index}`, `--v=${verbosity}`, ...(preload ? ["--preload"] : [])];
-    const [program, ...args] = [...inside(index), ...selfCommand(...command.split(" "), ...flags)];
-    const process = spawn(program!, args, { cwd: "/", stdio: [preload ? "pipe" : "ignore", "pipe", output], detached: true });
+    const process = launch({ dir, command, index, verbosity, inside: inside(index), logFile: logFile(index) });
     const child: Child = {
       process: process.pid === undefined ? undefined : identify(process.pid),
       since: performance.now(),
       serving: this.#awaited.get(index) ?? Promise.withResolvers(),
-      // A write fails only if it has exited, which is handled below.
-      held: process.stdin?.on("error", () => {}),
     };
     this.#awaited.delete(index);
-    closeSync(output);
     // Whoever waits for it hears of a failure; a restart, for which nobody waits, is logged below.
     child.serving.promise.catch(() => {});
     this.#children.set(index, child);
@@ -284,8 +254,7 @@ export class ProcessGroup {
   #ended(index: number, child: Child, why: string): void {
     if (this.#children.get(index) !== child) return;
     this.#children.delete(index);
-    // `start` replaces one that was only preloaded.
-    if (!child.held) this.#startAgain(index, child.since, why);
+    this.#startAgain(index, child.since, why);
   }
 
   #startAgain(index: number, since: number, why: string): void {
@@ -343,15 +312,31 @@ function readMessages(output: Readable, heard: (message: DetachedMessage) => voi
   return new Promise((resolve) => output.once("close", resolve));
 }
 
-/** The command "addon" finds every add-on. */
-export function processesOf(dir: DataDir, command: GroupCommand): { process: ProcessId; index: number }[] {
+interface Found {
+  process: ProcessId;
+  command: string;
+  index: number;
+}
+
+function allProcessesOf(dir: DataDir): Found[] {
   return findProcesses((args) => {
     const at = args.findIndex((arg) => arg.startsWith(DATA_DIR));
-    const words = args[at - 2] === "addon" ? ["addon", `addon ${args[at - 1]}`] : [args[at - 1]];
-    if (at < 1 || !words.includes(command) || !isSamePath(args[at]!.slice(DATA_DIR.length), dir.path)) return undefined;
     const index = /^--index=(\d+)$/.exec(args[at + 1] ?? "")?.[1];
-    return index ? { index: Number(index) } : undefined;
+    if (at < 1 || !index || !isSamePath(args[at]!.slice(DATA_DIR.length), dir.path)) return undefined;
+    return { command: args[at - 2] === "addon" ? `addon ${args[at - 1]}` : args[at - 1]!, index: Number(index) };
   });
+}
+
+const isOf = (found: Found, command: GroupCommand): boolean => found.command === command || found.command.startsWith(`${command} `);
+
+/** Processes of a cluster, whoever started them. The command "addon" finds every add-on. */
+export const processesOf = (dir: DataDir, command: GroupCommand): Found[] => allProcessesOf(dir).filter((found) => isOf(found, command));
+
+/** Ends the nodes and add-ons that an earlier main process left, and that this one does not run. */
+export function endLeftovers(dir: DataDir): Promise<void> {
+  const isLeft = (found: Found) => (isOf(found, "node") || isOf(found, "addon")) && !kept.has(keyOf(dir, found.command, found.index));
+  const processes = allProcessesOf(dir).flatMap((found) => (isLeft(found) ? [found.process] : []));
+  return endProcesses(processes, GRACE);
 }
 
 /** Ends such processes of a cluster whose main process is gone: all, or those from index `from` on. */

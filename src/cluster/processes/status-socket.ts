@@ -4,6 +4,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { proportionalSetSize } from "../../platform/runtime/memory.ts";
 import { serveHttp } from "../../platform/runtime/serve-http.ts";
 import { VERSION } from "../../platform/version.ts";
 import type { Problem } from "../model/problems.ts";
@@ -35,7 +36,7 @@ export const controlSocket = (runDir: string) => join(runDir, "kubun.sock");
 
 /** What runs in this process for `node`. */
 export function componentRows(components: readonly Component[], node: string): ComponentStatus[] {
-  const memory = process.memoryUsage.rss();
+  const [memory, proportionalMemory] = [process.memoryUsage.rss(), proportionalSetSize()];
   return components.map((c) => {
     const why = c.notReady();
     const here = c.elsewhere === undefined;
@@ -48,6 +49,7 @@ export function componentRows(components: readonly Component[], node: string): C
       address: c.address ?? "",
       pid: here ? process.pid : 0,
       memory: here ? memory : 0,
+      proportionalMemory: here ? proportionalMemory : 0,
     };
   });
 }

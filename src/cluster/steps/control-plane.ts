@@ -42,9 +42,7 @@ function loadAhead(runtime: RunState["runtime"], store: "own" | "outside" | "non
           import("../../controllers/mod.ts"),
           import("../../scheduler/mod.ts"),
         ]),
-    ...(runtime === "none"
-      ? []
-      : [import("../../kubelet/mod.ts"), import("../../proxy/mod.ts"), import("../../calico/felix/mod.ts"), import("../../dns/mod.ts")]),
+    ...(runtime === "none" ? [] : [import("../../kubelet/mod.ts"), import("../../proxy/mod.ts"), import("../../calico/felix/mod.ts")]),
     ...(runtime === "embedded" ? [import("../../runtime/mod.ts")] : []),
   ];
   void Promise.allSettled(systems);

@@ -3,8 +3,9 @@
 // does not fail the start: the step is retried in the background.
 import { StatusError } from "../../api/status.ts";
 import { type Clock, realClock, wait } from "../../client/clock.ts";
-import type { Component } from "../../platform/component.ts";
+import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { componentRows } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 
 const log = logger("kubun");
@@ -43,6 +44,11 @@ export class SetupStep implements Component {
 
   notReady(): string | undefined {
     return this.#problem;
+  }
+
+  /** A step that has succeeded is nothing that runs. */
+  async rows(): Promise<ComponentStatus[]> {
+    return this.#problem === undefined ? [] : componentRows([this], "");
   }
 
   async stop(): Promise<void> {

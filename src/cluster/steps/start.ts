@@ -8,7 +8,10 @@ import { tellNeighbours } from "../machine/neighbours.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { DataDir, processStartTime } from "../model/data-dir.ts";
 import { chooseRuntime } from "../model/kept-settings.ts";
+import { isEnabled } from "../model/spec.ts";
 import type { UpOptions } from "../model/up-options.ts";
+import { type GroupCommand, MAIN_LOG, preload } from "../processes/launch.ts";
+import { processesOf } from "../processes/process-group.ts";
 import type { Progress } from "../progress/progress.ts";
 
 export interface Start {
@@ -42,7 +45,16 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
   // Before the first component starts, so that `down` finds everything after a crash.
   dir.write({ ...cluster, ...thisProcess() });
   const runtime = options.controlPlaneOnly ? "none" : chooseRuntime(options);
+  if (runtime !== "none") preloadProcesses(dir, cluster, options.verbosity);
   return { options, dir, cluster, runtime, progress, renewal: new Renewal(), group: new ComponentGroup(progress), shown: [] };
+}
+
+/** Not those that a crash has left running, which are likely to be adopted. */
+function preloadProcesses(dir: DataDir, cluster: ClusterFile, verbosity: number): void {
+  const commands: GroupCommand[] = isEnabled(cluster, "dns") ? ["addon dns"] : [];
+  for (const command of commands)
+    if (cluster.pid === undefined || processesOf(dir, command).length === 0)
+      preload({ dir, command, index: 0, verbosity, inside: [], logFile: MAIN_LOG });
 }
 
 /** Records what the start came to, such as the port where any free one would do. */

@@ -1,7 +1,17 @@
+import { readFileSync } from "node:fs";
 import { runtime } from "./runtime.ts";
 
 /** Frees what nothing refers to any more, and waits for it. */
 export const collectGarbage = (): void => runtime.gc(true);
+
+/** Bytes of this process, with each shared page divided among its users. Undefined where the system does not report it. */
+export function proportionalSetSize(): number | undefined {
+  try {
+    return 1024 * Number(/^Pss:\s+(\d+)/m.exec(readFileSync("/proc/self/smaps_rollup", "latin1"))![1]);
+  } catch {
+    return undefined;
+  }
+}
 
 const MIB = 2 ** 20;
 /** Milliseconds between two looks, and how many in a row have to find the process quiet. */
