@@ -11,7 +11,7 @@ const folder = join(root, "docs/components");
 /** "<!-- flags of store -->", "<!-- metrics of src/store -->", and what stands until "<!-- end -->". */
 const PART = /<!-- (flags|metrics) of (.+?) -->\n[\s\S]*?<!-- end -->/g;
 
-const METRIC = /"([a-z]+(?:_[a-z0-9]+)+)",\s*(?:"(?:counter|gauge|histogram)",\s*)?"([A-Z][^"]* [^"]*)"/g;
+const METRIC = /"([a-z]+(?:_[a-z0-9]+)+)",\s*(?:"(?:counter|gauge|histogram)",\s*)?"(?:\[ALPHA\] )?([A-Z][^"]* [^"]*)"/g;
 
 const cell = (text: string) => text.replaceAll("|", "\\|").replaceAll("<", "&lt;").replaceAll("\n", " ");
 
@@ -38,9 +38,10 @@ function withPrefix(source: string): string {
 function metricsOf(rooms: string): string {
   const found = new Map<string, string>();
   for (const room of rooms.split(" ")) {
-    for (const name of readdirSync(join(root, room), { recursive: true, encoding: "utf8" })) {
-      if (!name.endsWith(".ts") || /\.test\.ts$|testing/.test(name)) continue;
-      const source = withPrefix(readFileSync(join(root, room, name), "utf8"));
+    const names = room.endsWith(".ts") ? [""] : readdirSync(join(root, room), { recursive: true, encoding: "utf8" });
+    for (const file of names.map((name) => join(room, name))) {
+      if (!file.endsWith(".ts") || /\.test\.ts$|testing/.test(file)) continue;
+      const source = withPrefix(readFileSync(join(root, file), "utf8"));
       // A name and, in the same call or row, its help; a type may stand between them.
       for (const [, metric, help] of source.matchAll(METRIC)) found.set(metric!, help!);
     }

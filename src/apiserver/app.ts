@@ -3,8 +3,11 @@
 
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
+import { componentMetrics } from "../api/features/component-metrics.ts";
 import { internalError, StatusError, timeout, unauthorized } from "../api/status.ts";
+import { HealthResults } from "../platform/health-results.ts";
 import { logger } from "../platform/log.ts";
+import { METRICS_CONTENT_TYPE } from "../platform/metrics.ts";
 import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
@@ -15,7 +18,7 @@ import { type Asked, ask, attributesOf, isRead, labelsOf, wantsMessages } from "
 import { askedTimeout, inTime } from "./http/asked-timeout.ts";
 import type { Documents } from "./http/documents.ts";
 import type { FrontProxy } from "./http/front-proxy.ts";
-import { type HealthChecks, HealthResults, health } from "./http/health.ts";
+import { type HealthChecks, health } from "./http/health.ts";
 import { impersonated } from "./http/impersonation.ts";
 import { type Incoming, sourcesOf } from "./http/incoming.ts";
 import type { InFlight } from "./http/inflight.ts";
@@ -112,7 +115,7 @@ export class App {
       const turn = this.#options.fairness && this.#turn(this.#options.fairness, incoming, asked, user);
       if (turn) {
         const uncount = leave;
-        const done = turn instanceof Promise ? await turn : turn;
+        const done = turn instanceof Promise ? await incoming.waits.during(turn) : turn;
         leave = () => {
           uncount?.();
           done();
@@ -125,6 +128,9 @@ export class App {
       reply = await inTime(limit, this.#dispatch(incoming, user, asked, isUpgrade));
     } catch (error) {
       reply = failure(error, incoming);
+      // Handlers answer with their own errors, so these are the chain's: load shedding and timeouts.
+      if (error instanceof StatusError && (error.code === 429 || error.code === 504))
+        this.metrics.terminated(labelsOf(incoming.method, this.#served(asked)), error.code);
     }
     stalls.mark(undefined);
     // What lasts has its place only while it begins: then it mostly waits.
@@ -137,7 +143,7 @@ export class App {
     incoming.onDone = (bytes) => {
       left?.();
       audit?.reach("ResponseComplete");
-      this.metrics.observe(labels, code, (performance.now() - started) / 1000, bytes);
+      this.metrics.observe(labels, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds);
     };
     return reply;
   }
@@ -163,6 +169,7 @@ export class App {
   /** The answer to a request that takes longer than it may. */
   late(incoming: Incoming): Response {
     const reply = failure(timeout("request did not complete within the allotted timeout"), incoming);
+    this.metrics.terminated(labelsOf(incoming.method, this.#served(ask(incoming))), reply.code);
     return incoming.audit ? told(incoming.audit, false, reply.code, reply) : reply;
   }
 
@@ -220,6 +227,7 @@ export class App {
       certificateError: incoming.certificateError,
       authorization: incoming.header("authorization"),
     });
+    if (incoming.certificate) this.metrics.authenticated(incoming.certificate);
     if (known === anonymous && !this.#options.anonymous(path)) throw unauthorized();
     return known;
   }
@@ -319,7 +327,8 @@ export class App {
       this.metrics.text(this.#options.inflight, objects, sizes.all()) +
         (this.#options.audit?.metrics() ?? "") +
         (this.#options.fairness?.metrics.text(this.#options.fairness.levels) ?? "") +
-        this.#options.api.registry.gates.metrics() +
+        componentMetrics(this.#options.api.registry.gates) +
+        this.#options.api.registry.metrics.text() +
         this.#options.aggregation.metrics() +
         this.#options.stalls.metrics() +
         (this.#options.encryption?.metrics() ?? ""),
@@ -327,7 +336,7 @@ export class App {
   }
 }
 
-const prometheus = { "content-type": "text/plain; version=0.0.4; charset=utf-8" };
+const prometheus = { "content-type": METRICS_CONTENT_TYPE };
 const nobody: UserInfo = { name: "", groups: [] };
 
 /** Tells the audit log of an answer that is about to go. One that lasts has its end told when that comes. */

@@ -43,6 +43,7 @@ import type { InFlight } from "./http/inflight.ts";
 import type { Listener } from "./http/listener.ts";
 import { StallMonitor } from "./http/stalls.ts";
 import { secretUse } from "./kinds/core/secret-use.ts";
+import { ControllerMetrics } from "./model/controller-metrics.ts";
 import type { Explainers } from "./model/explainers.ts";
 import { loopback, type UserInfo } from "./model/request.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
@@ -198,6 +199,7 @@ export class ApiServer implements Component {
     this.#registry = {
       storage,
       resources,
+      metrics: new ControllerMetrics(),
       admission: new Admission(
         admissionSource(resources, authorizer, gates, () => this.#registry),
         options,

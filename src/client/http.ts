@@ -116,6 +116,10 @@ export class HttpTransport implements ApiTransport {
     }
   }
 
+  get host(): string {
+    return this.#config.server.replace(/^\w+:\/\/|\/.*/g, "");
+  }
+
   /** Requests from now on show another client certificate. PEM texts. */
   useCertificate({ cert, key }: { cert: string; key: string }): void {
     this.#tls &&= { ...this.#tls, cert, key };

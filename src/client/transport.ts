@@ -56,6 +56,8 @@ export type WatchEvent<T = KubeObject> =
 
 /** Every method throws StatusError (src/api/status.ts) when the apiserver refuses. */
 export interface ApiTransport {
+  /** HOST:PORT of the API server, for metrics; absent for one in this process. */
+  readonly host?: string;
   get<T = KubeObject>(target: Target & { name: string }, options?: { resourceVersion?: string }): Promise<T>;
   list<T = KubeObject>(target: Target, options?: ListOptions): Promise<KubeList<T>>;
   create<T = KubeObject>(target: Target, object: object, options?: WriteOptions): Promise<T>;

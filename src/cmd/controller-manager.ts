@@ -64,12 +64,9 @@ export default componentCommand({
     const transport = new HttpTransport(config, { userAgent: "kube-controller-manager/v1.35.0", omitsManagers: true });
     const accounts = new AccountTransports(config, transport);
     const { ControllerManager } = await import("../controllers/mod.ts");
-    const { QueueMeter } = await import("../controllers/metrics.ts");
-    const metrics = new QueueMeter();
     const manager = new ControllerManager({
       transport,
       ...(o["use-service-account-credentials"] ? { transportAs: (account) => accounts.of(account) } : {}),
-      metrics,
       controllers,
       rootCaPem: rootCaPem || config.ca,
       tokenKeyPem,
@@ -83,7 +80,7 @@ export default componentCommand({
       port: o["secure-port"],
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
-      metrics: () => metrics.text() + gates.metrics(),
+      metrics: () => manager.metrics.text(),
       tls: o["secure-port"] ? await servingCertificate(o, "kube-controller-manager", "kube-controller-manager") : undefined,
     });
     try {

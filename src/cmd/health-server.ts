@@ -1,52 +1,38 @@
 // /healthz, /livez, /readyz and /metrics of a component that serves nothing else.
+
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 import { writeDurable } from "../platform/files.ts";
+import { healthEndpoints, type Monitored } from "../platform/health-endpoints.ts";
 import { serveHttp } from "../platform/runtime/serve-http.ts";
 import { type Flag, integer, text, UsageError } from "./model/flags.ts";
 
 const DAY = 86_400_000;
 
-export interface HealthOptions {
+export interface HealthOptions extends Monitored {
   /** What sets the address, for the error when it is taken. */
   flag: string;
   host: string;
   /** 0: none is served. */
   port: number;
-  /** Paths that tell only whether the program runs. Default /livez. */
-  alive?: readonly string[];
-  /** What keeps the component from being ready. */
-  notReady(): string | undefined;
-  /** Prometheus text format. */
-  metrics?(): string;
   /** In place of all that: what the component itself answers. */
   answer?(request: Request): Response;
   tls?: { cert: string; key: string };
 }
 
-const routes = ["/healthz", "/livez", "/readyz"];
-
 /** Throws a UsageError when it can't listen there. */
 export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   if (o.port === 0) return { stop: async () => {} };
+  const answer = healthEndpoints(o);
   try {
-    return serveHttp(o, o.answer ?? ((request) => answer(o, request)), o.tls);
+    return serveHttp(o, o.answer ?? (({ url }) => answer(new URL(url).pathname)), o.tls);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = code === "EADDRINUSE" ? "address already in use" : message;
     throw new UsageError(`--${o.flag}: failed to listen on ${o.host}:${o.port}: ${why}`);
   }
-}
-
-function answer(o: HealthOptions, request: Request): Response {
-  const { pathname } = new URL(request.url);
-  if (pathname === "/metrics" && o.metrics)
-    return new Response(o.metrics(), { headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" } });
-  if (!routes.includes(pathname)) return new Response("404 page not found\n", { status: 404 });
-  const why = (o.alive ?? ["/livez"]).includes(pathname) ? undefined : o.notReady();
-  return why === undefined ? new Response("ok") : new Response(`[-]${why}\n`, { status: 500 });
 }
 
 export const certDir = (pair: string): Flag<string> =>

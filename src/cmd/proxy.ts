@@ -1,6 +1,5 @@
 // `kubun proxy`: kube-proxy in its nftables mode, with upstream's flags.
 
-import { FeatureGates } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { formatNetwork, parseNetwork } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
@@ -77,19 +76,11 @@ export default componentCommand({
       ...settingsOf(proxyOptions, o),
       ...(o["localhost-nodeports"] ? { setSysctl: (key, value) => setSysctlFor(o["nftables-table"], key, value) } : {}),
     });
-    const gates = new FeatureGates(settingsOf(proxyOptions, o).featureGates);
     const notReady = () => proxy.notReady();
-    const status = {
-      notReady,
-      get isLeaving() {
-        return proxy.isLeaving;
-      },
-      metrics: { text: () => proxy.metrics.text() + gates.metrics() },
-    };
     const at = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...split(o[flag]) });
     const served = [
-      serveHealth({ ...at("metrics-bind-address"), notReady, answer: (request) => answerStatus(status, request) }),
-      serveHealth({ ...at("healthz-bind-address"), notReady, answer: (request) => answerHealth(status, request) }),
+      serveHealth({ ...at("metrics-bind-address"), notReady, answer: (request) => answerStatus(proxy, request) }),
+      serveHealth({ ...at("healthz-bind-address"), notReady, answer: (request) => answerHealth(proxy, request) }),
     ];
     try {
       return await runComponent(proxy);

@@ -1,6 +1,5 @@
 // `kubun scheduler`: kube-scheduler with upstream's flags.
 
-import { FeatureGates } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
@@ -55,14 +54,13 @@ export default componentCommand({
       omitsManagers: true,
     });
     const scheduler = await configured({ transport, ...settingsOf(schedulerOptions, o) }, o.config, o.plugin);
-    const gates = new FeatureGates(settingsOf(schedulerOptions, o).featureGates);
     const health = serveHealth({
       flag: "secure-port",
       host: o["bind-address"],
       port: o["secure-port"],
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
-      metrics: () => scheduler.metrics.text() + gates.metrics(),
+      metrics: () => scheduler.metrics.text(),
       tls: o["secure-port"] ? await servingCertificate(o, "kube-scheduler", "kube-scheduler") : undefined,
     });
     try {

@@ -1,5 +1,6 @@
 // kube-controller-manager: upstream's controllers, by upstream's names, on one
 // set of shared informers.
+
 import { FeatureGates } from "../api/features/gates.ts";
 import type { KubeObject } from "../api/object.ts";
 import { withDefaults } from "../api/options/settings.ts";
@@ -7,11 +8,11 @@ import { type Clock, realClock } from "../client/clock.ts";
 import { EventRecorder, type EventSink } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { QueueMetrics } from "../client/workqueue.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import type { Controller, ControllerContext } from "./framework/context.ts";
 import { type ManagerSettings, managerOptions } from "./framework/settings.ts";
+import { Metrics } from "./metrics.ts";
 import { enabled, table } from "./table.ts";
 
 export interface ControllerManagerOptions extends Partial<ManagerSettings> {
@@ -21,7 +22,6 @@ export interface ControllerManagerOptions extends Partial<ManagerSettings> {
   /** Which controllers run: "*" for all that are on by default, "name", "-name". Default ["*"]. */
   controllers?: readonly string[];
   clock?: Clock;
-  metrics?: QueueMetrics;
   log?: Logger;
 }
 
@@ -40,6 +40,7 @@ const noting = (informers: InformerFactory, needs: Needs): ControllerContext["in
 
 export class ControllerManager implements Component {
   readonly name = "kube-controller-manager";
+  readonly metrics: Metrics;
   readonly #options: ControllerManagerOptions;
   readonly #log: Logger;
   readonly #clock: Clock;
@@ -52,7 +53,8 @@ export class ControllerManager implements Component {
   /** Throws a RangeError on a controller that does not exist. */
   constructor(options: ControllerManagerOptions) {
     enabled(options.controllers ?? ["*"]);
-    this.#options = options;
+    this.metrics = new Metrics(new FeatureGates(options.featureGates));
+    this.#options = { ...options, transport: this.metrics.requests.wrap(options.transport) };
     this.#log = options.log ?? logger("kube-controller-manager");
     this.#clock = options.clock ?? realClock;
   }
@@ -65,7 +67,7 @@ export class ControllerManager implements Component {
   /** Resolves once the caches are in sync and the controllers work. */
   async start(): Promise<void> {
     this.#state = "syncing";
-    const { transport, transportAs, metrics } = this.#options;
+    const { transport, transportAs } = this.#options;
     const informers = new InformerFactory(transport, { clock: this.#clock, log: this.#log, mayBeUnserved: true });
     this.#informers = informers;
     const ctx: Omit<ControllerContext, "informers"> = {
@@ -73,7 +75,7 @@ export class ControllerManager implements Component {
       clock: this.#clock,
       log: this.#log,
       gates: new FeatureGates(this.#options.featureGates),
-      ...(metrics ? { metrics } : {}),
+      metrics: this.metrics.queues,
       events: (component) => this.#recorder(component),
     };
     const rows = enabled(this.#options.controllers ?? ["*"]);
@@ -82,7 +84,7 @@ export class ControllerManager implements Component {
     const make = async (name: string) => {
       const row = table[name]!;
       const needs: Needs = new Set();
-      const own = row.account && transportAs ? transportAs(row.account) : transport;
+      const own = row.account && transportAs ? this.metrics.requests.wrap(transportAs(row.account)) : transport;
       const controller = await row.make({ ...ctx, transport: own, informers: noting(informers, needs) }, settings);
       return controller ? [{ name, controller, needs: [...needs] }] : [];
     };

@@ -43,6 +43,10 @@ export class AnswerCache {
     return this.#success.size + this.#denial.size;
   }
 
+  get sizes(): { success: number; denial: number } {
+    return { success: this.#success.size, denial: this.#denial.size };
+  }
+
   /** An answer that still holds, or with `stale` one that did; undefined for none. */
   get(key: string, now: number, stale = false): Cached | undefined {
     const found = this.#success.get(key) ?? this.#denial.get(key);

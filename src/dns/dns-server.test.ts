@@ -313,6 +313,10 @@ describe("DnsServer", () => {
       "coredns_dns_responses_total",
       "coredns_cache_hits_total",
       "coredns_cache_served_stale_total",
+      "coredns_cache_entries",
+      "coredns_dns_do_requests_total",
+      "coredns_dns_request_size_bytes_bucket",
+      "coredns_dns_response_size_bytes_bucket",
     ])
       expect(text).toContain(`\n${name}{`);
   });

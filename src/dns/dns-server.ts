@@ -175,7 +175,9 @@ export class DnsServer implements Component {
       metrics: this.metrics,
       log: this.#log,
     };
-    this.#answerer.configure(servers.map((server) => makeBlock(server, context)));
+    const blocks = servers.map((server) => makeBlock(server, context));
+    this.metrics.caches = blocks.flatMap(({ forwarders }) => forwarders.map(({ cache }) => cache));
+    this.#answerer.configure(blocks);
   }
 
   /** Resolves when the zone has all pods, which are followed from then on. */

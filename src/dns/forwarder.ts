@@ -47,6 +47,10 @@ export class Forwarder {
     });
   }
 
+  get cache(): Pick<AnswerCache, "sizes"> {
+    return this.#cache;
+  }
+
   /** An answer that holds still; undefined when it has to be asked for. */
   cached(key: string): Cached | undefined {
     this.#resolvers.look();

@@ -1,11 +1,42 @@
 // The name server's metrics, under CoreDNS' names.
-import { exponentialBounds, MetricSet } from "../platform/metrics.ts";
-import { rcodeName, typeName } from "./wire.ts";
+import { bucketOf, exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
+import { processMetrics } from "../platform/process-metrics.ts";
+import type { Answer } from "./model/answer.ts";
+import { countAnswer, newCounts, takeCounts } from "./model/counts.ts";
+import { RecordType, rcodeName, typeName } from "./wire.ts";
 
 const SERVER = "dns://:53";
 
-/** Kinds of answers: two protocols, the types that have names, and the codes. */
-const KINDS = 1024;
+/** More than occur in practice; further kinds are counted as the last. */
+const MAX_KINDS = 4096;
+const sizeBounds = [0, 100, 200, 300, 400, 511, 1023, 2047, 4095, 8291, 16_000, 32_000, 48_000, 64_000];
+/** Bytes of an OPT record without options. */
+const OPT = 11;
+
+/** Answers that have the same labels and size buckets. */
+interface Kind {
+  index: number;
+  proto: "udp" | "tcp";
+  type: string;
+  rcode: number;
+  dnssecOk: boolean;
+  queryBucket: number;
+  responseBucket: number;
+}
+
+/** The DO bit of an OPT record that directly follows the question, which is where clients put it. */
+function isDnssecOk(query: Uint8Array): boolean {
+  let at = 12;
+  while (query[at]) at += query[at]! + 1;
+  const opt = at + 5;
+  return query.length >= opt + OPT && query[opt + 2] === RecordType.OPT && (query[opt + 7]! & 0x80) !== 0;
+}
+
+function addSizes(histogram: Histogram, proto: string, bucket: number, count: number, bytes: number): void {
+  const series = histogram.series({ server: SERVER, zone: ".", proto });
+  series.counts[bucket]! += count;
+  series.sum += bytes;
+}
 
 export class Metrics {
   readonly #set = new MetricSet();
@@ -16,6 +47,10 @@ export class Metrics {
     "Histogram of the time (in seconds) each request took per zone.",
     exponentialBounds(0.00025, 2, 16),
   );
+  readonly #dnssec = this.#set.counter("coredns_dns_do_requests_total", "Number of requests with the DO bit set.");
+  readonly #querySizes = this.#set.histogram("coredns_dns_request_size_bytes", "Size of requests in bytes, by protocol.", sizeBounds);
+  readonly #responseSizes = this.#set.histogram("coredns_dns_response_size_bytes", "Size of responses in bytes, by protocol.", sizeBounds);
+  readonly #entries = this.#set.gauge("coredns_cache_entries", "Number of cached responses of upstream servers, by success or denial.");
   readonly #hits = this.#set.counter("coredns_cache_hits_total", "The count of cache hits.");
   readonly #misses = this.#set.counter("coredns_cache_misses_total", "The count of cache misses.");
   readonly #stale = this.#set.counter("coredns_cache_served_stale_total", "The number of requests served from stale cache entries.");
@@ -30,21 +65,23 @@ export class Metrics {
     "Counter of the number of queries rejected because the concurrent queries were at maximum.",
   );
   /** Answers since the last look, by kind, which other threads count too. */
-  readonly counts = new Int32Array(new SharedArrayBuffer(4 * KINDS));
-  /** By what is in the labels of requests and responses. */
-  readonly #kinds = new Map<string, number>();
+  readonly counts = newCounts(MAX_KINDS);
+  readonly #kinds = new Map<string, Kind>();
+  /** The caches of the current configuration. */
+  caches: readonly { readonly sizes: { success: number; denial: number } }[] = [];
 
   /** The place of an answer's kind among the counts. */
-  kindOf(proto: "udp" | "tcp", type: number, rcode: number): number {
-    const key = `${proto} ${typeName(type)} ${rcode}`;
-    const known = this.#kinds.get(key);
-    if (known !== undefined) return known;
-    const kind = Math.min(this.#kinds.size, KINDS - 1);
-    this.#kinds.set(key, kind);
-    return kind;
+  kindOf(proto: "udp" | "tcp", query: Uint8Array, { type: code, rcode, bytes }: Answer): number {
+    const [type, dnssecOk] = [typeName(code), isDnssecOk(query)];
+    const [queryBucket, responseBucket] = [bucketOf(sizeBounds, query.length), bucketOf(sizeBounds, bytes.length)];
+    const key = `${proto} ${type} ${rcode} ${dnssecOk} ${queryBucket} ${responseBucket}`;
+    const index = this.#kinds.get(key)?.index ?? this.#kinds.size;
+    if (index === MAX_KINDS) return MAX_KINDS - 1;
+    if (index === this.#kinds.size) this.#kinds.set(key, { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket });
+    return index;
   }
-  answered(kind: number): void {
-    Atomics.add(this.counts, kind, 1);
+  answered(proto: "udp" | "tcp", query: Uint8Array, answer: Answer): void {
+    countAnswer(this.counts, this.kindOf(proto, query, answer), query.length, answer.bytes.length);
   }
   took(ms: number): void {
     this.#duration.observe(ms / 1000, { server: SERVER, zone: "." });
@@ -69,12 +106,18 @@ export class Metrics {
   }
 
   text(): string {
-    for (const [key, kind] of this.#kinds) {
-      const n = Atomics.exchange(this.counts, kind, 0);
-      const [proto = "", type = "", rcode] = key.split(" ");
-      this.#requests.inc(n, { server: SERVER, zone: ".", proto, family: "1", type });
-      this.#responses.inc(n, { server: SERVER, zone: ".", rcode: rcodeName(Number(rcode)) });
+    for (const { index, proto, type, rcode, dnssecOk, queryBucket, responseBucket } of this.#kinds.values()) {
+      const { answers, queryBytes, responseBytes } = takeCounts(this.counts, index);
+      this.#requests.inc(answers, { server: SERVER, zone: ".", proto, family: "1", type });
+      this.#responses.inc(answers, { server: SERVER, zone: ".", rcode: rcodeName(rcode) });
+      this.#dnssec.inc(dnssecOk ? answers : 0, { server: SERVER, zone: "." });
+      addSizes(this.#querySizes, proto, queryBucket, answers, queryBytes);
+      addSizes(this.#responseSizes, proto, responseBucket, answers, responseBytes);
     }
-    return this.#set.text();
+    for (const type of ["success", "denial"] as const) {
+      const entries = this.caches.reduce((sum, { sizes }) => sum + sizes[type], 0);
+      this.#entries.set(entries, { server: SERVER, type });
+    }
+    return this.#set.text() + processMetrics();
   }
 }

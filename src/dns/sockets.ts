@@ -73,7 +73,7 @@ export class Endpoint {
     const options = {
       answer: (data: Uint8Array, from: string) => this.#answer(data, false, from),
       isCommon: (data: Uint8Array) => data.length < LONGEST_COMMON,
-      kindOf: (type: number, rcode: number) => this.#metrics.kindOf("udp", type, rcode),
+      kindOf: (query: Uint8Array, answer: Answer) => this.#metrics.kindOf("udp", query, answer),
       counts: this.#metrics.counts,
       generation: this.#zone.shared,
       log: this.#log,
@@ -98,7 +98,7 @@ export class Endpoint {
     if (this.#forwarded.of(from) >= MAX_PER_SOURCE) return undefined;
     const began = performance.now();
     const tell = (answer: Answer) => {
-      this.#metrics.answered(this.#metrics.kindOf(tcp ? "tcp" : "udp", answer.type, answer.rcode));
+      this.#metrics.answered(tcp ? "tcp" : "udp", data, answer);
       this.#metrics.took(performance.now() - began);
       return answer;
     };

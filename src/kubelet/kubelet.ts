@@ -9,6 +9,7 @@ import { toBytes, toMilli } from "../api/quantity.ts";
 import { isMirrorPod } from "../api/rules/pods.ts";
 import { EventRecorder } from "../client/events.ts";
 import { Informer } from "../client/informer.ts";
+import { RequestMeter } from "../client/request-metrics.ts";
 import { pods, services } from "../client/resources.ts";
 import type { Component } from "../platform/component.ts";
 import { cgroups, hasController } from "../platform/linux/cgroup.ts";
@@ -66,6 +67,7 @@ export class Kubelet implements Component {
   readonly name = "kubelet";
   readonly #options: KubeletOptions & KubeletSettings;
   readonly #log = logger("kubelet");
+  readonly #requests = new RequestMeter();
   readonly #machine: Machine = machine();
   readonly #thresholds: readonly Threshold[];
   readonly #drivers: CsiDrivers;
@@ -91,7 +93,8 @@ export class Kubelet implements Component {
   #stopped = false;
 
   constructor(options: KubeletOptions) {
-    this.#options = { ...options, ...withDefaults(kubeletOptions, options), rootDir: realPath(options.rootDir) };
+    const transport = this.#requests.wrap(options.transport);
+    this.#options = { ...options, ...withDefaults(kubeletOptions, options), transport, rootDir: realPath(options.rootDir) };
     if (this.#options.failSwapOn && this.#machine.info.swap)
       throw new UsageError("running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false");
     if (this.#options.memorySwapBehavior === "LimitedSwap" && cgroups().version === 1)
@@ -102,8 +105,8 @@ export class Kubelet implements Component {
       this.#log.warn("--pod-max-pids is not enforced: this machine has no pids cgroup controller");
     this.#thresholds = thresholdsOf(this.#options);
     this.#shutdownGroups = shutdownGroups(this.#options);
-    this.#drivers = new CsiDrivers(options.transport, options.nodeName);
-    this.#deviceDrivers = new DeviceDrivers({ transport: options.transport, nodeName: options.nodeName, log: this.#log });
+    this.#drivers = new CsiDrivers(transport, options.nodeName);
+    this.#deviceDrivers = new DeviceDrivers({ transport, nodeName: options.nodeName, log: this.#log });
     this.#devices = new Devices({
       rootDir: this.#options.rootDir,
       held: () => heldDevices(this.#pleg, this.#pods),
@@ -377,15 +380,16 @@ export class Kubelet implements Component {
   }
 
   async #serve(context: PodContext, manager: PodManager): Promise<void> {
-    const { serving, transport: _, ...configz } = this.#options;
+    const { serving, nodeName } = this.#options;
     if (!serving) return;
-    const { KubeletServer } = await import("./server/server.ts");
+    const [{ KubeletServer }, { kubeletConfiguration }] = await Promise.all([import("./server/server.ts"), import("./configuration.ts")]);
     this.#server = await KubeletServer.start({
       serving,
       context,
       pods: manager,
-      nodeName: configz.nodeName,
-      configz,
+      nodeName,
+      configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
+      requests: this.#requests,
       figures: () => ({
         evictions: this.#eviction?.evictions ?? new Map(),
         shutdown: this.#shutdown?.times ?? { start: 0, end: 0 },

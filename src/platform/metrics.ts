@@ -1,6 +1,12 @@
 // Metrics in Prometheus' text format (version 0.0.4).
 
-type Labels = Record<string, string>;
+export type Labels = Record<string, string>;
+/** The timestamp is in milliseconds since the epoch. */
+export type Sample = readonly [labels: Labels, value: number, timestamp?: number];
+
+export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+/** The default buckets of Prometheus' Go client, in seconds. */
+export const defaultBounds: readonly number[] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
 const SPECIAL = /[\\"\n]/;
 const escaped = (value: string) => value.replace(/[\\"\n]/g, (c) => (c === "\n" ? "\\n" : `\\${c}`));
@@ -15,6 +21,18 @@ export function labelText(labels: Labels): string {
 }
 const keyOf = (labels: Labels | string) => (typeof labels === "string" ? labels : labelText(labels));
 const braced = (labels: string) => (labels === "" ? "" : `{${labels}}`);
+
+const line = (name: string, labels: string, value: number, timestamp?: number): string =>
+  `${name}${braced(labels)} ${value}${timestamp === undefined ? "" : ` ${Math.round(timestamp)}`}`;
+
+const block = (name: string, help: string, type: string, lines: readonly string[]): string =>
+  `${[`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...lines].join("\n")}\n`;
+
+/** A metric whose values are read at scrape time. Metrics that accumulate between scrapes belong in a MetricSet. */
+export function family(name: string, help: string, type: "gauge" | "counter", samples: readonly Sample[]): string {
+  const lines = samples.map(([labels, value, timestamp]) => line(name, labelText(labels), value, timestamp));
+  return block(name, help, type, lines);
+}
 
 interface Metric {
   lines(): string[];
@@ -39,14 +57,33 @@ export class Value implements Metric {
     return this.#values.get(labelText(labels)) ?? 0;
   }
   lines(): string[] {
-    return [...this.#values].map(([labels, value]) => `${this.#name}${braced(labels)} ${value}`);
+    return [...this.#values].map(([labels, value]) => line(this.#name, labels, value));
   }
 }
 
-interface Series {
-  counts: number[];
-  sum: number;
-  count: number;
+/** The observations of a histogram that have the same labels. */
+export class Series {
+  readonly #bounds: readonly number[];
+  /** Per bucket, not cumulative; the last is for values above all bounds. */
+  readonly counts: number[];
+  sum = 0;
+
+  constructor(bounds: readonly number[]) {
+    this.#bounds = bounds;
+    this.counts = new Array<number>(bounds.length + 1).fill(0);
+  }
+
+  observe(value: number, times = 1): void {
+    this.counts[bucketOf(this.#bounds, value)]! += times;
+    this.sum += value * times;
+  }
+}
+
+/** The index of the first bound that is not below `value`, or the number of bounds. */
+export function bucketOf(bounds: readonly number[], value: number): number {
+  let i = 0;
+  while (i < bounds.length && value > bounds[i]!) i++;
+  return i;
 }
 
 export class Histogram implements Metric {
@@ -58,35 +95,48 @@ export class Histogram implements Metric {
     this.#bounds = bounds;
   }
   /**
+   * Hot paths keep the result, which saves formatting the labels for each observation.
+   * @param labels or their text
+   */
+  series(labels: Labels | string = {}): Series {
+    const key = keyOf(labels);
+    let series = this.#series.get(key);
+    if (!series) {
+      series = new Series(this.#bounds);
+      this.#series.set(key, series);
+    }
+    return series;
+  }
+  /**
    * Counts the value `times` times.
    * @param labels or their text
    */
   observe(value: number, labels: Labels | string = {}, times = 1): void {
-    const key = keyOf(labels);
-    let s = this.#series.get(key);
-    if (!s) {
-      s = { counts: this.#bounds.map(() => 0), sum: 0, count: 0 };
-      this.#series.set(key, s);
+    this.series(labels).observe(value, times);
+  }
+  /** Observes the seconds until `work` settles. */
+  async time<T>(labels: Labels, work: () => Promise<T>): Promise<T> {
+    const began = performance.now();
+    try {
+      return await work();
+    } finally {
+      this.observe((performance.now() - began) / 1000, labels);
     }
-    const at = this.#bounds.findIndex((b) => value <= b);
-    if (at >= 0) s.counts[at]! += times;
-    s.sum += value * times;
-    s.count += times;
+  }
+  /** Adds observations that were counted elsewhere, in the same buckets. */
+  add(labels: Labels, { counts, sum }: { counts: ArrayLike<number>; sum: number }): void {
+    const series = this.series(labels);
+    for (let i = 0; i < counts.length; i++) series.counts[i]! += counts[i]!;
+    series.sum += sum;
   }
   lines(): string[] {
-    return [...this.#series].flatMap(([labels, s]) => {
+    return [...this.#series].flatMap(([labels, { counts, sum }]) => {
       let total = 0;
-      const bucket = (le: string | number, n: number) => `${this.#name}_bucket{${labels}${labels ? "," : ""}le="${le}"} ${n}`;
-      const buckets = this.#bounds.map((bound, i) => {
-        total += s.counts[i]!;
-        return bucket(bound, total);
+      const buckets = counts.map((count, i) => {
+        total += count;
+        return line(`${this.#name}_bucket`, `${labels}${labels ? "," : ""}le="${this.#bounds[i] ?? "+Inf"}"`, total);
       });
-      return [
-        ...buckets,
-        bucket("+Inf", s.count),
-        `${this.#name}_sum${braced(labels)} ${s.sum}`,
-        `${this.#name}_count${braced(labels)} ${s.count}`,
-      ];
+      return [...buckets, line(`${this.#name}_sum`, labels, sum), line(`${this.#name}_count`, labels, total)];
     });
   }
 }
@@ -116,10 +166,10 @@ export class MetricSet {
 
   /** What GET /metrics answers. */
   text(): string {
-    const lines = this.#metrics.flatMap(({ name, type, help, metric }) => {
-      const values = metric.lines();
-      return values.length === 0 ? [] : [`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`, ...values];
+    const blocks = this.#metrics.map(({ name, type, help, metric }) => {
+      const lines = metric.lines();
+      return lines.length === 0 ? "" : block(name, help, type, lines);
     });
-    return lines.length === 0 ? "" : `${lines.join("\n")}\n`;
+    return blocks.join("");
   }
 }

@@ -1,7 +1,12 @@
 // The proxy's metrics, under upstream's names.
+import { componentMetrics } from "../api/features/component-metrics.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
+import { RequestMeter } from "../client/request-metrics.ts";
 import { exponentialBounds, MetricSet } from "../platform/metrics.ts";
 
 export class Metrics {
+  readonly requests = new RequestMeter();
+  readonly #gates: FeatureGates;
   readonly #set = new MetricSet();
   readonly #duration = this.#set.histogram(
     "kubeproxy_sync_proxy_rules_duration_seconds",
@@ -39,6 +44,10 @@ export class Metrics {
   );
   readonly #conntrack = this.#set.counter("kubeproxy_conntrack_reconciler_deleted_entries_total", "Cumulative conntrack flows deleted");
 
+  constructor(gates: FeatureGates) {
+    this.#gates = gates;
+  }
+
   queued(now: number): void {
     this.#queued.set(now / 1000);
   }
@@ -64,6 +73,6 @@ export class Metrics {
     this.#conntrack.inc(n);
   }
   text(): string {
-    return this.#set.text();
+    return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);
   }
 }

@@ -2,6 +2,7 @@
 // the table in the kernel follows. A resync finds what others did to it.
 
 import { networkInterfaces } from "node:os";
+import { FeatureGates } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
@@ -82,7 +83,7 @@ const TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time";
 
 export class KubeProxy implements Component, Status {
   readonly name = "kube-proxy";
-  readonly metrics = new Metrics();
+  readonly metrics: Metrics;
   readonly #options: ProxyOptions & ProxySettings;
   readonly #informers: InformerFactory;
   readonly #clock: Clock;
@@ -119,15 +120,17 @@ export class KubeProxy implements Component, Status {
   #stopped = false;
 
   constructor(options: ProxyOptions) {
-    this.#options = { ...options, ...withDefaults(proxyOptions, options) };
+    this.metrics = new Metrics(new FeatureGates(options.featureGates));
+    const transport = this.metrics.requests.wrap(options.transport);
+    this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
     this.#clock = options.clock ?? realClock;
     this.#log = options.log ?? logger("kube-proxy");
-    this.#informers = options.informers ?? new InformerFactory(options.transport, { clock: this.#clock, log: this.#log });
+    this.#informers = options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
     this.#nft = new Nft(options.commandPrefix);
     this.#conntrack = new Conntrack(options.commandPrefix ?? [], this.#log, "UDP clients may keep sending to removed endpoints");
     const { tableName: name, nodeName, podCidrs, hostCidrs, outgoing, setSysctl } = options;
     this.#place = { node: nodeName };
-    this.#events = new EventRecorder(options.transport, { component: "kube-proxy", host: nodeName, clock: this.#clock, log: this.#log });
+    this.#events = new EventRecorder(transport, { component: "kube-proxy", host: nodeName, clock: this.#clock, log: this.#log });
     this.#healthChecks = new HealthChecks({
       isHealthy: () => this.notReady() === undefined,
       failed: (service, port, why) => {

@@ -1,9 +1,14 @@
 // The scheduler's metrics, under upstream's names.
+import { componentMetrics } from "../api/features/component-metrics.ts";
+import type { FeatureGates } from "../api/features/gates.ts";
+import { RequestMeter } from "../client/request-metrics.ts";
 import { exponentialBounds, MetricSet } from "../platform/metrics.ts";
 
 type Result = "scheduled" | "unschedulable" | "error";
 
 export class Metrics {
+  readonly requests = new RequestMeter();
+  readonly #gates: FeatureGates;
   readonly #set = new MetricSet();
   readonly #attempts = this.#set.counter("scheduler_schedule_attempts_total", "Number of attempts to schedule pods, by the result.");
   readonly #attemptDuration = this.#set.histogram(
@@ -29,6 +34,10 @@ export class Metrics {
   );
   readonly #pending = this.#set.gauge("scheduler_pending_pods", "Number of pending pods, by the queue type.");
 
+  constructor(gates: FeatureGates) {
+    this.#gates = gates;
+  }
+
   /** Milliseconds from the start of the cycle to its outcome. */
   attempt(profile: string, result: Result, ms: number): void {
     const labels = { profile, result };
@@ -51,6 +60,6 @@ export class Metrics {
     for (const [queue, n] of Object.entries(counts)) this.#pending.set(n, { queue });
   }
   text(): string {
-    return this.#set.text();
+    return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);
   }
 }

@@ -1,3 +1,4 @@
+import { FeatureGates } from "../api/features/gates.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type Clock, realClock, type Timer } from "../client/clock.ts";
 import { type EventSink, SeriesRecorder } from "../client/events.ts";
@@ -57,7 +58,7 @@ const SLICE = 5;
 
 export class Scheduler implements Component {
   readonly name = "kube-scheduler";
-  readonly metrics = new Metrics();
+  readonly metrics: Metrics;
   readonly #informers: InformerFactory;
   readonly #ownsInformers: boolean;
   readonly #profiles: ReadonlyMap<string, Profile>;
@@ -87,7 +88,9 @@ export class Scheduler implements Component {
 
   /** @throws {Error} for a configuration that can't be followed */
   constructor(options: SchedulerOptions) {
-    const { transport, configuration = {}, plugins = [] } = options;
+    const { configuration = {}, plugins = [] } = options;
+    this.metrics = new Metrics(new FeatureGates(options.featureGates));
+    const transport = this.metrics.requests.wrap(options.transport);
     this.#clock = options.clock ?? realClock;
     const { random = Math.random } = options;
     this.#log = options.log ?? logger("kube-scheduler");

@@ -47,7 +47,11 @@ export class AvailabilityController {
     this.#client = client;
     this.#changed = changed;
     this.#resource = registry.resources.need("apiregistration.k8s.io", "v1", "apiservices");
-    this.#queue = new WorkQueue("remote_available_controller", (name) => this.#reconcile(name), { workers: 5, log });
+    this.#queue = new WorkQueue("remote_available_controller", (name) => this.#reconcile(name), {
+      workers: 5,
+      log,
+      metrics: registry.metrics.queues,
+    });
   }
 
   /** The versions behind Services, for discovery. */
@@ -171,6 +175,8 @@ export class AvailabilityController {
     const next = ({ status }: apiregistration.APIService) => withAvailable(status?.conditions ?? [], said, now);
     const known = this.#resource.bucket.get(name)?.object as apiregistration.APIService | undefined;
     if (!known || next(known) === known.status?.conditions) return;
+    if (said.status !== "True" && condition(known, "Available")?.status === "True")
+      this.#registry.metrics.unavailableApiServices.inc(1, { name, reason: said.reason ?? "" });
     log.info("changing APIService availability", { name, newStatus: said.status, message: said.message, reason: said.reason }, 2);
     try {
       await update(

@@ -5,7 +5,7 @@
 import { customPriority } from "../../api/discovery/remote-discovery.ts";
 import type * as apiextensions from "../../api/gen/apiextensions/v1.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
-import { resourceKinds } from "../../api/kinds/mod.ts";
+import { kindNamed, resourceKinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
@@ -13,6 +13,7 @@ import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { logger } from "../../platform/log.ts";
 import type { Fresh } from "../model/object.ts";
+import { METRICS_SERVICE, metricsService } from "../model/placeholder.ts";
 import { loopback, type RequestContext } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
@@ -31,15 +32,21 @@ const localService = (group: string, version: string, how: "onstart" | "true", p
   spec: { group, version, groupPriorityMinimum: priority.group, versionPriority: priority.version },
 });
 
+/** Milliseconds for which the metrics APIService stays deleted, so that clients that wait for its deletion see it. */
+const RESTORE_DELAY = 5000;
+
+const servesMetrics = (off: ReadonlySet<Kind>): boolean => !off.has(kindNamed("metrics.k8s.io/v1beta1/PodMetrics"));
+
 /** Those that a new store has to hold. */
 export function builtinServices(now: number, off: ReadonlySet<Kind>): KubeObject[] {
   const served = new Set(resourceKinds.flatMap((kind) => (off.has(kind) ? [] : [`${kind.group}/${kind.version}`])));
   const status = { conditions: withAvailable([], local, timestamp(now)) };
-  return Object.entries(priorities).flatMap(([name, { group, versions }]) =>
+  const own = Object.entries(priorities).flatMap(([name, { group, versions }]) =>
     Object.entries(versions)
       .filter(([v]) => served.has(`${name}/${v}`))
       .map(([v, version]) => ({ ...localService(name, v, "onstart", { group, version }), status })),
   );
+  return servesMetrics(off) ? [...own, { ...metricsService(), status } as KubeObject] : own;
 }
 
 export class Registration {
@@ -53,7 +60,10 @@ export class Registration {
     this.#registry = registry;
     this.#services = registry.resources.need("apiregistration.k8s.io", "v1", "apiservices");
     this.#definitions = registry.resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions");
-    this.#queue = new WorkQueue("autoregister", (name) => this.#reconcile(name), { log: logger("kube-apiserver") });
+    this.#queue = new WorkQueue("autoregister", (name) => this.#reconcile(name), {
+      log: logger("kube-apiserver"),
+      metrics: registry.metrics.queues,
+    });
   }
 
   /** The cache is loaded. */
@@ -71,7 +81,7 @@ export class Registration {
         look(before?.object);
         look(entry.object);
       }),
-      this.#services.bucket.listen(({ entry }) => this.#queue.add(entry.key)),
+      this.#services.bucket.listen(({ entry: { key } }) => this.#queue.addAfter(key, key === METRICS_SERVICE ? RESTORE_DELAY : 0)),
       this.#definitions.storage.onReset(all),
     );
     all();
@@ -96,7 +106,9 @@ export class Registration {
     const found = this.#services.bucket.get(name)?.object as apiregistration.APIService | undefined;
     const wanted = this.#isServed(group, version);
     try {
-      if (wanted && !found)
+      if (name === METRICS_SERVICE && servesMetrics(this.#registry.resources.off)) {
+        if (!found) await create(this.#registry, this.#services, self, undefined, metricsService() as Fresh);
+      } else if (wanted && !found)
         await create(
           this.#registry,
           this.#services,

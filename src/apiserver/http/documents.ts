@@ -1,5 +1,6 @@
 // What the server tells of itself: its version, discovery, the keys of its
 // service account tokens. Each document is made once.
+
 import { createHash, createPublicKey } from "node:crypto";
 import { mediaTypes, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
@@ -9,25 +10,10 @@ import type { GroupVersionKind } from "../../api/object.ts";
 import { v2ContentTypes, v2MediaTypes } from "../../api/openapi/media.ts";
 import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
+import { version } from "../../api/version.ts";
 import { encoderOf } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { json, Reply } from "./reply.ts";
-
-export const version = {
-  major: "1",
-  minor: "35",
-  emulationMajor: "1",
-  emulationMinor: "35",
-  minCompatibilityMajor: "1",
-  minCompatibilityMinor: "34",
-  gitVersion: "v1.35.0+kubun",
-  gitCommit: "",
-  gitTreeState: "clean",
-  buildDate: "1970-01-01T00:00:00Z",
-  goVersion: "",
-  compiler: `bun ${process.versions.bun ?? ""}`.trim(),
-  platform: `${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}`,
-};
 
 /** As OpenAPI documents tell it. */
 const gitVersion = version.gitVersion.replace(/\+.*/, "");

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
-import { HealthResults, health } from "./health.ts";
+import { HealthResults } from "../../platform/health-results.ts";
+import { health } from "./health.ts";
 
 test("each check counts, by the path that asked for it, and the last result stands beside", async () => {
   let problem: string | undefined;

@@ -1,5 +1,5 @@
 // /healthz, /livez and /readyz: each a list of named checks, whose results /metrics/slis counts.
-import { MetricSet } from "../../platform/metrics.ts";
+import type { HealthResults } from "../../platform/health-results.ts";
 import { type Reply, text } from "./reply.ts";
 
 /** What is wrong, or undefined. */
@@ -8,27 +8,6 @@ export type Check = () => string | undefined | Promise<string | undefined>;
 export interface HealthChecks {
   readonly live: ReadonlyMap<string, Check>;
   readonly ready: ReadonlyMap<string, Check>;
-}
-
-/** How often what was well, for objectives of the service (KEP-3466). */
-export class HealthResults {
-  readonly #metrics = new MetricSet();
-  readonly #last = this.#metrics.gauge("kubernetes_healthcheck", "This metric records the result of a single healthcheck.");
-  readonly #all = this.#metrics.counter("kubernetes_healthchecks_total", "This metric records the results of all healthcheck.");
-
-  constructor() {
-    const started = this.#metrics.gauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.");
-    started.set(Date.now() / 1000 - process.uptime());
-  }
-
-  add(name: string, type: string, isWell: boolean): void {
-    this.#last.set(isWell ? 1 : 0, { name, type });
-    this.#all.inc(1, { name, type, status: isWell ? "success" : "error" });
-  }
-
-  text(): string {
-    return this.#metrics.text();
-  }
 }
 
 /** Answers one of the three paths, or a check below it. */

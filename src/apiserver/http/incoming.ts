@@ -1,9 +1,11 @@
 // A request as handlers see it, whichever version of HTTP brought it.
+
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { AuditRecord } from "../audit/mod.ts";
+import { Waits } from "../model/waits.ts";
 import { BodyReader } from "./body-reader.ts";
 
 /** What a handler gets of a request; enough of the Fetch API's Request for Hono's router. */
@@ -28,6 +30,7 @@ export class Incoming {
   onDone: ((bytes: number) => void) | undefined;
   /** Marks it as the request that the thread works on, for the stall monitor. */
   resumed: (() => void) | undefined;
+  readonly waits = new Waits();
   /** Bytes of the answer's body so far. */
   sent = 0;
   #body: Promise<Uint8Array | undefined> | undefined;

@@ -1,8 +1,14 @@
 // What /metrics tells, under upstream's names.
-import { exponentialBounds, labelText, MetricSet } from "../../platform/metrics.ts";
+import { X509Certificate } from "node:crypto";
+import { exponentialBounds, labelText, MetricSet, type Series } from "../../platform/metrics.ts";
 
 const sizes = exponentialBounds(1000, 10, 7);
 const durations = [0.005, 0.025, 0.05, 0.1, 0.2, 0.4, 0.6, 0.8, 1, 1.25, 1.5, 2, 3, 4, 5, 6, 8, 10, 15, 20, 30, 45, 60];
+const sliDurations = durations.filter((seconds) => seconds >= 0.05);
+const lifetimes = [0, 1800, 3600, 7200, 21_600, 43_200, 86_400, 172_800, 345_600, 604_800, 2_592_000, 7_776_000, 15_552_000, 31_104_000];
+
+/** By client certificate, when it expires in milliseconds since the epoch. A connection's is parsed once. */
+const expiries = new WeakMap<Uint8Array, number>();
 
 export interface RequestLabels {
   verb: string;
@@ -25,6 +31,22 @@ export class ApiMetrics {
     "Request latency in seconds, until the response was sent.",
     durations,
   );
+  readonly #sliDuration = this.#set.histogram(
+    "apiserver_request_sli_duration_seconds",
+    "Request latency in seconds, without the time spent in admission webhooks and in priority and fairness queues.",
+    sliDurations,
+  );
+  readonly #terminations = this.#set.counter(
+    "apiserver_request_terminations_total",
+    "Requests that the API server rejected because of load, or ended because of a timeout.",
+  );
+  readonly #certificates = this.#set
+    .histogram(
+      "apiserver_client_certificate_expiration_seconds",
+      "Remaining lifetime in seconds of the client certificate of each request.",
+      lifetimes,
+    )
+    .series();
   readonly #sizes = this.#set.histogram("apiserver_response_sizes", "Size in bytes of responses to read requests.", sizes);
   readonly #handshakes = this.#set.counter("apiserver_tls_handshake_errors_total", "Number of failed TLS handshakes.");
   readonly #inflight = this.#set.gauge("apiserver_current_inflight_requests", "Number of requests in flight, by request kind.");
@@ -34,23 +56,45 @@ export class ApiMetrics {
   );
   readonly #objects = this.#set.gauge("apiserver_storage_objects", "Number of stored objects at the last check, by resource.");
   readonly #size = this.#set.gauge("apiserver_storage_size_bytes", "Size of the storage database file physically allocated in bytes.");
-  readonly #memory = this.#set.gauge("process_resident_memory_bytes", "Resident memory size in bytes.");
-  readonly #cpu = this.#set.gauge("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.");
-  readonly #started = this.#set.gauge("process_start_time_seconds", "Start time of the process since unix epoch in seconds.");
+  readonly #series = new Map<string, { duration: Series; sli: Series; size: Series | undefined }>();
 
   /** Requests that are over, and the seconds that they took together; without those that last. */
   readonly total = { count: 0, seconds: 0 };
 
-  /** Counts a request that is over. */
-  observe(labels: RequestLabels, code: number, seconds: number, bytes: number): void {
+  /**
+   * Counts a request that is over.
+   * @param waited seconds of `seconds` that it spent in webhooks and queues
+   */
+  observe(labels: RequestLabels, code: number, seconds: number, bytes: number, waited: number): void {
     if (labels.verb !== "WATCH" && labels.verb !== "CONNECT") {
       this.total.count++;
       this.total.seconds += seconds;
     }
     const all = labelText({ ...labels, component: "apiserver" });
     this.#requests.inc(1, `${all},code="${code}"`);
-    this.#duration.observe(seconds, all);
-    if (labels.verb === "GET" || labels.verb === "LIST") this.#sizes.observe(bytes, all);
+    let series = this.#series.get(all);
+    if (!series) {
+      const size = labels.verb === "GET" || labels.verb === "LIST" ? this.#sizes.series(all) : undefined;
+      series = { duration: this.#duration.series(all), sli: this.#sliDuration.series(all), size };
+      this.#series.set(all, series);
+    }
+    series.duration.observe(seconds);
+    series.sli.observe(Math.max(0, seconds - waited));
+    series.size?.observe(bytes);
+  }
+
+  terminated(labels: RequestLabels, code: number): void {
+    this.#terminations.inc(1, { ...labels, component: "apiserver", code: String(code) });
+  }
+
+  /** @param certificate the verified client certificate of a request, in DER */
+  authenticated(certificate: Uint8Array): void {
+    let expiry = expiries.get(certificate);
+    if (expiry === undefined) {
+      expiry = new X509Certificate(certificate).validToDate.getTime();
+      expiries.set(certificate, expiry);
+    }
+    this.#certificates.observe((expiry - Date.now()) / 1000);
   }
 
   handshakeFailed(): void {
@@ -73,10 +117,6 @@ export class ApiMetrics {
     this.#inflight.set(inflight.mutating, { request_kind: "mutating" });
     for (const [resource, count] of objects) this.#objects.set(count, { resource });
     for (const [id, bytes] of sizes) this.#size.set(bytes, { storage_cluster_id: id });
-    const { user, system } = process.cpuUsage();
-    this.#memory.set(process.memoryUsage.rss());
-    this.#cpu.set((user + system) / 1e6);
-    this.#started.set(Math.round((performance.timeOrigin ?? 0) / 1000));
     return this.#set.text();
   }
 }

@@ -1,6 +1,8 @@
 // What every layer below the transports knows of a request.
+
 import type { FieldRequirement } from "../../api/rules/selectors.ts";
 import type { Audited } from "./audit.ts";
+import type { Waits } from "./waits.ts";
 
 export interface UserInfo {
   readonly name: string;
@@ -31,6 +33,7 @@ export interface RequestContext {
   readonly audit?: Audited | undefined;
   /** Called when work on the request goes on after a wait, so that a stall is attributed to it. */
   readonly resumed?: (() => void) | undefined;
+  readonly waits?: Waits;
   /** Collects what goes into `Warning:` headers. */
   warn?(text: string): void;
 }

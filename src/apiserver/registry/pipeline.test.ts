@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { FeatureGates } from "../../api/features/gates.ts";
 import { MemoryStore } from "../../store/memory.ts";
+import { ControllerMetrics } from "../model/controller-metrics.ts";
 import { loopback } from "../model/request.ts";
 import { Storage } from "../storage/storage.ts";
 import { Storages } from "../storage/storages.ts";
@@ -17,6 +18,7 @@ const protobuf = { decode: () => ({}) as never, encode: () => undefined };
 const storages = new Storages(new MemoryStore(), new Map(), (client) => new Storage(client, "/registry", protobuf));
 const resources = new ResourceTable(storages, {});
 const registry: Registry = {
+  metrics: new ControllerMetrics(),
   ...{ storage: storages.main, resources, gates: new FeatureGates({}), now: Date.now },
   admission: { admit: async (request: AdmissionRequest) => hears(request), validate: async () => {} },
   parts: {} as Registry["parts"],

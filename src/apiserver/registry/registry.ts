@@ -1,10 +1,12 @@
 // What the verbs of all resources stand on: the store, the resources with what the
 // apiserver knows of each, admission, and the time. These types name each other.
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import type { FieldError } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
+import type { ControllerMetrics } from "../model/controller-metrics.ts";
 import type { ApiObject, Fresh, GuardedWrite, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Bucket } from "../storage/bucket.ts";
@@ -26,6 +28,7 @@ export interface Registry {
     validate(request: AdmissionRequest): Promise<void>;
   };
   readonly parts: Parts;
+  readonly metrics: ControllerMetrics;
   /** Which features are on. */
   readonly gates: FeatureGates;
   /** Milliseconds since the epoch. */

@@ -1,9 +1,11 @@
 // `kubectl top`, the real one, with what answers as kubelets do.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
 import { lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 
 const hourAgo = Date.now() / 1000 - 3600;
 const started = Date.now();
@@ -165,16 +167,24 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     const path = "/apis/metrics.k8s.io/v1beta1/nodes";
     const services = "/apis/apiregistration.k8s.io/v1/apiservices";
     const service = { namespace: "kube-system", name: "metrics-server" };
-    const { code } = await s.call("POST", services, {
+    const own = `${services}/v1beta1.metrics.k8s.io`;
+    const tls = { ca: s.ca, cert: s.admin.cert, key: s.admin.key };
+    const asHelm = async () => (await fetch(s.server + own, { tls, headers: { "user-agent": "Helm/4.1.4" } })).status;
+    expect((await s.call("GET", own)).body).toMatchObject({ status: { conditions: [{ type: "Available", status: "True" }] } });
+    expect(await asHelm()).toBe(404);
+    const { code, body } = await s.call("POST", services, {
       apiVersion: "apiregistration.k8s.io/v1",
       kind: "APIService",
       metadata: { name: "v1beta1.metrics.k8s.io" },
       spec: { group: "metrics.k8s.io", version: "v1beta1", groupPriorityMinimum: 100, versionPriority: 100, service },
     });
     expect(code).toBe(201);
-    const response = await fetch(s.server + path, { tls: { ca: s.ca, cert: s.admin.cert, key: s.admin.key } });
+    expect(await asHelm()).toBe(200);
+    expect((await s.call("POST", services, { ...(body as object), metadata: { name: "v1beta1.metrics.k8s.io" } })).code).toBe(409);
+    const response = await fetch(s.server + path, { tls });
     expect([response.status, await response.text()]).toEqual([503, "service unavailable\n"]);
-    await s.call("DELETE", `${services}/v1beta1.metrics.k8s.io`);
+    await s.call("DELETE", own);
     expect((await s.call("GET", path)).code).toBe(200);
+    await until("the built-in APIService is back", async () => (await s.call("GET", own)).code === 200);
   });
 });

@@ -1,8 +1,10 @@
 // UDP on the thread of all the rest, where there is none for it alone. What was
 // answered from the zone is answered again by its bytes, without reading them.
+
 import type { Logger } from "../../platform/log.ts";
 import { bindUdp, type HostPort, type UdpSocket } from "../../platform/sockets.ts";
 import type { Answer } from "../model/answer.ts";
+import { countAnswer } from "../model/counts.ts";
 import { FairScheduler } from "../model/fair-queue.ts";
 
 export interface UdpOptions {
@@ -11,7 +13,7 @@ export interface UdpOptions {
   /** Whether others may ask the same, byte by byte. */
   isCommon(data: Uint8Array): boolean;
   /** The place of an answer's kind among the counts. */
-  kindOf(type: number, rcode: number): number;
+  kindOf(query: Uint8Array, answer: Answer): number;
   counts: Int32Array;
   /** The zone's, which grows when it changes. */
   generation: Uint32Array;
@@ -85,7 +87,7 @@ export class PlainUdp implements Udp {
       const bytes = known.answers[known.turn++ % known.answers.length]!;
       bytes[0] = data[0]!;
       bytes[1] = data[1]!;
-      Atomics.add(this.#options.counts, known.count, 1);
+      countAnswer(this.#options.counts, known.count, data.length, bytes.length);
       this.#send(socket, bytes, port, address);
       return;
     }
@@ -112,9 +114,10 @@ export class PlainUdp implements Udp {
     return this.#known.get(data.toString("latin1", 2));
   }
 
-  #remember(data: Buffer, { bytes, rotations = [bytes], generation, type, rcode }: Answer): void {
+  #remember(data: Buffer, answer: Answer): void {
+    const { bytes, rotations = [bytes], generation } = answer;
     if (generation === this.#generation && this.#options.isCommon(data))
-      this.#known.set(data.toString("latin1", 2), { answers: rotations, turn: 1, count: this.#options.kindOf(type, rcode) });
+      this.#known.set(data.toString("latin1", 2), { answers: rotations, turn: 1, count: this.#options.kindOf(data, answer) });
   }
 
   /** What the socket does not take now goes out when it can; past a bound it is lost, as UDP may be. */

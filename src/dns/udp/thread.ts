@@ -85,10 +85,11 @@ export class UdpThread implements Udp {
     }
   }
 
-  #remember(data: Uint8Array, { bytes, rotations = [bytes], generation, type, rcode }: Answer): void {
+  #remember(data: Uint8Array, answer: Answer): void {
+    const { bytes, rotations = [bytes], generation } = answer;
     if (generation === undefined || !this.#options.isCommon(data) || rotations.some((r) => r.length > LONGEST)) return;
     const question = Buffer.from(data.buffer, data.byteOffset, data.length).toString("latin1", 2);
-    this.#tell({ question, answers: rotations, generation, count: this.#options.kindOf(type, rcode) });
+    this.#tell({ question, answers: rotations, generation, count: this.#options.kindOf(data, answer) });
   }
 
   /** What the socket does not take now goes out when it can; past a bound it is lost, as UDP may be. */

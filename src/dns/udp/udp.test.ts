@@ -5,6 +5,7 @@ import { logger } from "../../platform/log.ts";
 import { connectUdp } from "../../platform/sockets.ts";
 import { until } from "../../testing/until.ts";
 import type { Answer } from "../model/answer.ts";
+import { newCounts, takeCounts } from "../model/counts.ts";
 import { TURN } from "../model/fair-queue.ts";
 import { PlainUdp, type Udp, type UdpOptions } from "./plain.ts";
 import { UdpThread } from "./thread.ts";
@@ -32,7 +33,7 @@ async function asking(port: number) {
 for (const [name, open] of Object.entries(ways))
   test(`${name}, an answer is given again in all its orders until the zone changes, and counted`, async () => {
     const generation = new Uint32Array(new SharedArrayBuffer(4)).fill(1);
-    const counts = new Int32Array(new SharedArrayBuffer(8));
+    const counts = newCounts(2);
     const asked: string[] = [];
     const answer = (data: Uint8Array, from: string): Answer | Promise<Answer> => {
       const bytes = (text: string) => Buffer.concat([data.slice(0, 2), Buffer.from(text)]);
@@ -51,7 +52,7 @@ for (const [name, open] of Object.entries(ways))
       const before = asked.length;
       expect([await client.ask("a question"), await client.ask("a question")]).toEqual(["first 1", "second 1"]);
       expect(asked.length).toBe(before);
-      expect(Atomics.load(counts, 1)).toBe(found.length + 2 - before);
+      expect(takeCounts(counts, 1).answers).toBe(found.length + 2 - before);
       Atomics.store(generation, 0, 2);
       expect(await client.ask("a question")).toBe("first 2");
       expect(await client.ask("elsewhere ..")).toBe("there");
@@ -86,7 +87,7 @@ for (const [name, open] of Object.entries(ways))
       asked.push(from);
       return undefined;
     };
-    const [generation, counts] = [new Uint32Array(new SharedArrayBuffer(4)), new Int32Array(new SharedArrayBuffer(4))];
+    const [generation, counts] = [new Uint32Array(new SharedArrayBuffer(4)), newCounts(1)];
     const udp = await open({ answer, isCommon: () => true, kindOf: () => 0, counts, generation, log: logger("dns") });
     const [flooder, other] = await Promise.all(["127.0.0.1", "127.0.0.2"].map((hostname) => Bun.udpSocket({ hostname })));
     try {

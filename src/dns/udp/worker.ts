@@ -1,7 +1,9 @@
 // The thread that answers over UDP what was answered before, while the rest of the
 // process may be busy. What it doesn't know it hands on, a few at a time, and learns the answer.
+
 import { readSync } from "node:fs";
 import { DatagramBatch, Poll } from "../../platform/linux/datagram-batch.ts";
+import { countAnswer } from "../model/counts.ts";
 import { FairQueue, TURN } from "../model/fair-queue.ts";
 
 export interface WorkerTask {
@@ -111,7 +113,7 @@ class Answering {
         const answer = batch.answer(i, known.answers[known.turn++ % known.answers.length]!);
         answer[0] = data[0]!;
         answer[1] = data[1]!;
-        Atomics.add(counts, known.count, 1);
+        countAnswer(counts, known.count, data.length, answer.length);
       } else if (data.length >= HEADER) {
         const from = Uint8Array.from(batch.sender(i));
         this.#unknown.push(sourceOf(from), { data: Uint8Array.from(data), from });

@@ -9,6 +9,7 @@ import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { after, duePart, PERIOD, writePrivate } from "./keeping.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
 
@@ -92,11 +93,14 @@ export class ClientCertificate {
     const { signal } = this.#o;
     while (!signal.aborted) {
       try {
+        if (this.#config.cert) certificateExpiries.set("client", after(1, this.#config.cert));
         await delay(PERIOD, undefined, { signal });
         const pair = await this.renew();
         if (pair) use(pair);
       } catch (error) {
-        if (!signal.aborted) log.error("Failed to rotate the client certificate; will retry", error);
+        if (signal.aborted) return;
+        metrics.clientRenewErrors.inc();
+        log.error("Failed to rotate the client certificate; will retry", error);
       }
     }
   }

@@ -1,5 +1,6 @@
 // The certificate of the kubelet's own API, asked of the cluster (serverTLSBootstrap). Nothing
 // approves such requests by itself: the apiserver can't know that the addresses are the node's.
+
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { resolve } from "node:path";
@@ -8,6 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import { certificatesIn, type KeyPair } from "../../platform/crypto/certificate.ts";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
+import { certificateExpiries, metrics } from "../model/metrics.ts";
 import { after, duePart, PERIOD, writePrivate } from "./keeping.ts";
 import { kubeletRequest, requestCertificate } from "./request.ts";
 
@@ -60,7 +62,9 @@ export class ServingCertificate {
         await delay(wait, undefined, { signal });
         await this.renew();
       } catch (error) {
-        if (!signal.aborted) log.error("Failed to obtain a serving certificate; will retry", error);
+        if (signal.aborted) return;
+        metrics.serverRenewErrors.inc();
+        log.error("Failed to obtain a serving certificate; will retry", error);
       }
     }
   }
@@ -76,5 +80,6 @@ export class ServingCertificate {
   async #use(pair: KeyPair): Promise<void> {
     await this.#o.use(pair);
     this.#cert = pair.cert;
+    certificateExpiries.set("server", after(1, pair.cert));
   }
 }

@@ -1,9 +1,12 @@
 // The runtime as the kubelet sees it: two typed clients on one channel, and
 // what their answers mean in the kubelet's words.
+
+import { labelText } from "../../platform/metrics.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerState, ImageService, NamespaceMode, PodSandboxState, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import { containerInfo, OWNER_ANNOTATION, POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from "../model/labels.ts";
+import { metrics } from "../model/metrics.ts";
 import type { RuntimeContainer, RuntimeContainerState, RuntimePod, RuntimeSandbox } from "../model/runtime-pod.ts";
 
 export interface Cri {
@@ -18,7 +21,7 @@ export function socketPath(endpoint: string): string {
 }
 
 /** Milliseconds after which a call counts as lost, so that no worker waits for ever (upstream's runtime-request-timeout). */
-const CALL_TIMEOUT = 120_000;
+export const CALL_TIMEOUT = 120_000;
 type TimeoutOf = (request: { timeout?: bigint }) => number | undefined;
 const timeouts: Record<string, TimeoutOf> = {
   runPodSandbox: () => 2 * CALL_TIMEOUT,
@@ -28,11 +31,36 @@ const timeouts: Record<string, TimeoutOf> = {
   getContainerEvents: () => undefined,
 };
 
-/** Gives each call of a client a timeout, where it was called without. */
+/** The label of a CRI method in upstream's metrics: its name in snake case, but for these. */
+const operations: Record<string, string> = { updateContainerResources: "update_container" };
+const operationOf = (method: string): string =>
+  operations[method] ?? method.replace("Sandbox", "sandbox").replace(/[A-Z]/g, (capital) => `_${capital.toLowerCase()}`);
+
+/** Counts a call when it has ended. Streams are not counted. */
+function measured(labels: string, response: unknown): unknown {
+  if (!(response instanceof Promise)) return response;
+  const began = performance.now();
+  const count = (failures: number) => {
+    metrics.runtimeCalls.inc(1, labels);
+    metrics.runtimeErrors.inc(failures, labels);
+    metrics.runtimeDuration.observe((performance.now() - began) / 1000, labels);
+  };
+  response.then(
+    () => count(0),
+    () => count(1),
+  );
+  return response;
+}
+
+/** Measures each call of a client, and gives it a timeout if it has none. */
 function timed<C extends object>(client: C): C {
   const calls = Object.entries(client as Record<string, (request: object, options?: CallOptions) => unknown>).map(([name, call]) => {
     const of = timeouts[name] ?? (() => CALL_TIMEOUT);
-    return [name, (request: object, options?: CallOptions) => call(request, { timeout: of(request), ...options })] as const;
+    const labels = labelText({ operation_type: operationOf(name) });
+    return [
+      name,
+      (request: object, options?: CallOptions) => measured(labels, call(request, { timeout: of(request), ...options })),
+    ] as const;
   });
   return Object.fromEntries(calls) as C;
 }

@@ -7,6 +7,7 @@ import type { Logger } from "../../platform/log.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { ContainerEventType, PodSandboxState } from "../../rpc/gen/cri/runtime_pb.ts";
 import { POD_UID_LABEL } from "../model/labels.ts";
+import { metrics } from "../model/metrics.ts";
 import { emptyRuntimePod, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import { type Cri, containerStates, isRpcNotFound, isUnimplemented, podOf, rpcMessage, toContainer, toSandbox } from "./client.ts";
 import { terminationMessage } from "./termination-message.ts";
@@ -66,6 +67,7 @@ export class Pleg {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #events = false;
   #lastList = 0;
+  #listBegan: number | undefined;
   #failures = 0;
 
   constructor(options: PlegOptions) {
@@ -128,7 +130,14 @@ export class Pleg {
   }
 
   /** Lists everything and reads the pods that changed. */
-  async relist(): Promise<void> {
+  relist(): Promise<void> {
+    const now = performance.now();
+    if (this.#listBegan !== undefined) metrics.relistInterval.observe((now - this.#listBegan) / 1000);
+    this.#listBegan = now;
+    return metrics.relist.time({}, () => this.#relist());
+  }
+
+  async #relist(): Promise<void> {
     const { runtime } = this.#options.cri;
     const [sandboxes, containers] = await Promise.all([runtime.listPodSandbox({}), runtime.listContainers({})]);
     const pods = new Map<string, { sandboxes: pb.PodSandbox[]; containers: pb.Container[] }>();

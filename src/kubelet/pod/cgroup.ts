@@ -10,6 +10,7 @@ import { type CgroupLimits, limitCgroup, raisedLimits, releaseCgroup } from "../
 import type { Logger } from "../../platform/log.ts";
 import { type CgroupLayout, podCgroup, podsCgroup, possibleCgroups, qosCgroup } from "../model/cgroup-names.ts";
 import { type HugePages, hugePageLimits } from "../model/huge-pages.ts";
+import { metrics } from "../model/metrics.ts";
 import { cpuQuota, cpuShares, podTotals } from "../model/resources.ts";
 
 export interface PodLimits {
@@ -76,7 +77,7 @@ export class PodCgroups {
 
   /** Creates the cgroup of a pod. If the kernel refuses, only the limits of its containers apply. */
   create(pod: coreV1.Pod): Promise<void> {
-    return this.#set(podCgroup(this.#layout, pod), () => this.#limitsOf(pod));
+    return this.#set(podCgroup(this.#layout, pod), () => this.#limitsOf(pod), "create");
   }
 
   /**
@@ -100,9 +101,9 @@ export class PodCgroups {
     };
   }
 
-  async #set(path: string, limits: () => CgroupLimits): Promise<void> {
+  async #set(path: string, limits: () => CgroupLimits, operation: "create" | "update" = "update"): Promise<void> {
     try {
-      await limitCgroup(path, limits());
+      await metrics.cgroups.time({ operation_type: operation }, () => limitCgroup(path, limits()));
     } catch (error) {
       if (!this.#warned) this.#log.warn("Failed to set up a cgroup; pod-level limits are not enforced", { cgroup: path, err: error });
       this.#warned = true;
@@ -120,7 +121,7 @@ export class PodCgroups {
 
   async #remove(path: string): Promise<void> {
     try {
-      await releaseCgroup(path);
+      await metrics.cgroups.time({ operation_type: "destroy" }, () => releaseCgroup(path));
     } catch (error) {
       this.#log.warn("Failed to remove the cgroup of a pod", { cgroup: path, err: error });
     }

@@ -1,10 +1,12 @@
 // One worker a pod: brings the runtime to what the pod asks for, one step after
 // the other, and tells the apiserver what it sees. Everything that can change
 // something wakes it; nothing in it waits for a tick.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
 import { rpcMessage } from "../cri/client.ts";
+import { metrics } from "../model/metrics.ts";
 import { isLive } from "../model/runtime-pod.ts";
 import { AttachLimitError } from "../volumes/plugin.ts";
 import { computePodActions, type Kill, type PodActions } from "./actions.ts";
@@ -60,6 +62,9 @@ export class PodWorker {
   #retry = FIRST_RETRY;
   #stopped = false;
   #onHold = false;
+  readonly #firstSeen = performance.now();
+  /** Why the next sync runs, for metrics. */
+  #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
   #replacingTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -96,6 +101,7 @@ export class PodWorker {
   update(pod: coreV1.Pod): void {
     const before = this.#pod;
     this.#pod = pod;
+    if (this.#syncType === "sync") this.#syncType = "update";
     if (pod.metadata.labels !== before.metadata.labels || pod.metadata.annotations !== before.metadata.annotations)
       this.#volumes.invalidate();
     if (!deepEqual(pod.spec, before.spec)) this.#attempts.forgive();
@@ -219,6 +225,8 @@ export class PodWorker {
     // While it ends, a phase must not look as if it had ended.
     if (this.#stage === "terminating" && isTerminalPhase(status.phase) && !isTerminalPhase(pod.status?.phase))
       status.phase = pod.status?.phase ?? "Running";
+    if (pod.status?.phase === "Pending" && status.phase === "Running")
+      metrics.podStart.observe((performance.now() - this.#firstSeen) / 1000);
     this.#status = status;
     if (!this.#removed) statuses.set(this.#pod, status);
     return status;
@@ -303,7 +311,9 @@ export class PodWorker {
         if (this.#abort.signal.aborted) this.#abort = new AbortController();
         try {
           await ctx.cgroups.account(pod);
-          return await this.#execute(this.#actions());
+          const labels = { operation_type: this.#syncType };
+          this.#syncType = "sync";
+          return await metrics.podWorker.time(labels, () => this.#execute(this.#actions()));
         } finally {
           if (this.#isReplacing) this.#replaced();
         }

@@ -1,7 +1,9 @@
 // Runs the probes of running containers and keeps their results by container
 // (upstream's pkg/kubelet/prober).
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
+import { defaultBounds, Series } from "../../platform/metrics.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
 import type { ProbeTarget } from "./actions.ts";
@@ -45,6 +47,7 @@ class Worker {
   readonly type: ProbeType;
   /** How often it ended in which way. */
   readonly results = { successful: 0, failed: 0, unknown: 0 };
+  readonly duration = new Series(defaultBounds);
   readonly #manager: ProbeManagerOptions;
   readonly #probe: coreV1.Probe;
   readonly #mayRun: () => boolean;
@@ -117,6 +120,7 @@ class Worker {
     this.#scheduled = begun;
     this.#refused = REFUSED_FIRST;
     this.#next = begun + this.#period;
+    this.duration.observe((performance.now() - begun) / 1000);
     this.results[outcome.errored ? "unknown" : outcome.ok ? "successful" : "failed"]++;
     if (outcome.errored) {
       const message = `${this.type} probe errored and resulted in ${outcome.errored} state: ${outcome.output}`;
@@ -174,7 +178,7 @@ export class ProbeManager implements Verdicts {
   }
 
   /** The probes of containers that run. */
-  get all(): Pick<Worker, "type" | "results" | "subject">[] {
+  get all(): Pick<Worker, "type" | "results" | "subject" | "duration">[] {
     return [...this.#entries.values()].flatMap(({ workers }) => [...workers.values()]);
   }
 

@@ -1,13 +1,15 @@
 // GET /metrics/cadvisor: cAdvisor's names and labels, which Prometheus' dashboards and alerts are written for.
+
 import { availableParallelism } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { cgroupThrottling, oomKills } from "../../platform/linux/cgroup.ts";
+import { cgroupPids, cgroupThrottling, oomKills } from "../../platform/linux/cgroup.ts";
+import { family, type Labels, type Sample } from "../../platform/metrics.ts";
 import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
 import { containerResources } from "../model/resources.ts";
 import type { PodContext } from "../pod/context.ts";
-import { type Interface, nodeNetwork, podNetwork } from "../stats/network.ts";
+import { cgroupDisks, type Disk, nodeDisks } from "../stats/disk-io.ts";
+import { type Interface, type InterfaceCounters, interfacesOf, podNetwork } from "../stats/network.ts";
 import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, type Usage } from "../stats/usage.ts";
-import { family, type Labels, type Sample } from "./family.ts";
 
 /** The machine, all pods, a pod or a container. */
 interface Group {
@@ -17,8 +19,14 @@ interface Group {
   /** Of those with a quota. */
   throttling?: ReturnType<typeof cgroupThrottling>;
   oomKills?: number;
-  links?: readonly Interface[];
+  disks?: readonly Disk[];
+  network?: { labels: Labels; links: readonly Link[] };
 }
+
+type Link = Interface & Partial<InterfaceCounters>;
+
+/** cAdvisor reports a pod's network on its pause container, and queries select that by `image!=""`. A sandbox need not have an image here. */
+const SANDBOX_IMAGE = "pod-sandbox";
 
 type Row<T> = [name: string, type: "gauge" | "counter", help: string, read: (of: T) => number | bigint | undefined];
 
@@ -53,11 +61,27 @@ const ofGroups: Row<Group>[] = [
   ["container_last_seen", "gauge", "Last time a container was seen by the exporter.", (g) => seconds(g.usage.time)],
 ];
 
-const ofLinks: Row<Interface>[] = [
+const ofLinks: Row<Link>[] = [
   ["container_network_receive_bytes_total", "counter", "Cumulative count of bytes received.", (link) => link.rxBytes],
   ["container_network_receive_errors_total", "counter", "Cumulative count of errors while receiving.", (link) => link.rxErrors],
   ["container_network_transmit_bytes_total", "counter", "Cumulative count of bytes transmitted.", (link) => link.txBytes],
   ["container_network_transmit_errors_total", "counter", "Cumulative count of errors while transmitting.", (link) => link.txErrors],
+  ["container_network_receive_packets_total", "counter", "Cumulative count of packets received.", (link) => link.rxPackets],
+  ["container_network_receive_packets_dropped_total", "counter", "Cumulative count of received packets dropped.", (link) => link.rxDropped],
+  ["container_network_transmit_packets_total", "counter", "Cumulative count of packets transmitted.", (link) => link.txPackets],
+  [
+    "container_network_transmit_packets_dropped_total",
+    "counter",
+    "Cumulative count of outgoing packets dropped.",
+    (link) => link.txDropped,
+  ],
+];
+
+const ofDisks: Row<Disk>[] = [
+  ["container_fs_reads_total", "counter", "Cumulative count of reads from a block device.", (disk) => disk.reads],
+  ["container_fs_reads_bytes_total", "counter", "Cumulative count of bytes read from a block device.", (disk) => disk.readBytes],
+  ["container_fs_writes_total", "counter", "Cumulative count of writes to a block device.", (disk) => disk.writes],
+  ["container_fs_writes_bytes_total", "counter", "Cumulative count of bytes written to a block device.", (disk) => disk.writtenBytes],
 ];
 
 const seconds = (ms: number | undefined) => ms && Math.floor(ms / 1000);
@@ -65,7 +89,7 @@ const seconds = (ms: number | undefined) => ms && Math.floor(ms / 1000);
 /** Queries tell containers from the sums above them by an empty `container` or `image`, so all have every label. */
 const labelsOf = (id: string, more: Labels = {}): Labels => ({ container: "", id, image: "", name: "", namespace: "", pod: "", ...more });
 
-function ofContainer(context: PodContext, pod: coreV1.Pod, told: ContainerUsage): Group {
+function ofContainer(context: PodContext, pod: coreV1.Pod, told: ContainerUsage, disks: readonly Disk[]): Group {
   const { id: name, container, image, namespace } = told;
   // Where a runtime calls its cgroups otherwise, there is what it tells.
   const path = containerCgroup(podCgroup(context.node, pod), name);
@@ -78,47 +102,65 @@ function ofContainer(context: PodContext, pod: coreV1.Pod, told: ContainerUsage)
     limits,
     throttling: own && limits?.cpuQuota ? cgroupThrottling(path) : undefined,
     oomKills: own && Number(oomKills(path)),
+    disks: cgroupDisks(path, disks),
   };
 }
 
-async function ofPod(context: PodContext, pod: coreV1.Pod, containers: readonly ContainerUsage[]): Promise<Group[]> {
+async function networkOf(context: PodContext, pod: coreV1.Pod, labels: Labels): Promise<Group["network"]> {
+  const [sandbox] = context.pleg.get(pod.metadata.uid!).sandboxes;
+  const reported = (await podNetwork(context, pod))?.interfaces;
+  if (!reported || !sandbox) return undefined;
+  // The CRI has no packet counters. The last process is one of a container itself, not of a cgroup nested in it.
+  const pid = cgroupPids(podCgroup(context.node, pod)).at(-1);
+  const counters = pid === undefined ? [] : interfacesOf(pid);
+  const links = reported.map((link) => ({ ...counters.find(({ name }) => name === link.name), ...link }));
+  return { labels: { ...labels, image: SANDBOX_IMAGE, name: sandbox.id }, links };
+}
+
+async function ofPod(
+  context: PodContext,
+  pod: coreV1.Pod,
+  containers: readonly ContainerUsage[],
+  disks: readonly Disk[],
+): Promise<Group[]> {
   const path = podCgroup(context.node, pod);
   const usage = groupUsage(path);
   const labels = labelsOf(path, { namespace: pod.metadata.namespace ?? "", pod: pod.metadata.name ?? "" });
-  const whole = usage ? [{ labels, usage, oomKills: Number(oomKills(path)), links: (await podNetwork(context, pod))?.interfaces }] : [];
-  return [...whole, ...containers.map((told) => ofContainer(context, pod, told))];
+  const whole = usage && { labels, usage, oomKills: Number(oomKills(path)), disks: cgroupDisks(path, disks) };
+  const own = whole ? [{ ...whole, network: await networkOf(context, pod, labels) }] : [];
+  return [...own, ...containers.map((told) => ofContainer(context, pod, told, disks))];
 }
 
-const sample = (labels: Labels, value: number | bigint | undefined, time: number): Sample[] =>
-  value === undefined ? [] : [[labels, Number(value), time]];
+/** One metric for each row, with a sample for each item that has a value. */
+function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels, T, Group])[]): string[] {
+  return rows.map(([name, type, help, read]) => {
+    const samples = items.flatMap(([labels, item, { usage }]): Sample[] => {
+      const value = read(item);
+      return value === undefined ? [] : [[labels, Number(value), usage.time]];
+    });
+    return family(name, help, type, samples);
+  });
+}
 
 export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1.Pod[]): Promise<string> {
   const containers = Map.groupBy(await containerUsages(context), (told) => told.podUid);
   const all = podsCgroup(context.node);
   const usage = groupUsage(all);
+  const disks = nodeDisks();
   const groups: Group[] = [
-    { labels: labelsOf("/"), usage: nodeUsage(), links: nodeNetwork().interfaces },
+    { labels: labelsOf("/"), usage: nodeUsage(), disks, network: { labels: labelsOf("/"), links: interfacesOf("self") } },
     ...(usage ? [{ labels: labelsOf(all), usage }] : []),
-    ...(await Promise.all(pods.map((pod) => ofPod(context, pod, containers.get(pod.metadata.uid!) ?? [])))).flat(),
+    ...(await Promise.all(pods.map((pod) => ofPod(context, pod, containers.get(pod.metadata.uid!) ?? [], disks)))).flat(),
   ];
-  const links = groups.flatMap((group) => (group.links ?? []).map((link) => ({ group, link })));
+  const wholes = groups.map((g) => [g.labels, g, g] as const);
+  const links = groups.flatMap((g) =>
+    (g.network?.links ?? []).map((link) => [{ ...g.network!.labels, interface: link.name }, link, g] as const),
+  );
+  const devices = groups.flatMap((g) => (g.disks ?? []).map((disk) => [{ ...g.labels, device: disk.device }, disk, g] as const));
   return [
-    ...ofGroups.map(([name, type, help, read]) =>
-      family(
-        name,
-        help,
-        type,
-        groups.flatMap((g) => sample(g.labels, read(g), g.usage.time)),
-      ),
-    ),
-    ...ofLinks.map(([name, type, help, read]) =>
-      family(
-        name,
-        help,
-        type,
-        links.flatMap(({ group, link }) => sample({ ...group.labels, interface: link.name }, read(link), group.usage.time)),
-      ),
-    ),
+    ...families(ofGroups, wholes),
+    ...families(ofLinks, links),
+    ...families(ofDisks, devices),
     family("machine_cpu_cores", "Number of logical CPU cores.", "gauge", [[{}, availableParallelism()]]),
     family("machine_memory_bytes", "Amount of memory installed on the machine.", "gauge", [[{}, context.node.memory]]),
   ].join("");

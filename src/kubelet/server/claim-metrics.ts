@@ -2,9 +2,9 @@
 // (k8s.io/kubernetes/pkg/kubelet/metrics/collectors/volume_stats.go).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Logger } from "../../platform/log.ts";
+import { family } from "../../platform/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
-import { family } from "./family.ts";
 
 /** Milliseconds between two looks, which may read whole folders. */
 const PERIOD = 60_000;

@@ -1,10 +1,10 @@
 // GET /metrics, /metrics/resource and /metrics/probes, in the names that upstream gives.
+import { componentMetrics } from "../../api/features/component-metrics.ts";
+import { defaultBounds, family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
+import { recordedMetrics } from "../model/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { containerUsages, nodeUsage, podUsage } from "../stats/usage.ts";
-import { family, type Labels, type Sample } from "./family.ts";
-
-const started = Date.now() / 1000 - process.uptime();
 
 const counter = (name: string, help: string, value: number) => family(name, help, "counter", [[{}, value]]);
 
@@ -12,6 +12,15 @@ export interface NodeFigures {
   evictions: ReadonlyMap<string, number>;
   /** When pods were last ended for a shutdown of the machine, in seconds since the epoch. */
   shutdown: { start: number; end: number };
+}
+
+function volumeCounts({ volumes }: PodContext): Sample[] {
+  return Object.entries(volumes.inventory()).flatMap(([state, plugins]) =>
+    Array.from(
+      Map.groupBy(plugins, String),
+      ([name, all]): Sample => [{ plugin_name: name, state: `${state}_state_of_world` }, all.length],
+    ),
+  );
 }
 
 export function metricsText(context: PodContext, pods: PodManager, nodeName: string, { evictions, shutdown }: NodeFigures): string {
@@ -22,7 +31,6 @@ export function metricsText(context: PodContext, pods: PodManager, nodeName: str
     for (const c of rt.containers) states.set(c.state, (states.get(c.state) ?? 0) + 1);
   }
   const { pods: all, userNamespaced } = context.starts;
-  const { user, system } = process.cpuUsage();
   return [
     family("kubelet_node_name", "The node's name. The count is always 1.", "gauge", [[{ node: nodeName }, 1]]),
     family("kubelet_running_pods", "Number of pods that have a running pod sandbox", "gauge", [[{}, running]]),
@@ -58,9 +66,14 @@ export function metricsText(context: PodContext, pods: PodManager, nodeName: str
     family("kubelet_pleg_last_seen_seconds", "Timestamp in seconds when PLEG was last seen active.", "gauge", [
       [{}, context.pleg.lastList / 1000],
     ]),
-    family("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", "counter", [[{}, (user + system) / 1e6]]),
-    family("process_resident_memory_bytes", "Resident memory size in bytes.", "gauge", [[{}, process.memoryUsage.rss()]]),
-    family("process_start_time_seconds", "Start time of the process since unix epoch in seconds.", "gauge", [[{}, started]]),
+    family(
+      "volume_manager_total_volumes",
+      "Number of volumes that pods should have and that they have, by plugin.",
+      "gauge",
+      volumeCounts(context),
+    ),
+    recordedMetrics(),
+    componentMetrics(context.node.gates),
   ].join("");
 }
 
@@ -125,10 +138,13 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
 }
 
 export function probeMetrics({ probes }: PodContext): string {
-  const samples = probes.all.flatMap(({ type, results, subject: { pod, container } }) => {
+  const set = new MetricSet();
+  const durations = set.histogram("prober_probe_duration_seconds", "Seconds that a container probe took.", defaultBounds);
+  const samples = probes.all.flatMap(({ type, results, duration, subject: { pod, container } }) => {
     const { namespace = "", name = "", uid = "" } = pod.metadata;
+    durations.add({ container: container.name, namespace, pod: name, probe_type: type }, duration);
     const labels = { container: container.name, namespace, pod: name, pod_uid: uid, probe_type: type };
     return Object.entries(results).flatMap(([result, n]): Sample[] => (n > 0 ? [[{ ...labels, result }, n]] : []));
   });
-  return family("prober_probe_total", "Cumulative number of container probes by result.", "counter", samples);
+  return family("prober_probe_total", "Cumulative number of container probes by result.", "counter", samples) + set.text();
 }

@@ -37,7 +37,7 @@ beforeAll(async () => {
     context: { transport: {}, pleg: { get: () => found }, cri: { runtime: { exec } } },
     pods: { pods: [], find: () => ({ metadata: { uid: "u" } }) },
     nodeName: "node",
-    configz: { maxPods: 110 },
+    configz: () => ({ maxPods: 110 }),
     trouble: () => undefined,
     log: logger("kubelet"),
   } as unknown as KubeletServerOptions);

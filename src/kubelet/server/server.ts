@@ -3,7 +3,10 @@
 
 import type { Duplex } from "node:stream";
 import { spoken } from "../../api/status.ts";
+import type { RequestMeter } from "../../client/request-metrics.ts";
+import { HealthResults } from "../../platform/health-results.ts";
 import type { Logger } from "../../platform/log.ts";
+import { METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
@@ -27,7 +30,8 @@ export interface KubeletServerOptions {
   context: PodContext;
   pods: PodManager;
   nodeName: string;
-  configz: Record<string, unknown>;
+  configz(): Record<string, unknown>;
+  requests: RequestMeter;
   /** How many pods were evicted, by the signal. */
   figures(): NodeFigures;
   /** What is wrong with the kubelet, if anything. */
@@ -37,11 +41,9 @@ export interface KubeletServerOptions {
 
 type Handler = (server: KubeletServer, parts: string[], query: URLSearchParams, reply: Reply) => Promise<void> | void;
 
-const PROMETHEUS = "text/plain; version=0.0.4; charset=utf-8";
-
 const routes: Record<string, Handler> = {
   healthz: (s, parts, _, reply) => {
-    const trouble = parts[0] === "ping" ? undefined : s.options.trouble();
+    const trouble = parts[0] === "ping" ? undefined : s.checkHealth();
     reply.text(trouble ? 500 : 200, trouble ?? "ok");
   },
   pods: (s, _, __, reply) => reply.json({ kind: "PodList", apiVersion: "v1", metadata: {}, items: s.options.pods.pods }),
@@ -56,15 +58,20 @@ const routes: Record<string, Handler> = {
         status: {},
       })),
     }),
-  configz: (s, _, __, reply) => reply.json({ kubeletconfig: s.options.configz }),
+  configz: (s, _, __, reply) => reply.json({ kubeletconfig: s.options.configz() }),
   metrics: async (s, parts, _, reply) => {
-    if (parts[0] === "resource") return reply.text(200, await resourceMetrics(s.options.context, s.options.pods), PROMETHEUS);
-    if (parts[0] === "cadvisor") return reply.text(200, await cadvisorMetrics(s.options.context, s.options.pods.pods), PROMETHEUS);
-    if (parts[0] === "probes") return reply.text(200, probeMetrics(s.options.context), PROMETHEUS);
+    if (parts[0] === "resource") return reply.text(200, await resourceMetrics(s.options.context, s.options.pods), METRICS_CONTENT_TYPE);
+    if (parts[0] === "cadvisor")
+      return reply.text(200, await cadvisorMetrics(s.options.context, s.options.pods.pods), METRICS_CONTENT_TYPE);
+    if (parts[0] === "probes") return reply.text(200, probeMetrics(s.options.context), METRICS_CONTENT_TYPE);
+    if (parts[0] === "slis") {
+      s.checkHealth();
+      return reply.text(200, s.health.text(), METRICS_CONTENT_TYPE);
+    }
     if (parts.length > 0) throw new HttpError(404, "404 page not found\n");
-    const { context, pods, nodeName, figures } = s.options;
+    const { context, pods, nodeName, figures, requests } = s.options;
     const claims = await s.claims.text(pods.pods);
-    reply.text(200, metricsText(context, pods, nodeName, figures()) + claims + context.node.gates.metrics(), PROMETHEUS);
+    reply.text(200, metricsText(context, pods, nodeName, figures()) + claims + requests.text(), METRICS_CONTENT_TYPE);
   },
   stats: async (s, parts, _, reply) => {
     if (parts[0] !== "summary") throw new HttpError(404, "404 page not found\n");
@@ -91,6 +98,7 @@ const TCP_KEEP_ALIVE = 180_000;
 export class KubeletServer {
   readonly options: KubeletServerOptions;
   readonly claims: ClaimMetrics;
+  readonly health = new HealthResults();
   readonly #authorizer: Authorizer;
   #listener: Http2Listener | undefined;
 
@@ -133,6 +141,14 @@ export class KubeletServer {
         },
       },
     );
+  }
+
+  /** Returns what is wrong with the kubelet, if anything, and records the result. */
+  checkHealth(): string | undefined {
+    const trouble = this.options.trouble();
+    this.health.add("ping", "healthz", true);
+    this.health.add("syncloop", "healthz", trouble === undefined);
+    return trouble;
   }
 
   get port(): number {

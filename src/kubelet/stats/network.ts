@@ -18,15 +18,37 @@ const network = (interfaces: Interface[], main: string | undefined) => ({
   interfaces,
 });
 
-function nodeInterfaces(): Interface[] {
-  const lines = readFileSync("/proc/net/dev", "utf8").split("\n").slice(2);
+export interface InterfaceCounters extends Interface {
+  rxPackets: number;
+  rxDropped: number;
+  txPackets: number;
+  txDropped: number;
+}
+
+/** The interfaces of a process's network namespace; none if the process has exited. */
+export function interfacesOf(pid: number | "self"): InterfaceCounters[] {
+  const lines = (readOfProcess(`/proc/${pid}/net/dev`) ?? "").split("\n").slice(2);
   return lines.flatMap((line) => {
     const [name, numbers] = line.split(":");
     if (numbers === undefined || name!.trim() === "lo") return [];
-    const [rxBytes = 0, , rxErrors = 0, , , , , , txBytes = 0, , txErrors = 0] = numbers.trim().split(/\s+/).map(Number);
-    return [{ name: name!.trim(), rxBytes, rxErrors, txBytes, txErrors }];
+    const columns = numbers.trim().split(/\s+/).map(Number);
+    const [rxBytes = 0, rxPackets = 0, rxErrors = 0, rxDropped = 0] = columns;
+    const [txBytes = 0, txPackets = 0, txErrors = 0, txDropped = 0] = columns.slice(8);
+    return [{ name: name!.trim(), rxBytes, rxPackets, rxErrors, rxDropped, txBytes, txPackets, txErrors, txDropped }];
   });
 }
+
+function readOfProcess(file: string): string | undefined {
+  try {
+    return readFileSync(file, "utf8");
+  } catch (error) {
+    if (["ENOENT", "ESRCH", "EINVAL"].includes((error as NodeJS.ErrnoException).code ?? "")) return undefined;
+    throw error;
+  }
+}
+
+const nodeInterfaces = (): Interface[] =>
+  interfacesOf("self").map(({ name, rxBytes, rxErrors, txBytes, txErrors }) => ({ name, rxBytes, rxErrors, txBytes, txErrors }));
 
 /** The node's interface with its default route. */
 const mainInterface = () => /^(\S+)\t00000000\t/m.exec(readFileSync("/proc/net/route", "utf8"))?.[1];

@@ -11,6 +11,7 @@ import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { logger } from "../../platform/log.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import type { TokenManager } from "../config/tokens.ts";
+import { measure, pluginName } from "./metrics.ts";
 import { giveToGroup } from "./ownership.ts";
 import {
   type Claimed,
@@ -78,6 +79,8 @@ interface Work {
   readonly end: AbortController;
   /** Of plugins that take down by themselves: they could not find what is mounted after that. */
   readonly calls: Set<Promise<void>>;
+  /** The plugin of each volume whose source has been found, mounted or not. */
+  readonly desired: Map<string, MountPlugin>;
 }
 
 export class VolumeManager {
@@ -155,14 +158,14 @@ export class VolumeManager {
       this.#hold(found.place);
       // A driver gets its call in any case, because that may be what repairs the mount.
       if (!found.plugin.tearDown) await checkResponsive(found.path);
-      await found.plugin.setUp(found.source as never, found.place);
+      await measure(found.plugin, "volume_mount", () => found.plugin.setUp(found.source as never, found.place));
     });
     if (found.fsGroup && !found.place.signal?.aborted) await this.#giveToGroup(pod, name, found);
     this.#note(pod, name, found);
   }
 
   #workOf(uid: string): Work {
-    const work = this.#work.get(uid) ?? { end: new AbortController(), calls: new Set() };
+    const work = this.#work.get(uid) ?? { end: new AbortController(), calls: new Set(), desired: new Map() };
     this.#work.set(uid, work);
     return work;
   }
@@ -222,6 +225,7 @@ export class VolumeManager {
     const named = plugin.path?.(source as never);
     const path = named === undefined ? join(folder(), plugin.inner ?? "") : (this.#options.paths?.actual(named) ?? named);
     const live = plugin.live ?? false;
+    this.#work.get(pod.metadata.uid!)?.desired.set(name, plugin);
     const place = { pod, name, path, host: this.#options, signal, ...(behind ? { volume: behind } : {}) };
     const block = behind?.spec.volumeMode === "Block";
     return { plugin, source, place, path, named, live, readOnly: live || readOnly, block, claim, fsGroup };
@@ -260,13 +264,22 @@ export class VolumeManager {
     for (const plugin of this.#plugins.values()) {
       if ("resolve" in plugin || !plugin.tearDown) continue;
       const folder = this.#folderOf(uid, plugin);
-      for (const name of await namesIn(folder)) await plugin.tearDown(join(folder, name, plugin.inner ?? ""), this.#options);
+      for (const name of await namesIn(folder))
+        await measure(plugin, "volume_unmount", () => plugin.tearDown!(join(folder, name, plugin.inner ?? ""), this.#options));
     }
     for (const [name, holder] of this.#holders) if (holder === uid) this.#holders.delete(name);
     if (!keepFolder) return removePodDir(this.#options.rootDir, uid);
     const dir = this.podDir(uid);
     detachAllUnder(dir);
     await Promise.all(["volumes", "volume-subpaths"].map((d) => removeTree(join(dir, d))));
+  }
+
+  /** The plugin's name for each volume that pods should have, and for each that they have. */
+  inventory(): { desired: string[]; actual: string[] } {
+    return {
+      desired: [...this.#work.values()].flatMap(({ desired }) => Array.from(desired.values(), pluginName)),
+      actual: [...this.#found.values()].flatMap((volumes) => Array.from(volumes.values(), ({ plugin }) => pluginName(plugin))),
+    };
   }
 
   /** The uids of the pods that have a folder. */

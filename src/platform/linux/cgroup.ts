@@ -147,6 +147,12 @@ function table(file: string): Map<string, bigint> {
   return values;
 }
 
+/** The text of a group's file; empty if the controller is not mounted or the group is gone. */
+export function cgroupFile(controller: string, path: string, name: string): string {
+  const dir = cgroupDir(controller, path);
+  return dir === undefined ? "" : unlessGone(() => readFileSync(`${dir}/${name}`, "utf8"), "");
+}
+
 export interface CgroupUsage {
   /** Nanoseconds of CPU time since the group was made. */
   cpu: bigint;

@@ -1,5 +1,6 @@
 // /metrics: etcd's names and types, collected when it is asked for.
-import { readdirSync, readFileSync } from "node:fs";
+import { family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
+import { openFiles, processMetrics, softLimit } from "../../platform/process-metrics.ts";
 import type { BoundMethod } from "../../rpc/model/service.ts";
 import { CallTimes } from "../../rpc/model/stats.ts";
 import { Code } from "../../rpc/model/types.ts";
@@ -13,8 +14,6 @@ export interface Scrape {
   readonly methods: ReadonlyMap<string, BoundMethod>;
 }
 
-type Labels = Record<string, string>;
-type Sample = readonly [labels: Labels, value: number];
 type Row = readonly [name: string, type: "gauge" | "counter", help: string, value: (scrape: Scrape) => number | Iterable<Sample>];
 
 const label = (name: string, value: string): readonly Sample[] => [[{ [name]: value }, 1]];
@@ -28,7 +27,7 @@ const labelsOf = ({ method }: BoundMethod): Labels => ({
 });
 
 /** One by one the numbers of all methods. */
-function* byMethod({ methods }: Scrape, value: (m: BoundMethod) => number | Iterable<readonly [Labels, number]>): Generator<Sample> {
+function* byMethod({ methods }: Scrape, value: (m: BoundMethod) => number | Iterable<Sample>): Generator<Sample> {
   for (const bound of methods.values()) {
     const labels = labelsOf(bound);
     const found = value(bound);
@@ -292,60 +291,28 @@ const storeRows: readonly Row[] = [
 ];
 
 /** grpc_server_handling_seconds, of methods whose calls are timed. */
-function handlingSeconds(scrape: Scrape): string[] {
-  const name = "grpc_server_handling_seconds";
-  const help = "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.";
-  const lines: string[] = [];
-  for (const [labels, counts, sum] of timed(scrape)) {
-    let total = 0;
-    for (const [i, n] of counts.entries()) {
-      total += n;
-      lines.push(`${name}_bucket${braced({ ...labels, le: String(CallTimes.BOUNDS[i] ?? "+Inf") })} ${total}`);
-    }
-    lines.push(`${name}_sum${braced(labels)} ${sum}`, `${name}_count${braced(labels)} ${total}`);
-  }
-  return lines.length > 0 ? [`# HELP ${name} ${help}`, `# TYPE ${name} histogram`, ...lines] : lines;
+function handlingSeconds({ methods }: Scrape): string {
+  const set = new MetricSet();
+  const seconds = set.histogram(
+    "grpc_server_handling_seconds",
+    "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
+    CallTimes.BOUNDS,
+  );
+  for (const bound of methods.values()) if (bound.stats.times) seconds.add(labelsOf(bound), bound.stats.times);
+  return set.text();
 }
 
-function* timed({ methods }: Scrape): Generator<readonly [Labels, Float64Array, number]> {
-  for (const bound of methods.values()) if (bound.stats.times) yield [labelsOf(bound), bound.stats.times.counts, bound.stats.times.sum];
-}
-
-const openFiles = () => readdirSync("/proc/self/fd").length;
-/** A soft limit of this process; what is unlimited is -1. */
-const limit = (name: string) => Number(new RegExp(`^${name} +(\\d+)`, "m").exec(readFileSync("/proc/self/limits", "utf8"))?.[1] ?? -1);
-const virtualMemory = () => Number(/^VmSize:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? 0) * 1024;
-const cpuSeconds = () => {
-  const { user, system } = process.cpuUsage();
-  return (user + system) / 1e6;
-};
-
-const processRows: readonly Row[] = [
-  ["process_cpu_seconds_total", "counter", "Total user and system CPU time spent in seconds.", cpuSeconds],
-  ["process_open_fds", "gauge", "Number of open file descriptors.", openFiles],
-  ["process_max_fds", "gauge", "Maximum number of open file descriptors.", () => limit("Max open files")],
-  ["process_resident_memory_bytes", "gauge", "Resident memory size in bytes.", () => process.memoryUsage.rss()],
-  ["process_virtual_memory_bytes", "gauge", "Virtual memory size in bytes.", virtualMemory],
-  ["process_virtual_memory_max_bytes", "gauge", "Maximum amount of virtual memory available in bytes.", () => limit("Max address space")],
-  ["process_start_time_seconds", "gauge", "Start time of the process since unix epoch in seconds.", () => performance.timeOrigin / 1000],
+const fileRows: readonly Row[] = [
   ["os_fd_used", "gauge", "The number of used file descriptors.", openFiles],
-  ["os_fd_limit", "gauge", "The file descriptor limit.", () => limit("Max open files")],
+  ["os_fd_limit", "gauge", "The file descriptor limit.", () => softLimit("Max open files")],
 ];
-
-const braced = (labels: Labels) => {
-  const pairs = Object.entries(labels).map(([k, v]) => `${k}="${v}"`);
-  return pairs.length > 0 ? `{${pairs.join(",")}}` : "";
-};
 
 /** Prometheus' text format, version 0.0.4. */
 export function metricsText(scrape: Scrape): string {
-  const lines: string[] = [];
-  for (const [name, type, help, value] of [...storeRows, ...processRows]) {
+  const families = [...storeRows, ...(process.platform === "linux" ? fileRows : [])].map(([name, type, help, value]) => {
     const found = value(scrape);
     const samples = typeof found === "number" ? [[{}, found] as const] : [...found];
-    if (samples.length > 0) lines.push(`# HELP ${name} ${help}`, `# TYPE ${name} ${type}`);
-    for (const [labels, n] of samples) lines.push(`${name}${braced(labels)} ${n}`);
-  }
-  lines.push(...handlingSeconds(scrape));
-  return `${lines.join("\n")}\n${scrape.member.metrics.text()}`;
+    return samples.length > 0 ? family(name, help, type, samples) : "";
+  });
+  return families.join("") + processMetrics() + handlingSeconds(scrape) + scrape.member.metrics.text();
 }

@@ -15,13 +15,17 @@ export const mutatingAdmissionWebhook: MakePlugin = (source) => ({
   async admit(request) {
     const found = configurations(request, source, "mutatingwebhookconfigurations");
     // Most clusters have none, and do without the code.
-    if (found.length > 0) return (await import("./mutate.ts")).mutate(request, found, source);
+    if (found.length === 0) return;
+    const calls = (await import("./mutate.ts")).mutate(request, found, source);
+    return request.context.waits?.during(calls) ?? calls;
   },
 });
 
 export const validatingAdmissionWebhook: MakePlugin = (source) => ({
   async validate(request) {
     const found = configurations(request, source, "validatingwebhookconfigurations");
-    if (found.length > 0) await (await import("./validate.ts")).validate(request, found, source);
+    if (found.length === 0) return;
+    const calls = (await import("./validate.ts")).validate(request, found, source);
+    await (request.context.waits?.during(calls) ?? calls);
   },
 });

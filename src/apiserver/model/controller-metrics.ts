@@ -1,0 +1,16 @@
+// The metrics of the controllers that run inside the API server.
+import { QueueMeter } from "../../client/queue-metrics.ts";
+import { MetricSet } from "../../platform/metrics.ts";
+
+export class ControllerMetrics {
+  readonly #set = new MetricSet();
+  readonly queues = new QueueMeter();
+  readonly unavailableApiServices = this.#set.counter(
+    "aggregator_unavailable_apiservice_total",
+    "Number of times that an APIService became unavailable, by name and reason.",
+  );
+
+  text(): string {
+    return this.queues.text() + this.#set.text();
+  }
+}

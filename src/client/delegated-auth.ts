@@ -1,0 +1,71 @@
+// Authentication and authorization for a component's own HTTPS port, delegated to the API server
+// with TokenReviews and SubjectAccessReviews.
+import type * as authenticationV1 from "../api/gen/authentication/v1.ts";
+import type * as authorizationV1 from "../api/gen/authorization/v1.ts";
+import { subjectOf } from "../platform/crypto/x509/subject.ts";
+import type { ApiTransport } from "./transport.ts";
+
+export interface User {
+  name: string;
+  groups: string[];
+}
+
+export type Access = Pick<authorizationV1.SubjectAccessReviewSpec, "resourceAttributes" | "nonResourceAttributes">;
+
+/** Milliseconds for which results are cached. Each request's token is reviewed, so that one that was revoked fails at once. */
+export const TOKEN_TTL = 0;
+export const ALLOWED_TTL = 300_000;
+export const DENIED_TTL = 30_000;
+const MAX_DECISIONS = 1024;
+
+function userOf(certificate: Uint8Array): User | undefined {
+  const { commonName: name, organizations } = subjectOf(certificate);
+  return name ? { name, groups: [...organizations, "system:authenticated"] } : undefined;
+}
+
+export class DelegatedAuth {
+  readonly #transport: ApiTransport;
+  readonly #decisions = new Map<string, { allowed: boolean; until: number }>();
+
+  constructor(transport: ApiTransport) {
+    this.#transport = transport;
+  }
+
+  /**
+   * Resolves with undefined if the request has no valid credentials.
+   * @param certificate the client's verified certificate in DER
+   * @param authorization the Authorization header
+   */
+  async authenticate(certificate: Uint8Array | undefined, authorization: string | undefined): Promise<User | undefined> {
+    const known = certificate && userOf(certificate);
+    if (known) return known;
+    const token = /^Bearer (\S+)$/.exec(authorization ?? "")?.[1];
+    if (!token) return undefined;
+    const review = await this.#transport.create<authenticationV1.TokenReview>(
+      { group: "authentication.k8s.io", version: "v1", resource: "tokenreviews" },
+      { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", metadata: {}, spec: { token } },
+    );
+    const user = review.status?.authenticated ? review.status.user : undefined;
+    return user?.username ? { name: user.username, groups: user.groups ?? [] } : undefined;
+  }
+
+  async allows(user: User, access: Access): Promise<boolean> {
+    if (user.groups.includes("system:masters")) return true;
+    const key = JSON.stringify([user, access]);
+    const known = this.#decisions.get(key);
+    if (known && known.until > performance.now()) return known.allowed;
+    const review = await this.#transport.create<authorizationV1.SubjectAccessReview>(
+      { group: "authorization.k8s.io", version: "v1", resource: "subjectaccessreviews" },
+      {
+        apiVersion: "authorization.k8s.io/v1",
+        kind: "SubjectAccessReview",
+        metadata: {},
+        spec: { user: user.name, groups: user.groups, ...access },
+      },
+    );
+    const allowed = review.status?.allowed ?? false;
+    if (this.#decisions.size >= MAX_DECISIONS) this.#decisions.clear();
+    this.#decisions.set(key, { allowed, until: performance.now() + (allowed ? ALLOWED_TTL : DENIED_TTL) });
+    return allowed;
+  }
+}

@@ -1,0 +1,77 @@
+// The rest_client_* metrics of client-go, for any transport.
+import { StatusError } from "../api/status.ts";
+import { MetricSet, type Series } from "../platform/metrics.ts";
+import type { ApiTransport } from "./transport.ts";
+
+const bounds = [0.005, 0.025, 0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60];
+
+/** The requests of one method to one host. */
+interface Requests {
+  readonly host: string;
+  readonly method: string;
+  readonly codes: Map<number | "<error>", number>;
+  duration?: Series;
+}
+
+export class RequestMeter {
+  readonly #set = new MetricSet();
+  readonly #total = this.#set.counter("rest_client_requests_total", "Requests to the API server, by status code, method and host.");
+  readonly #duration = this.#set.histogram(
+    "rest_client_request_duration_seconds",
+    "Latency in seconds of requests to the API server, by verb and host.",
+    bounds,
+  );
+  readonly #requests = new Map<string, Requests>();
+
+  /** Returns a transport that counts its calls. A call that `inner` retries counts once, and a watch counts when it opens. */
+  wrap(inner: ApiTransport): ApiTransport {
+    const [get, post, put, patch, remove] = ["GET", "POST", "PUT", "PATCH", "DELETE"].map((method) =>
+      this.#of(inner.host ?? "in-process", method),
+    ) as [Requests, Requests, Requests, Requests, Requests];
+    return {
+      get: (...args) => this.#measure(get, 200, performance.now(), inner.get(...args)),
+      list: (...args) => this.#measure(get, 200, performance.now(), inner.list(...args)),
+      create: (...args) => this.#measure(post, 201, performance.now(), inner.create(...args)),
+      update: (...args) => this.#measure(put, 200, performance.now(), inner.update(...args)),
+      patch: (...args) => this.#measure(patch, 200, performance.now(), inner.patch(...args)),
+      delete: (...args) => this.#measure(remove, 200, performance.now(), inner.delete(...args)),
+      deleteCollection: (...args) => this.#measure(remove, 200, performance.now(), inner.deleteCollection(...args)),
+      raw: (path) => this.#measure(get, 200, performance.now(), inner.raw(path)),
+      watch: (target, options, signal) => {
+        const began = performance.now();
+        const opened = () => {
+          this.#count(get, 200, began);
+          options.opened?.();
+        };
+        return inner.watch(target, { ...options, opened }, signal);
+      },
+    };
+  }
+
+  text(): string {
+    for (const { host, method, codes } of this.#requests.values())
+      for (const [code, n] of codes) this.#total.set(n, { code: String(code), host, method });
+    return this.#set.text();
+  }
+
+  #of(host: string, method: string): Requests {
+    const requests = this.#requests.get(`${method} ${host}`) ?? { host, method, codes: new Map() };
+    this.#requests.set(`${method} ${host}`, requests);
+    return requests;
+  }
+
+  /** Returns `response` itself, so that measuring does not delay the caller. */
+  #measure<T>(requests: Requests, success: number, began: number, response: Promise<T>): Promise<T> {
+    response.then(
+      () => this.#count(requests, success, began),
+      (error: unknown) => this.#count(requests, error instanceof StatusError ? error.code : "<error>", began),
+    );
+    return response;
+  }
+
+  #count(requests: Requests, code: number | "<error>", began: number): void {
+    requests.codes.set(code, (requests.codes.get(code) ?? 0) + 1);
+    requests.duration ??= this.#duration.series({ host: requests.host, verb: requests.method });
+    requests.duration.observe((performance.now() - began) / 1000);
+  }
+}

@@ -1,0 +1,41 @@
+import { expect, test } from "bun:test";
+import { withDefaults } from "../api/options/settings.ts";
+import { kubeletConfiguration } from "./configuration.ts";
+import { type KubeletSettings, kubeletOptions } from "./settings.ts";
+
+const configuration = (given: Partial<KubeletSettings>) =>
+  kubeletConfiguration(
+    { ...withDefaults(kubeletOptions, given), transport: {} } as KubeletSettings,
+    { cgroupDriver: "systemd", podLogsDir: "/var/log/pods" },
+    { host: "10.0.0.1", port: 10250 },
+  );
+
+test("durations, sizes and sets have the types of a KubeletConfiguration", () => {
+  const found = configuration({
+    reservedSystemCPUs: [0, 2],
+    cpuManagerPolicyOptions: { "full-pcpus-only": true },
+    reservedMemory: { memory: { 0: 2 ** 30 } },
+    shutdownGracePeriodByPodPriority: [{ priority: 5, seconds: 20 }],
+  });
+  expect(found).toMatchObject({
+    evictionPressureTransitionPeriod: "5m0s",
+    containerLogMaxSize: "10Mi",
+    cgroupDriver: "systemd",
+    reservedSystemCPUs: "0,2",
+    cpuManagerPolicyOptions: { "full-pcpus-only": "true" },
+    reservedMemory: [{ numaNode: 0, limits: { memory: "1Gi" } }],
+    shutdownGracePeriodByPodPriority: [{ priority: 5, shutdownGracePeriodSeconds: 20 }],
+    memorySwap: { swapBehavior: "NoSwap" },
+    authentication: { anonymous: { enabled: false }, webhook: { enabled: true } },
+    authorization: { mode: "Webhook", webhook: { cacheAuthorizedTTL: "5m0s" } },
+  });
+});
+
+test("what a KubeletConfiguration has no field for is left out, and no duration is a number", () => {
+  const found = configuration({ nodeIP: "10.0.0.1", nodeLabels: { a: "b" } });
+  for (const name of ["transport", "rootDir", "nodeIP", "nodeLabels", "memorySwapBehavior", "reservedSystemCPUs"])
+    expect(found).not.toHaveProperty(name);
+  const durations = Object.entries(kubeletOptions).filter(([, option]) => option.placeholder === "DURATION");
+  expect(durations.length).toBeGreaterThan(3);
+  for (const [name] of durations) expect(found[name], name).toBeString();
+});

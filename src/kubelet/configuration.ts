@@ -1,0 +1,63 @@
+// The kubelet's settings as a KubeletConfiguration of kubelet.config.k8s.io/v1beta1, for /configz.
+import { formatDuration } from "../api/codec/time.ts";
+import { fromValue } from "../api/quantity.ts";
+import { ALLOWED_TTL, DENIED_TTL, TOKEN_TTL } from "../client/delegated-auth.ts";
+import type { HostPort } from "../platform/sockets.ts";
+import { CALL_TIMEOUT } from "./cri/client.ts";
+import type { NodeFacts } from "./pod/config.ts";
+import { type KubeletSettings, kubeletOptions } from "./settings.ts";
+import type { Amounts } from "./topology/machine.ts";
+
+const duration = (ms: number): string => formatDuration(ms * 1e6);
+
+function memoryReservations(amounts: Amounts): { numaNode: number; limits: Record<string, string> }[] {
+  const limits = new Map<string, Record<string, string>>();
+  for (const [resource, byNode] of Object.entries(amounts))
+    for (const [node, bytes] of Object.entries(byNode)) limits.set(node, { ...limits.get(node), [resource]: fromValue(bytes, "BinarySI") });
+  return Array.from(limits, ([node, limits]) => ({ numaNode: Number(node), limits }));
+}
+
+const isEmpty = (value: unknown): boolean =>
+  value === undefined || value === "" || (typeof value === "object" && Object.keys(value!).length === 0);
+
+/** Fields that are empty are left out, as are those that have no counterpart in this kubelet. */
+export function kubeletConfiguration(
+  given: KubeletSettings,
+  { cgroupDriver, podLogsDir }: Pick<NodeFacts, "cgroupDriver" | "podLogsDir">,
+  serving: HostPort,
+): Record<string, unknown> {
+  const settings = Object.fromEntries(Object.entries(given).filter(([name]) => name in kubeletOptions)) as KubeletSettings;
+  // Upstream has only flags for the first three.
+  const { nodeIP: _ip, nodeLabels: _labels, rootDir: _root, memorySwapBehavior, ...fields } = settings;
+  const configuration = {
+    ...fields,
+    cgroupDriver,
+    podLogsDir,
+    address: serving.host,
+    port: serving.port,
+    enableServer: true,
+    enableDebuggingHandlers: true,
+    enableSystemLogHandler: true,
+    cgroupsPerQOS: true,
+    cpuCFSQuota: true,
+    authentication: { x509: {}, webhook: { enabled: true, cacheTTL: duration(TOKEN_TTL) }, anonymous: { enabled: false } },
+    authorization: { mode: "Webhook", webhook: { cacheAuthorizedTTL: duration(ALLOWED_TTL), cacheUnauthorizedTTL: duration(DENIED_TTL) } },
+    runtimeRequestTimeout: duration(CALL_TIMEOUT),
+    cpuManagerReconcilePeriod: duration(fields.cpuManagerReconcilePeriod),
+    evictionPressureTransitionPeriod: duration(fields.evictionPressureTransitionPeriod),
+    imageMinimumGCAge: duration(fields.imageMinimumGCAge),
+    shutdownGracePeriod: duration(fields.shutdownGracePeriod),
+    shutdownGracePeriodCriticalPods: duration(fields.shutdownGracePeriodCriticalPods),
+    shutdownGracePeriodByPodPriority: fields.shutdownGracePeriodByPodPriority.map(({ priority, seconds }) => ({
+      priority,
+      shutdownGracePeriodSeconds: seconds,
+    })),
+    containerLogMaxSize: fromValue(fields.containerLogMaxSize, "BinarySI"),
+    cpuManagerPolicyOptions: Object.fromEntries(Object.entries(fields.cpuManagerPolicyOptions).map(([name, on]) => [name, String(on)])),
+    enforceNodeAllocatable: fields.enforceNodeAllocatable.length > 0 ? fields.enforceNodeAllocatable : ["none"],
+    memorySwap: { swapBehavior: memorySwapBehavior },
+    reservedMemory: memoryReservations(fields.reservedMemory),
+    reservedSystemCPUs: fields.reservedSystemCPUs.join(),
+  };
+  return Object.fromEntries(Object.entries(configuration).filter(([, value]) => !isEmpty(value)));
+}

@@ -1,0 +1,50 @@
+// What the kubelet measures while it works. As upstream, these belong to the process, which runs one
+// kubelet: certificate rotation, for one, starts before there is a kubelet to own them.
+import { defaultBounds, exponentialBounds, MetricSet } from "../../platform/metrics.ts";
+
+const set = new MetricSet();
+
+export const metrics = {
+  podStart: set.histogram(
+    "kubelet_pod_start_duration_seconds",
+    "Seconds from when the kubelet first sees a pod until the pod runs.",
+    [0.5, 1, 2, 3, 4, 5, 6, 8, 10, 20, 30, 45, 60, 120, 180, 240, 300, 360, 480, 600, 900, 1200, 1800, 2700, 3600],
+  ),
+  podWorker: set.histogram("kubelet_pod_worker_duration_seconds", "Seconds to sync a pod, by create, update or sync.", defaultBounds),
+  cgroups: set.histogram("kubelet_cgroup_manager_duration_seconds", "Seconds to create, update or destroy a cgroup.", defaultBounds),
+  relist: set.histogram("kubelet_pleg_relist_duration_seconds", "Seconds to list all pods of the container runtime.", defaultBounds),
+  relistInterval: set.histogram("kubelet_pleg_relist_interval_seconds", "Seconds between two lists of all pods.", defaultBounds),
+  runtimeCalls: set.counter("kubelet_runtime_operations_total", "Calls to the container runtime, by operation."),
+  runtimeErrors: set.counter("kubelet_runtime_operations_errors_total", "Failed calls to the container runtime, by operation."),
+  runtimeDuration: set.histogram(
+    "kubelet_runtime_operations_duration_seconds",
+    "Latency in seconds of calls to the container runtime, by operation.",
+    exponentialBounds(0.005, 2.5, 14),
+  ),
+  storage: set.histogram(
+    "storage_operation_duration_seconds",
+    "Seconds to mount or unmount a volume, by plugin and status.",
+    [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 15, 25, 50, 120, 300, 600],
+  ),
+  clientRenewErrors: set.counter(
+    "kubelet_certificate_manager_client_expiration_renew_errors",
+    "Failed renewals of the client certificate.",
+  ),
+  serverRenewErrors: set.counter("kubelet_server_expiration_renew_errors", "Failed renewals of the serving certificate."),
+};
+
+const ttls = {
+  client: set.gauge("kubelet_certificate_manager_client_ttl_seconds", "Seconds until the client certificate expires."),
+  server: set.gauge("kubelet_certificate_manager_server_ttl_seconds", "Seconds until the serving certificate expires."),
+};
+
+/** When each certificate that the kubelet rotates expires, in milliseconds since the epoch. */
+export const certificateExpiries = new Map<keyof typeof ttls, number>();
+
+export function recordedMetrics(): string {
+  for (const [which, expiry] of certificateExpiries) {
+    ttls[which].set(Math.trunc((expiry - Date.now()) / 1000));
+    metrics[`${which}RenewErrors`].inc(0);
+  }
+  return set.text();
+}

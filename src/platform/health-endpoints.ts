@@ -1,0 +1,38 @@
+// /healthz, /livez, /readyz, /metrics and /metrics/slis of a component that serves nothing else.
+import { HealthResults } from "./health-results.ts";
+import { METRICS_CONTENT_TYPE } from "./metrics.ts";
+
+export interface Monitored {
+  /** Paths that report only that the process runs. Default /livez. */
+  alive?: readonly string[];
+  /** What keeps the component from being ready. */
+  notReady(): string | undefined;
+  /** Prometheus text format. */
+  metrics?(): string;
+}
+
+export const healthPaths: readonly string[] = ["/healthz", "/livez", "/readyz"];
+
+const metricsResponse = (text: string): Response => new Response(text, { headers: { "content-type": METRICS_CONTENT_TYPE } });
+
+/** Returns the function that answers a request for a path. */
+export function healthEndpoints(component: Monitored): (path: string) => Response {
+  const results = new HealthResults();
+  const check = (path: string): string | undefined => {
+    const isPing = (component.alive ?? ["/livez"]).includes(path);
+    const problem = isPing ? undefined : component.notReady();
+    results.add(isPing ? "ping" : "ready", path.slice(1), problem === undefined);
+    return problem;
+  };
+  return (path) => {
+    if (path === "/metrics" && component.metrics) return metricsResponse(component.metrics());
+    if (path === "/metrics/slis" && component.metrics) {
+      // Upstream has results because the kubelet probes its pods. Nothing may be probing this process.
+      check("/healthz");
+      return metricsResponse(results.text());
+    }
+    if (!healthPaths.includes(path)) return new Response("404 page not found\n", { status: 404 });
+    const problem = check(path);
+    return problem === undefined ? new Response("ok") : new Response(`[-]${problem}\n`, { status: 500 });
+  };
+}
