@@ -223,3 +223,14 @@ test.skipIf(lacks("kubectl"))("kubectl lists the resources of the aggregated dis
   expect(out).toMatch(/^deployments +deploy +apps\/v1 +true +Deployment$/m);
   expect(out.trim().split("\n").length).toBe(kinds.length - kinds.filter((k) => k.group === "autoscaling" && k.version === "v1").length);
 });
+
+test("every built-in type and field has a description, for kubectl explain", async () => {
+  const { definitions } = read(await bytesOf(api.v2()));
+  const schemas = Object.entries(definitions! as Record<string, { description?: string; properties?: Record<string, Json> }>);
+  const missing = schemas.flatMap(([name, { description, properties = {} }]) => [
+    ...(description ? [] : [name]),
+    ...Object.keys(properties).flatMap((field) => (properties[field]!.description ? [] : [`${name}.${field}`])),
+  ]);
+  expect(schemas.length).toBeGreaterThan(500);
+  expect(missing).toEqual([]);
+});
