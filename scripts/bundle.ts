@@ -32,7 +32,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
     "cmd/{main,node}.ts",
     "{kubelet,provisioner,proxy,runtime}/mod.ts",
     "calico/felix/mod.ts",
-    "kubelet/server/server.ts",
+    "kubelet/{configuration,server/server}.ts",
     "network/bridge.ts",
     ...rpc,
   ],

@@ -1,15 +1,16 @@
-// The process_* and go_* metrics of Prometheus' Go client that have a meaning for this process.
+// The process_* metrics of Prometheus' client libraries.
 // Components that share a process report the same values.
 import { readdirSync, readFileSync } from "node:fs";
 import { family } from "./metrics.ts";
 
-const field = (file: string, name: string): string | undefined =>
+/** A number in a file of /proc/self. Linux only. */
+export const processField = (file: string, name: string): string | undefined =>
   new RegExp(`^${name}\\s+(\\d+)`, "m").exec(readFileSync(`/proc/self/${file}`, "utf8"))?.[1];
 
 /** Linux only. */
 export const openFiles = (): number => readdirSync("/proc/self/fd").length;
 /** A soft limit by its name in /proc/self/limits; -1 if it is unlimited. Linux only. */
-export const softLimit = (name: string): number => Number(field("limits", name) ?? -1);
+export const softLimit = (name: string): number => Number(processField("limits", name) ?? -1);
 
 function cpuSeconds(): number {
   const { user, system } = process.cpuUsage();
@@ -29,20 +30,18 @@ const portable: readonly Row[] = [
   ["process_cpu_seconds_total", "counter", "Total user and system CPU time spent in seconds.", cpuSeconds],
   ["process_resident_memory_bytes", "gauge", "Resident memory size in bytes.", () => process.memoryUsage.rss()],
   startTime,
-  ["go_memstats_heap_alloc_bytes", "gauge", "Bytes in use on the JavaScript heap.", () => process.memoryUsage().heapUsed],
 ];
 
 const onLinux: readonly Row[] = [
   ["process_open_fds", "gauge", "Number of open file descriptors.", openFiles],
   ["process_max_fds", "gauge", "Maximum number of open file descriptors.", () => softLimit("Max open files")],
-  ["process_virtual_memory_bytes", "gauge", "Virtual memory size in bytes.", () => Number(field("status", "VmSize:") ?? 0) * 1024],
+  ["process_virtual_memory_bytes", "gauge", "Virtual memory size in bytes.", () => Number(processField("status", "VmSize:") ?? 0) * 1024],
   [
     "process_virtual_memory_max_bytes",
     "gauge",
     "Maximum amount of virtual memory available in bytes.",
     () => softLimit("Max address space"),
   ],
-  ["go_threads", "gauge", "Number of OS threads.", () => Number(field("status", "Threads:") ?? 0)],
 ];
 
 const text = ([name, type, help, read]: Row): string => family(name, help, type, [[{}, read()]]);
