@@ -98,6 +98,25 @@ async function startMonitored(
  *
  * @param interrupt fails the start once a step is reported as waiting; a start that makes progress runs to its end
  */
+export async function startExclusively(
+  dir: DataDir,
+  { hasNode, progress, interrupt }: { hasNode: boolean; progress: Progress; interrupt: AbortSignal },
+  start: (progress: Progress) => Promise<RunningCluster>,
+): Promise<RunningCluster> {
+  using _ = lockStart(dir, dir.read()!);
+  const before = dir.read()!;
+  const keepsPods = hasSurvivors(before) || restartsOf(before) > 0;
+  const unit = hasNode ? stopAtShutdown(before, dir.path) : undefined;
+  try {
+    return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => unit));
+  } catch (error) {
+    if (keepsPods) throw error;
+    const { takeDown } = await import("./take-down.ts");
+    await takeDown(dir).catch((e: unknown) => log.error("Failed to clean up after a failed start; run 'kubun down'", e));
+    throw error;
+  }
+}
+
 export async function startCluster(
   options: UpOptions,
   given: ReadonlySet<string>,
@@ -105,16 +124,7 @@ export async function startCluster(
   interrupt: AbortSignal,
 ): Promise<RunningCluster> {
   const dir = new DataDir(options.dataDir);
-  using _ = lockStart(dir, dir.open(options, given));
-  const before = dir.read()!;
-  const keepsPods = hasSurvivors(before) || restartsOf(before) > 0;
-  const unit = options.controlPlaneOnly ? undefined : stopAtShutdown(before, dir.path);
-  try {
-    return await startMonitored(before, progress, interrupt, (monitor) => startComponents(options, given, monitor).finally(() => unit));
-  } catch (error) {
-    if (keepsPods) throw error;
-    const { takeDown } = await import("./take-down.ts");
-    await takeDown(dir).catch((e: unknown) => log.error("Failed to clean up after a failed start; run 'kubun down'", e));
-    throw error;
-  }
+  dir.open(options, given);
+  const how = { hasNode: !options.controlPlaneOnly, progress, interrupt };
+  return startExclusively(dir, how, (monitor) => startComponents(options, given, monitor));
 }

@@ -1,13 +1,8 @@
 // `kubun up`: a whole cluster, in the foreground or detached.
 
-import { spawn } from "node:child_process";
-import { closeSync, writeSync } from "node:fs";
 import { resolve } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import { type GivenGates, planeGates } from "../api/features/option.ts";
-import { keepRotatingLogs } from "../cluster/log-rotation.ts";
 import { defaultNetworks } from "../cluster/machine/choose-networks.ts";
-import { leaveSession } from "../cluster/machine/systemd.ts";
 import { checkPair } from "../cluster/model/cidr.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
@@ -18,15 +13,9 @@ import { isRoot, type Owner, parseOwner, sudoUser } from "../cluster/model/owner
 import { checkChanges, givenSettings } from "../cluster/model/setting-changes.ts";
 import { etcdFlags, etcdSettings } from "../cluster/model/store-choice.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
-import { fetchStatus } from "../cluster/processes/status-socket.ts";
-import { cancelRestart, isRestarting, supervise } from "../cluster/processes/supervisor.ts";
-import { Checklist } from "../cluster/progress/checklist.ts";
-import { type DetachedMessage, DetachedProgress, type Progress } from "../cluster/progress/progress.ts";
+import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { settingRows } from "../cluster/spec/table.ts";
-import { notify } from "../platform/linux/systemd.ts";
-import { setLogWriter, setVerbosity } from "../platform/log.ts";
-import { selfCommand } from "../platform/program.ts";
-import { selfEnvironment } from "../platform/program-files.ts";
+import { setVerbosity } from "../platform/log.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { simulationOptions } from "../simulation/settings.ts";
 import type { NodeFacts } from "./doctor/node-facts.ts";
@@ -35,6 +24,7 @@ import { connectKubectl } from "./model/connect-kubectl.ts";
 import { consoleLine } from "./model/console-line.ts";
 import { clusterName, clusterToStart } from "./model/find-cluster.ts";
 import { bool, choice, command, type Flag, integer, text, UsageError, verbosity } from "./model/flags.ts";
+import { answers, detach, type MainProcess, runAsDetachedChild, runInForeground } from "./model/main-process.ts";
 import { clusterDomain, dataDir } from "./model/shared-flags.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
 
@@ -173,24 +163,6 @@ async function hint(kubeconfig: string, dataDir: string): Promise<string> {
   return `\n${consoleLine(dir.read()!.server!)}${await connectKubectl(dir, kubeconfig)}`;
 }
 
-/** Milliseconds that a process may take to answer, or to end after it was killed. */
-const ANSWER_TIMEOUT = 10_000;
-
-/** Whether the running cluster answers; false once its process, which may be dying, has ended. */
-async function answers(cluster: ClusterFile): Promise<boolean> {
-  const deadline = performance.now() + ANSWER_TIMEOUT;
-  while (isRunning(cluster)) {
-    const status = await fetchStatus(cluster.runDir, 1000).catch(() => undefined);
-    if (status && !status.starting) return true;
-    if (status && performance.now() > deadline)
-      throw new Error(`process ${cluster.pid} is still starting the cluster: 'kubun status' shows what it is waiting for`);
-    if (performance.now() > deadline)
-      throw new Error(`process ${cluster.pid} holds ${cluster.runDir} and does not respond: 'kubun down' stops it`);
-    await delay(20);
-  }
-  return false;
-}
-
 function checkRuntimeAndUser(options: UpOptions): void {
   if (isDeno && !options.controlPlaneOnly)
     throw new UsageError("a node needs Bun, and this is Deno: run with --control-plane-only, or 'npm run up'");
@@ -208,93 +180,17 @@ async function checkMachine(options: UpOptions, dir: DataDir, stored: ClusterFil
   return facts;
 }
 
-/** Starts a second process that stays, and shows what it reports until it is ready. */
-async function detach(options: UpOptions): Promise<number> {
-  const logFile = `${options.dataDir}/log/kubun.log`;
-  const log = new DataDir(options.dataDir).openLog("kubun.log");
-  const [program, ...args] = selfCommand(...process.argv.slice(2), "--detached-child");
-  const child = spawn(program!, args, {
-    detached: true,
-    env: selfEnvironment(),
-    stdio: ["ignore", "pipe", log],
-  });
-  closeSync(log);
-  const checklist = new Checklist();
-  let buffered = "";
-  const outcome = await new Promise<DetachedMessage | undefined>((done) => {
-    child.stdout!.on("data", (chunk: Buffer) => {
-      const lines = (buffered + chunk).split("\n");
-      buffered = lines.pop()!;
-      for (const line of lines) {
-        const message = JSON.parse(line) as DetachedMessage;
-        if (message.type === "step") checklist.step(message.step);
-        else if (message.type !== "problem") done(message);
-      }
-    });
-    child.on("exit", () => done(undefined));
-  });
-  checklist.close();
-  child.unref();
-  child.stdout!.destroy();
-  if (outcome?.type === "ready") {
-    process.stdout.write(await hint(outcome.kubeconfig, options.dataDir));
-    return 0;
-  }
-  if (outcome?.type === "failed" && outcome.usage) throw new UsageError(outcome.message);
-  throw new Error(
-    `${outcome?.type === "failed" ? outcome.message : "kubun exited or was stopped during the start"} (log: ${logFile}; 'kubun doctor' checks the machine)`,
-  );
-}
-
-/** Resolves with the first signal that asks this process to end. */
-function ended(): Promise<NodeJS.Signals> {
-  return new Promise((done) => {
-    for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done(signal));
-  });
-}
-
-/** A full disk is found by whatever writes first, which can't tell what to do. */
-function inWords(error: Error, dataDir: string): Error {
-  if (!/\b(ENOSPC|EDQUOT|no space left on device|database space exceeded)\b/.test(error.message)) return error;
-  return new UsageError(`the disk of ${dataDir} is full: free some space, or choose another --data-dir (${error.message})`);
-}
-
-async function announce(server: string, { kubeconfig, dataDir }: UpOptions, progress: Progress): Promise<void> {
-  if (progress instanceof DetachedProgress) return progress.send({ type: "ready", server, kubeconfig });
-  notify("READY=1");
-  process.stdout.write(`${await hint(kubeconfig, dataDir)}\nCtrl-C stops the cluster and its containers.\n`);
-}
-
-async function foreground(options: UpOptions, given: ReadonlySet<string>, progress: Progress): Promise<number> {
-  const stop = ended();
-  const interrupt = new AbortController();
-  void stop.then(() => interrupt.abort(new Error("interrupted")));
-  const dir = new DataDir(options.dataDir);
-  const [{ startCluster }] = await Promise.all([
-    import("../cluster/start.ts"),
-    progress instanceof DetachedProgress ? leaveSession(dir.read()!) : undefined,
-  ]);
-  const running = await startCluster(options, given, progress, interrupt.signal).catch((error: Error) => {
-    if (interrupt.signal.aborted) return undefined;
-    throw inWords(error, options.dataDir);
-  });
-  if (progress instanceof Checklist) progress.close();
-  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir }) : undefined;
-  if (running) {
-    keepRotatingLogs(dir);
-    await announce(running.server, options, progress);
-  }
-  const signal = await stop;
-  supervised?.[Symbol.dispose]();
-  await running?.stop();
-  // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
-  if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
-    process.stdout.write("\nstopping ...\n");
-    const [{ takeDown }, { impatient }] = await Promise.all([import("../cluster/take-down.ts"), import("../cluster/node/end-programs.ts")]);
-    await takeDown(dir, impatient());
-  }
-  return 0;
-}
+const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProcess => ({
+  dir: new DataDir(options.dataDir),
+  what: "cluster",
+  load: () =>
+    import("../cluster/start.ts").then(
+      ({ startCluster }) =>
+        (progress, interrupt) =>
+          startCluster(options, given, progress, interrupt),
+    ),
+  hint: () => hint(options.kubeconfig, options.dataDir),
+});
 
 export default command({
   name: "up",
@@ -335,17 +231,7 @@ export default command({
     if (asked.port === 0) said.delete("port");
     const options = keepSettings(asked, stored, said);
     if (given.has("kubeconfig")) await (await import("../cluster/kubeconfig/kubeconfig.ts")).checkKubeconfig(options.kubeconfig);
-    if (values["detached-child"]) {
-      const progress = new DetachedProgress();
-      try {
-        await foreground(options, said, progress);
-        // Its output went to a process that is long gone, so there is nothing to flush.
-        process.exit(0);
-      } catch (e) {
-        progress.send({ type: "failed", message: e instanceof Error ? e.message : String(e), usage: e instanceof UsageError });
-        throw e;
-      }
-    }
+    if (values["detached-child"]) return runAsDetachedChild(mainProcess(options, said));
     checkRuntimeAndUser(options);
     checkMayChange(stored);
     const runs = isRunning(stored) && !isRestarting(stored) && (await answers(stored));
@@ -370,16 +256,7 @@ export default command({
     const { settle } = await import("../cluster/settle.ts");
     for (const note of settle(options, dir, said)) process.stdout.write(`${note}\n`);
     if (node?.overlay) (await import("../cluster/machine/runtime-fs.ts")).enableRuntimeFs(dir);
-    if (values.detach) return detach(options);
-    const log = dir.openLog("kubun.log");
-    setLogWriter((line) => {
-      try {
-        writeSync(log, line);
-      } catch {
-        // As on stderr: a full disk loses log lines, and nothing else.
-      }
-      if (values.v > 0) process.stderr.write(line);
-    });
-    return foreground(keepSettings(asked, dir.read(), said), said, new Checklist());
+    const main = mainProcess(keepSettings(asked, dir.read(), said), said);
+    return values.detach ? detach(main, process.argv.slice(2)) : runInForeground(main, values.v);
   },
 });

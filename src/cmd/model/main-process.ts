@@ -1,0 +1,161 @@
+// How `up` and `join` run the main process of a data directory: in the foreground, or detached.
+import { spawn } from "node:child_process";
+import { closeSync, writeSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
+import type { RunningCluster } from "../../cluster/cluster.ts";
+import { keepRotatingLogs } from "../../cluster/log-rotation.ts";
+import { leaveSession } from "../../cluster/machine/systemd.ts";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { fetchStatus } from "../../cluster/processes/status-socket.ts";
+import { supervise } from "../../cluster/processes/supervisor.ts";
+import { Checklist } from "../../cluster/progress/checklist.ts";
+import { type DetachedMessage, DetachedProgress, type Progress } from "../../cluster/progress/progress.ts";
+import { notify } from "../../platform/linux/systemd.ts";
+import { setLogWriter } from "../../platform/log.ts";
+import { selfCommand } from "../../platform/program.ts";
+import { selfEnvironment } from "../../platform/program-files.ts";
+import { UsageError } from "./flags.ts";
+
+export interface MainProcess {
+  dir: DataDir;
+  /** What it runs, for messages. */
+  what: "cluster" | "node";
+  /** Imports the function that starts it, which the process in front of a detached one does not need. */
+  load(): Promise<(progress: Progress, interrupt: AbortSignal) => Promise<RunningCluster>>;
+  /** What to print once it is ready. */
+  hint(): Promise<string>;
+}
+
+/** Milliseconds that a process may take to answer, or to end after it was killed. */
+const ANSWER_TIMEOUT = 10_000;
+
+/** Whether the running cluster answers; false once its process, which may be dying, has ended. */
+export async function answers(cluster: ClusterFile): Promise<boolean> {
+  const deadline = performance.now() + ANSWER_TIMEOUT;
+  while (isRunning(cluster)) {
+    const status = await fetchStatus(cluster.runDir, 1000).catch(() => undefined);
+    if (status && !status.starting) return true;
+    if (status && performance.now() > deadline)
+      throw new Error(`process ${cluster.pid} is still starting the cluster: 'kubun status' shows what it is waiting for`);
+    if (performance.now() > deadline)
+      throw new Error(`process ${cluster.pid} holds ${cluster.runDir} and does not respond: 'kubun down' stops it`);
+    await delay(20);
+  }
+  return false;
+}
+
+/** Starts a second process that stays, and shows what it reports until it is ready. */
+export async function detach({ dir, hint }: MainProcess, argv: readonly string[]): Promise<number> {
+  const logFile = dir.file("log/kubun.log");
+  const log = dir.openLog("kubun.log");
+  const [program, ...args] = selfCommand(...argv, "--detached-child");
+  const child = spawn(program!, args, {
+    detached: true,
+    env: selfEnvironment(),
+    stdio: ["ignore", "pipe", log],
+  });
+  closeSync(log);
+  const checklist = new Checklist();
+  let buffered = "";
+  const outcome = await new Promise<DetachedMessage | undefined>((done) => {
+    child.stdout!.on("data", (chunk: Buffer) => {
+      const lines = (buffered + chunk).split("\n");
+      buffered = lines.pop()!;
+      for (const line of lines) {
+        const message = JSON.parse(line) as DetachedMessage;
+        if (message.type === "step") checklist.step(message.step);
+        else if (message.type !== "problem") done(message);
+      }
+    });
+    child.on("exit", () => done(undefined));
+  });
+  checklist.close();
+  child.unref();
+  child.stdout!.destroy();
+  if (outcome?.type === "ready") {
+    process.stdout.write(await hint());
+    return 0;
+  }
+  if (outcome?.type === "failed" && outcome.usage) throw new UsageError(outcome.message);
+  throw new Error(
+    `${outcome?.type === "failed" ? outcome.message : "kubun exited or was stopped during the start"} (log: ${logFile}; 'kubun doctor' checks the machine)`,
+  );
+}
+
+/** Resolves with the first signal that asks this process to end. */
+function ended(): Promise<NodeJS.Signals> {
+  return new Promise((done) => {
+    for (const signal of ["SIGINT", "SIGTERM"] as const) process.on(signal, () => done(signal));
+  });
+}
+
+/** A full disk is found by whatever writes first, which can't tell what to do. */
+function inWords(error: Error, dataDir: string): Error {
+  if (!/\b(ENOSPC|EDQUOT|no space left on device|database space exceeded)\b/.test(error.message)) return error;
+  return new UsageError(`the disk of ${dataDir} is full: free some space, or choose another --data-dir (${error.message})`);
+}
+
+async function announce(server: string, { what, hint }: MainProcess, progress: Progress): Promise<void> {
+  if (progress instanceof DetachedProgress) return progress.send({ type: "ready", server, kubeconfig: "" });
+  notify("READY=1");
+  process.stdout.write(`${await hint()}\nCtrl-C stops the ${what} and its containers.\n`);
+}
+
+async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
+  const stop = ended();
+  const interrupt = new AbortController();
+  void stop.then(() => interrupt.abort(new Error("interrupted")));
+  const { dir } = main;
+  const [start] = await Promise.all([main.load(), progress instanceof DetachedProgress ? leaveSession(dir.read()!) : undefined]);
+  const running = await start(progress, interrupt.signal).catch((error: Error) => {
+    if (interrupt.signal.aborted) return undefined;
+    throw inWords(error, dir.path);
+  });
+  if (progress instanceof Checklist) progress.close();
+  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir }) : undefined;
+  if (running) {
+    keepRotatingLogs(dir);
+    await announce(running.server, main, progress);
+  }
+  const signal = await stop;
+  supervised?.[Symbol.dispose]();
+  await running?.stop();
+  // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
+  if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
+    process.stdout.write("\nstopping ...\n");
+    const [{ takeDown }, { impatient }] = await Promise.all([
+      import("../../cluster/take-down.ts"),
+      import("../../cluster/node/end-programs.ts"),
+    ]);
+    await takeDown(dir, impatient());
+  }
+  return 0;
+}
+
+/** Runs it in this process until a signal, with the log in the data directory. */
+export function runInForeground(main: MainProcess, verbosity: number): Promise<number> {
+  const log = main.dir.openLog("kubun.log");
+  setLogWriter((line) => {
+    try {
+      writeSync(log, line);
+    } catch {
+      // As on stderr: a full disk loses log lines, and nothing else.
+    }
+    if (verbosity > 0) process.stderr.write(line);
+  });
+  return runUntilSignal(main, new Checklist());
+}
+
+/** The other end of `detach`. */
+export async function runAsDetachedChild(main: MainProcess): Promise<never> {
+  const progress = new DetachedProgress();
+  try {
+    await runUntilSignal(main, progress);
+    // Its output went to a process that is long gone, so there is nothing to flush.
+    process.exit(0);
+  } catch (e) {
+    progress.send({ type: "failed", message: e instanceof Error ? e.message : String(e), usage: e instanceof UsageError });
+    throw e;
+  }
+}
