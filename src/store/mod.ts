@@ -23,6 +23,9 @@ export interface StoreOptions extends MemberOptions, Omit<Partial<EtcdServerOpti
   unattended?: boolean;
 }
 
+/** How clients and other members reach a member. */
+export type StoreNetwork = Required<Pick<StoreOptions, "name" | "listen" | "tls" | "advertiseClientUrls" | "peerUrls" | "peer">>;
+
 /**
  * A member of a store: the only one, or one of several.
  *
@@ -65,28 +68,46 @@ export class Store implements Component {
     await this.member.open();
     const { initialCorruptCheck, corruptCheckTime } = this.#options;
     if (initialCorruptCheck || corruptCheckTime > 0) await this.#checkCorruption(initialCorruptCheck === true, corruptCheckTime);
-    const { listen = [], name, autoCompaction } = this.#options;
-    if (listen.length > 0) {
-      try {
-        const { serveEtcd, urlOf } = await import("./server/server.ts");
-        const server = await serveEtcd(this.member, listen, this.#options);
-        this.#listeners = server.listeners;
-        this.methods = server.methods;
-        this.#urls = this.#listeners.map((l) => urlOf(l.address, this.#options.tls !== undefined));
-      } catch (error) {
-        await this.member.stop();
-        throw error;
-      }
+    try {
+      await this.#serve(this.#options);
+    } catch (error) {
+      await this.member.stop();
+      throw error;
     }
-    this.#published = publish(
-      this.member,
-      name,
-      this.#options.advertiseClientUrls?.length ? this.#options.advertiseClientUrls : this.#urls,
-    );
+    const { autoCompaction } = this.#options;
     if (autoCompaction) this.#stopCompaction = startAutoCompaction(this.member, autoCompaction);
     if (this.#options.unattended) this.#upkeep = new Upkeep(this.member);
     await this.#upkeep?.start();
     this.#started = true;
+  }
+
+  /**
+   * Opens the peer and client ports of a running store that started without them, so that members can be added.
+   * @throws ListenError, after which the store runs as before
+   */
+  async expose(network: StoreNetwork): Promise<void> {
+    const { member } = this;
+    const { servePeers } = await import("./peer/server.ts");
+    member.transport.useClientTls(network.peer.clientTls);
+    member.transport.listeners = await servePeers(member, network.peer);
+    try {
+      await this.#serve({ ...this.#options, ...network });
+    } catch (error) {
+      await Promise.all(member.transport.listeners.splice(0).map((l) => l.close()));
+      throw error;
+    }
+  }
+
+  async #serve(options: StoreOptions & StoreSettings): Promise<void> {
+    const { listen = [], name, advertiseClientUrls, tls } = options;
+    if (listen.length > 0) {
+      const { serveEtcd, urlOf } = await import("./server/server.ts");
+      const server = await serveEtcd(this.member, listen, options);
+      this.#listeners = server.listeners;
+      this.methods = server.methods;
+      this.#urls = this.#listeners.map((l) => urlOf(l.address, tls !== undefined));
+    }
+    this.#published = publish(this.member, name, advertiseClientUrls?.length ? advertiseClientUrls : this.#urls);
   }
 
   /** Resolves with true once it takes part in its cluster, which takes a leader, and with false if it stops before. */

@@ -67,7 +67,9 @@ export function confChangeOf(change: MemberChange, view: View): { id: bigint; ch
   const { kind } = change;
   if (kind === "add" || kind === "addLearner") {
     const peerUrls = peerUrlsOf(change.peerUrls);
-    const id = memberIdOf(peerUrls, view.token, view.seconds);
+    let id = memberIdOf(peerUrls, view.token, view.seconds);
+    // Added, removed and added again within a second, it would be refused as the removed one.
+    for (let later = 1; membership.wasRemoved(id); later++) id = memberIdOf(peerUrls, view.token, view.seconds + later);
     if (kind === "add") checkCanAdd(view);
     if (membership.get(id)) throw new Refused("member-exists");
     checkUnique(membership, peerUrls);

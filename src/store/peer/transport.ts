@@ -42,7 +42,7 @@ const unheard = (error: unknown) => logger("etcd").info("Failed to notify peer o
 
 export class Transport implements Network {
   readonly #identity: Identity;
-  readonly #tls: TlsClientOptions | undefined;
+  #tls: TlsClientOptions | undefined;
   readonly #silence: number;
   readonly #events: TransportEvents;
   readonly #metrics: PeerMetrics;
@@ -81,6 +81,11 @@ export class Transport implements Network {
       this.#module = module;
       if (!this.#closed) this.#connect(module);
     });
+  }
+
+  /** For a member that started alone: what it presents to the members that are added from now on, and which it trusts. */
+  useClientTls(tls: TlsClientOptions | undefined): void {
+    this.#tls = tls && { ...tls };
   }
 
   /** Presents another certificate in new connections, incoming and outgoing. */
