@@ -6,7 +6,7 @@ import type { ClusterStatus } from "./processes/status-socket.ts";
 import type { Progress } from "./progress/progress.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
-import { startPlane } from "./steps/control-plane.ts";
+import { admitPeers, startPlane } from "./steps/control-plane.ts";
 import { prepareMachine } from "./steps/machine.ts";
 import { prepareNodes, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
 import { beginStart, recordStart, type Start } from "./steps/start.ts";
@@ -42,6 +42,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
   await startAddons("afterNodes", addons);
   if (start.cluster.pid !== undefined) await endLeftovers(start.dir);
   recordStart(start, { server: plane.server, runtimeEndpoint: node?.runtimeEndpoint, hostCidr: machine.hosts?.cidr });
+  await admitPeers(start, plane);
   return {
     dir: start.dir,
     cluster: start.cluster,
@@ -50,6 +51,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
     api: addons.api,
     controlPlane: start.shown,
     node,
+    members: async () => plane.machine?.status(),
     further: async () => (await Promise.all([plane.rows?.() ?? [], workers?.components() ?? []])).flat(),
   };
 }

@@ -12,7 +12,7 @@ import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
 import { type Problem, problem } from "./model/problems.ts";
-import { type ClusterStatus, type ComponentStatus, componentRows, type NodeStatus } from "./processes/status-socket.ts";
+import { type ClusterStatus, type ComponentStatus, componentRows, type MemberStatus, type NodeStatus } from "./processes/status-socket.ts";
 import { restartProblems } from "./processes/supervisor.ts";
 
 export interface StatusSources {
@@ -26,6 +26,8 @@ export interface StatusSources {
   controlPlane: readonly Component[];
   /** Components of the node in this process. */
   node: { name: string; components: readonly Component[] } | undefined;
+  /** Undefined unless control plane machines can join. */
+  members: () => Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined>;
   /** Components of other processes. */
   further: () => Promise<ComponentStatus[]>;
 }
@@ -82,7 +84,8 @@ const componentProblem = ({ name, node, message }: ComponentStatus): Problem =>
 
 /** `ready` is about components and nodes; `examineRunning` adds the problems to it. */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
-  const [{ nodes, problems }, ...rows] = await Promise.all([
+  const [machines, { nodes, problems }, ...rows] = await Promise.all([
+    s.members(),
     // With several control planes these are HTTPS requests, which fail for the very problems that have to be reported.
     examineNodes(s.api).catch((error: Error) => ({
       nodes: undefined,
@@ -99,7 +102,9 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
     server: s.server,
     components,
     nodes: nodes ?? [],
+    members: machines?.members,
     problems: [
+      ...(machines?.problems ?? []),
       ...fileProblems(s),
       ...components.filter((c) => !c.healthy).map(componentProblem),
       ...components.flatMap(({ crashLoop }) => (crashLoop ? [problem("CrashLoop", crashLoop)] : [])),

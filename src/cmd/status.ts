@@ -33,9 +33,13 @@ function render(s: ClusterStatus, name: string | undefined): string {
     ["NODE", "STATUS", "ADDRESS", "VERSION", "RUNTIME", "PODS"],
     ...s.nodes.map((n) => [n.name, n.ready ? "Ready" : "NotReady", n.address, n.version, n.runtime, String(n.pods)]),
   ];
+  const members = [
+    ["CONTROL PLANE", "HEALTH", "API SERVER", "ETCD ROLE", "ETCD"],
+    ...(s.members ?? []).map((m) => [m.name, m.healthy ? "ok" : "unreachable", m.server || "-", m.etcd, m.etcdUrl || "-"]),
+  ];
   const processes = new Map(s.components.filter((c) => c.pid > 0).map((c) => [c.pid, memoryOf(c)]));
   const total = [...processes.values()].reduce((a, b) => a + b, 0);
-  return `cluster ${name ? `${name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}: ${s.starting ? "starting" : s.ready ? "ready" : "not ready"}, ${mib(total)} in ${processes.size} process${processes.size === 1 ? "" : "es"}\n${s.server ? consoleLine(s.server) : ""}\n${columns(components)}\n${s.nodes.length ? `\n${columns(nodes)}\n` : ""}`;
+  return `cluster ${name ? `${name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}: ${s.starting ? "starting" : s.ready ? "ready" : "not ready"}, ${mib(total)} in ${processes.size} process${processes.size === 1 ? "" : "es"}\n${s.server ? consoleLine(s.server) : ""}\n${columns(components)}\n${s.members ? `\n${columns(members)}\n` : ""}${s.nodes.length ? `\n${columns(nodes)}\n` : ""}`;
 }
 
 const renderProblems = (problems: readonly Problem[]): string =>

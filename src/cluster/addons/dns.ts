@@ -3,28 +3,15 @@ import { addressIn } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { DnsProcess } from "../dns/process.ts";
+import { DNS, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY, MANAGER } from "../model/dns-slice.ts";
 import { apiAccess } from "../processes/api-access.ts";
 import type { PlaneContext } from "./addon.ts";
 import { type AddonObject, type Body, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
 
-/** Where the DNS server listens. */
-interface DnsEndpoint {
-  host: string;
-  port: number;
-}
-
-const DNS = "kube-dns";
-
 const dnsLabels = { "k8s-app": DNS, "kubernetes.io/cluster-service": "true", "kubernetes.io/name": "CoreDNS" };
-
-const ports = (port: number) => [
-  { name: "dns", protocol: "UDP", port },
-  { name: "dns-tcp", protocol: "TCP", port },
-];
 
 const inSystem = { namespace: "kube-system", name: DNS };
 const serviceTarget = { group: "", version: "v1", resource: "services", ...inSystem };
-const MANAGED_BY = "endpointslice.kubernetes.io/managed-by";
 
 const dnsService = (clusterIP: string): AddonObject => ({
   target: serviceTarget,
@@ -33,19 +20,7 @@ const dnsService = (clusterIP: string): AddonObject => ({
     kind: "Service",
     metadata: { ...inSystem, labels: dnsLabels },
     // No selector: the DNS server is a process of the node, not a pod.
-    spec: { clusterIP, ports: ports(53) },
-  },
-});
-
-const dnsSlice = ({ host, port }: DnsEndpoint): AddonObject => ({
-  target: dnsSliceTarget,
-  object: {
-    apiVersion: "discovery.k8s.io/v1",
-    kind: "EndpointSlice",
-    metadata: { ...inSystem, labels: { [SERVICE_NAME_LABEL]: DNS, [MANAGED_BY]: "kubun.dev" } },
-    addressType: "IPv4",
-    endpoints: [{ addresses: [host], conditions: { ready: true, serving: true, terminating: false } }],
-    ports: ports(port),
+    spec: { clusterIP, ports: dnsPorts(53) },
   },
 });
 
@@ -59,7 +34,7 @@ async function writeSlice(api: ApiTransport, { target, object }: AddonObject, li
 
 /** Points the Service at the DNS server. */
 export async function publishDns(api: ApiTransport, clusterIP: string, endpoint: DnsEndpoint): Promise<void> {
-  const slice = dnsSlice(endpoint);
+  const slice = { target: dnsSliceTarget, object: { ...dnsSlice(DNS, endpoint, true) } };
   await Promise.all([writeSlice(api, slice, await find(api, slice.target)), createIfMissing(api, dnsService(clusterIP))]);
 }
 
@@ -78,14 +53,15 @@ export async function startDns(context: PlaneContext, host: string): Promise<voi
   await progress.run(DNS, async () => {
     await dns.start();
     const port = Number(new URL(dns.address).port);
-    await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));
+    if (!cluster.joinedControlPlane) await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));
+    await plane.machine?.serveDns({ host, port });
   });
 }
 
 /** Frees the name and the address for another DNS server. A Service with a selector is the user's already. */
 export async function removeDns(api: ApiTransport): Promise<void> {
   const { name: _, ...slices } = dnsSliceTarget;
-  const { items } = await api.list(slices, { labelSelector: `${SERVICE_NAME_LABEL}=${DNS},${MANAGED_BY}=kubun.dev` });
+  const { items } = await api.list(slices, { labelSelector: `${SERVICE_NAME_LABEL}=${DNS},${MANAGED_BY}=${MANAGER}` });
   if (items.length === 0) return;
   const service = await find(api, serviceTarget);
   if (service && !(service.spec as { selector?: object }).selector) await api.delete(serviceTarget);

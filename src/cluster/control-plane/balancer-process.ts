@@ -1,7 +1,7 @@
 // The process in front of several apiservers: `kubun balancer`, which `up` keeps.
-import { createServer } from "node:net";
 import { join } from "node:path";
 import type { Component } from "../../platform/component.ts";
+import { freePort } from "../machine/free-port.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { UpOptions } from "../model/up-options.ts";
@@ -17,18 +17,6 @@ export interface BalancerFile {
 
 export const balancerFile = (cluster: Pick<ClusterFile, "runDir">) => join(cluster.runDir, "balancer.json");
 export const balancerRunDir = (cluster: Pick<ClusterFile, "runDir">) => join(cluster.runDir, "b");
-
-/** A port that can be listened at: the one given, or a free one for 0. Throws what listening does. */
-async function freePort(host: string, port: number): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((done, failed) => {
-    server.once("error", failed);
-    server.listen(port, host, done);
-  });
-  const found = (server.address() as { port: number }).port;
-  await new Promise((done) => server.close(done));
-  return found;
-}
 
 export class BalancerProcess implements Component {
   readonly name = "balancer";

@@ -25,7 +25,7 @@ export interface Placement {
   advertiseAddress?: string | undefined;
   /** What relative paths in the spec start from. */
   dataDir?: string;
-  /** This replica's name in leader elections. Without it, the controllers and the scheduler run unconditionally. */
+  /** This replica's unique identity in leader elections. Without it, the controllers and the scheduler run unconditionally. */
   candidate?: string;
   clock?: Clock;
   /** Runs once the API server serves, before the controllers start. */
@@ -36,6 +36,8 @@ export interface RunningPlane {
   api: ApiServer;
   /** The API as this user sees it, without sockets. */
   transport(user: string, ...groups: string[]): ApiTransport;
+  /** For a control plane that started alone: from then on, the controllers and the scheduler run only while they hold their leases. */
+  standForElection(identity: string): Promise<void>;
 }
 
 /** Resolves when the API server serves, and the controllers and the scheduler run or stand for election. */
@@ -46,10 +48,12 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
   await place.serving?.(api);
   const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, "system:authenticated"] });
   const [controllers, scheduler] = await Promise.all([controllersOf(spec, pki, transport, place), schedulerOf(spec, transport, place)]);
-  const elected = (name: string, make: () => Component): Component =>
-    candidate === undefined ? make() : new LeaderElected({ name, lease: name, candidate, transport: transport(`system:${name}`), make });
-  await group.startTogether([elected("kube-controller-manager", controllers), elected("kube-scheduler", scheduler)]);
-  return { api, transport };
+  const elected = Object.entries({ "kube-controller-manager": controllers, "kube-scheduler": scheduler }).map(
+    ([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }),
+  );
+  await group.startTogether(elected);
+  const standForElection = async (identity: string) => void (await Promise.all(elected.map((c) => c.standForElection(identity))));
+  return { api, transport, standForElection };
 }
 
 /** An API server that is not started yet. It follows the renewals of its certificates. */

@@ -1,6 +1,5 @@
 // A component of which one instance works at a time, in a process that goes on
 // when it loses the lead: it stands for election again.
-import { randomUUID } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
@@ -13,8 +12,8 @@ export interface LeaderElectedOptions {
   name: string;
   /** Of the Lease in kube-system. */
   lease: string;
-  /** Which of the candidates it is. */
-  candidate: string;
+  /** Unique among the candidates. Without it, the component runs unconditionally until `standForElection`. */
+  identity?: string | undefined;
   transport: ApiTransport;
   /** A new instance for each time that it leads, as what the last one knew is old. */
   make(): Component;
@@ -33,15 +32,28 @@ export class LeaderElected implements Component {
     this.#options = options;
   }
 
-  /** Whether it is the one that works. */
-  get address(): string {
+  /** Whether it is the one that works, if it stands for election. */
+  get address(): string | undefined {
+    if (!this.#running) return this.#component?.address;
     return this.#leading ? "leader" : "standby";
   }
 
-  /** Stands for election; resolves at once. */
+  /** A candidate does not wait to be elected. */
   async start(): Promise<void> {
+    const { identity, make } = this.#options;
+    if (identity !== undefined) return this.standForElection(identity);
+    this.#component = make();
+    this.#leading = true;
+    await this.#component.start();
+  }
+
+  /** Resolves once the component works only while it holds the lease. */
+  async standForElection(identity: string): Promise<void> {
+    if (this.#running) return;
     const { LeaderElector } = await import("../../client/leaderelection.ts");
-    this.#running = this.#run(LeaderElector);
+    this.#leading = false;
+    await this.#component?.stop();
+    this.#running = this.#run(LeaderElector, identity);
   }
 
   /** A candidate that waits to lead is as ready as the leader. */
@@ -54,12 +66,12 @@ export class LeaderElected implements Component {
     await this.#component?.stop();
     this.#stop.abort();
     // Without a quorum the lease can't be given back, and runs out.
-    await Promise.race([this.#running, delay(RELEASE)]);
+    if (this.#running) await Promise.race([this.#running, delay(RELEASE)]);
   }
 
-  async #run(Elector: typeof import("../../client/leaderelection.ts").LeaderElector): Promise<void> {
+  async #run(Elector: typeof import("../../client/leaderelection.ts").LeaderElector, identity: string): Promise<void> {
     const { signal } = this.#stop;
-    const { lease, candidate, transport, make } = this.#options;
+    const { lease, transport, make } = this.#options;
     while (!signal.aborted) {
       const component = make();
       this.#component = component;
@@ -67,7 +79,7 @@ export class LeaderElected implements Component {
       const elector = new Elector(transport, {
         namespace: "kube-system",
         name: lease,
-        identity: `${candidate}_${randomUUID()}`,
+        identity,
         onStartedLeading: () => {
           this.#leading = true;
           component.start().catch((error: unknown) => {

@@ -1,6 +1,7 @@
 // One of several control planes: a member of the store, an apiserver on it, and
 // controllers and scheduler of which one plane's work at a time.
 
+import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -134,7 +135,7 @@ export async function startPlane(
       dataDir: dir.path,
       listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
-      candidate: name,
+      candidate: `${name}_${randomUUID()}`,
     });
     await Promise.race([grown, ended]);
     return running;

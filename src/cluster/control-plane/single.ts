@@ -12,10 +12,14 @@ import type { Renewal } from "../certificates/renewal.ts";
 import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { nodeName } from "../model/node-layout.ts";
 import type { UpOptions } from "../model/up-options.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
+import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
+import { electionIdentity, readMembership } from "./machines/membership.ts";
+import type { MemberPlace } from "./machines/store-member.ts";
 
 export interface ControlPlane {
   pki: Pki;
@@ -23,6 +27,8 @@ export interface ControlPlane {
   components: Component[];
   /** The apiserver, as this user, without sockets. */
   transport(name: string, ...groups: string[]): ApiTransport;
+  /** Not started yet. Absent for replicas in namespaces, which no other machine can join. */
+  machine?: ControlPlaneMachine;
   /** Components of control planes in processes of their own. */
   rows?(): Promise<ComponentStatus[]>;
 }
@@ -32,10 +38,25 @@ export function inUse(e: unknown, port: number): unknown {
   return new UsageError(`--port ${port} is in use by another process: choose another port, or 0 for a free one`);
 }
 
-async function openStore(dir: DataDir, cluster: ClusterFile): Promise<Component & { client(): StoreClient }> {
-  if (cluster.etcd) return new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd);
+type OpenStore = MachineOptions["store"] & { component: Component & { client(): StoreClient } };
+
+async function openStore(cluster: ClusterFile, place: MemberPlace, isMember: boolean): Promise<OpenStore> {
+  if (cluster.etcd) return { component: new (await import("./external-etcd.ts")).ExternalEtcd(cluster.etcd) };
+  if (isMember) {
+    const member = new (await import("./machines/store-member.ts")).StoreMember(place);
+    return { component: member, member };
+  }
   const { Store } = await import("../../store/mod.ts");
-  return new Store({ dataDir: dir.file("etcd"), name: "kubun", unattended: true });
+  const alone = new Store({ dataDir: place.dir.file("etcd"), name: "kubun", unattended: true });
+  return { component: alone, alone };
+}
+
+export interface PlaneAddresses {
+  /** Those of this machine that clients connect to; the first is advertised. */
+  ips: readonly string[];
+  listen: readonly string[];
+  /** At which other machines reach this one. */
+  address: string;
 }
 
 /** Starts them in order; on a failure the ones that already run are stopped again. */
@@ -43,16 +64,17 @@ export async function startControlPlane(
   options: UpOptions,
   dir: DataDir,
   cluster: ClusterFile,
-  /** `ips` are the addresses of this machine that clients connect to; the first is advertised. `listen` are those to listen on. */
-  { ips, listen }: { ips: readonly string[]; listen: readonly string[] },
+  { ips, listen, address }: PlaneAddresses,
   renewal: Renewal,
   progress: Progress,
 ): Promise<ControlPlane> {
   const group = new ComponentGroup(progress);
+  const membership = readMembership(dir);
+  const place = { dir, name: nodeName(cluster, 0), address, renewal };
   return group.rollBackOnError(async () => {
     // The store opens while the certificates are made.
     const [store, { pki, certificates, admin }] = await Promise.all([
-      openStore(dir, cluster).then((s) => group.start(s)),
+      openStore(cluster, place, membership !== undefined).then((opened) => group.start(opened.component).then(() => opened)),
       progress.run("certificates", async () => {
         const pki = Pki.open(dir.file("pki"));
         return {
@@ -62,15 +84,28 @@ export async function startControlPlane(
         };
       }),
     ]);
-    const { api, transport } = await controlPlane(cluster, certificates, store.client(), {
+    const client = store.component.client();
+    const { api, transport, standForElection } = await controlPlane(cluster, certificates, client, {
       group,
       dataDir: dir.path,
       listen: listen.map((host) => ({ host, port: options.port })),
       advertiseAddress: ips[0],
+      candidate: membership && electionIdentity(place.name, membership),
       serving: (api) => keepKubeconfigs(dir, options.kubeconfig, { server: api.address!, caPem: pki.ca.cert }, admin),
     }).catch((e: unknown) => {
       throw inUse(e, options.port);
     });
-    return { pki, server: api.address!, components: group.members, transport };
+    const machine = new ControlPlaneMachine({
+      ...place,
+      hasJoined: cluster.joinedControlPlane === true,
+      port: Number(new URL(api.address!).port),
+      endpoint: ips[0] ?? address,
+      ca: pki.ca.cert,
+      api: transport("system:kubun", ADMIN),
+      client,
+      store,
+      standForElection,
+    });
+    return { pki, server: api.address!, components: group.members, transport, machine };
   });
 }

@@ -22,6 +22,8 @@ export interface ClusterConfig extends ClusterSpec {
   linkMtu?: number;
   /** Who can use the cluster without root, if root runs it for somebody. */
   owner?: Owner;
+  /** Set on a machine that joined the cluster as a control plane. The rest is then a copy of the first machine's spec. */
+  joinedControlPlane?: true;
   createdAt: string;
 }
 

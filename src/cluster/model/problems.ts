@@ -36,6 +36,27 @@ export const problemKinds = {
     message: (what) => `a process is in a crash loop: ${what}`,
     remedy: () => "see 'kubun logs'; it is restarted with a delay of up to 30 s",
   },
+  QuorumLost: {
+    severity: "error",
+    message: (reachable, why) => `etcd has no quorum, so nothing can be written: this machine reaches ${reachable} members, and ${why}`,
+    remedy: () =>
+      "start the other control plane machines, or repair the network; if they are lost for good, see 'kubun machines recover --help'",
+  },
+  ControlPlaneDown: {
+    severity: "warning",
+    message: (name, why) => `the control plane machine ${name} does not respond: ${why}`,
+    remedy: (name) => `start it; if it is lost for good, run 'kubun machines remove ${name}' and join another`,
+  },
+  TwoEtcdMembers: {
+    severity: "warning",
+    message: (names) => `etcd has two members (${names}), so the failure of either stops the API`,
+    remedy: () => "join a third machine with 'kubun token create --control-plane'",
+  },
+  JoinIncomplete: {
+    severity: "warning",
+    message: (name) => `${name} has not finished joining the control plane, and its etcd member has no vote`,
+    remedy: (name) => `run 'kubun join' there again, or give it up with 'kubun machines remove ${name}'`,
+  },
   KubeconfigUnusable: {
     severity: "error",
     message: (file, why) => `a request with the kubeconfig ${file} failed: ${why}`,

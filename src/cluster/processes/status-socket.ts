@@ -20,6 +20,20 @@ export interface NodeStatus {
   pods: number;
 }
 
+/** One of several control plane machines. */
+export interface MemberStatus {
+  name: string;
+  /** The URL of its API server; empty until its join is complete. */
+  server: string;
+  /** The role of its etcd member. */
+  etcd: "leader" | "follower" | "learner" | "external";
+  /** The client URL of that member. */
+  etcdUrl: string;
+  /** Whether it responds to this machine. */
+  healthy: boolean;
+  message: string;
+}
+
 export interface ClusterStatus {
   id: string;
   ready: boolean;
@@ -28,6 +42,8 @@ export interface ClusterStatus {
   server: string;
   components: ComponentStatus[];
   nodes: NodeStatus[];
+  /** Absent unless control plane machines can join. */
+  members?: MemberStatus[];
   /** Absent from a cluster that an earlier version runs. */
   problems?: Problem[];
 }

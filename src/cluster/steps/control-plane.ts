@@ -14,15 +14,26 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   // The first is the one that pods are given, and stays.
   const ips = [nodeIp, boundAddress(cluster), nodeAddress(), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
+  const listen = listenHosts(cluster, runtime !== "none", links);
+  const address = boundAddress(cluster) ?? nodeAddress() ?? "127.0.0.1";
   const starting =
     several && hosts
       ? (await import("../control-plane/several.ts")).startControlPlanes(options, dir, cluster, hosts, ips, renewal, progress)
-      : startControlPlane(options, dir, cluster, { ips, listen: listenHosts(cluster, runtime !== "none", links) }, renewal, progress);
+      : startControlPlane(options, dir, cluster, { ips, listen, address }, renewal, progress);
   loadAhead(runtime, several ? "none" : cluster.etcd ? "outside" : "own");
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
+  if (plane.machine) start.group.adopt(plane.machine);
   return plane;
+}
+
+/** Comes last: a machine that joins the control plane gets its vote only when everything else on it works. */
+export async function admitPeers({ cluster, group, progress }: Start, { machine }: ControlPlane): Promise<void> {
+  if (!machine) return;
+  // Once more, so that its DNS server is withdrawn before anything stops.
+  group.adopt(machine);
+  await (cluster.joinedControlPlane ? progress.run("control plane membership", () => machine.start()) : machine.start());
 }
 
 /**

@@ -1,0 +1,91 @@
+// What a joining control plane machine needs and a worker must never get: the CA keys, and the spec with the files it names.
+// As with kubeadm's upload-certs it travels in a Secret, encrypted with a key that is only in the token and never reaches the cluster.
+import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
+import type * as core from "../../../api/gen/core/v1.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { BOOTSTRAP_PREFIX } from "../../../api/rules/bootstrap-tokens.ts";
+import { isForbidden, isNotFound } from "../../../api/status.ts";
+import { builtin, secrets } from "../../../client/resources.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+import type { ClusterSpec } from "../../model/spec.ts";
+
+const NAMESPACE = "kube-system";
+const CIPHER = "aes-256-gcm";
+const KEY_BYTES = 32;
+const NONCE_BYTES = 12;
+const TAG_BYTES = 16;
+const RBAC = "rbac.authorization.k8s.io";
+
+export interface Bundle {
+  /** Its paths are relative to the data directory. */
+  spec: ClusterSpec;
+  /** Of every API server. */
+  port: number;
+  /** Contents in base64, by path below the data directory. */
+  files: Record<string, string>;
+}
+
+/** In hexadecimal. */
+export const newBundleKey = (): string => randomBytes(KEY_BYTES).toString("hex");
+
+const nameOf = (tokenId: string): string => `kubun-control-plane-${tokenId}`;
+
+function seal(bundle: Bundle, key: string): Buffer {
+  const nonce = randomBytes(NONCE_BYTES);
+  const cipher = createCipheriv(CIPHER, Buffer.from(key, "hex"), nonce);
+  return Buffer.concat([nonce, cipher.update(JSON.stringify(bundle)), cipher.final(), cipher.getAuthTag()]);
+}
+
+function unseal(sealed: Buffer, key: string): Bundle {
+  const decipher = createDecipheriv(CIPHER, Buffer.from(key, "hex"), sealed.subarray(0, NONCE_BYTES), { authTagLength: TAG_BYTES });
+  decipher.setAuthTag(sealed.subarray(-TAG_BYTES));
+  return JSON.parse(Buffer.concat([decipher.update(sealed.subarray(NONCE_BYTES, -TAG_BYTES)), decipher.final()]).toString()) as Bundle;
+}
+
+/** Stores it for the holder of one bootstrap token. The garbage collector deletes it with that token. */
+export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: Bundle, key: string): Promise<void> {
+  const token = await api.get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: BOOTSTRAP_PREFIX + tokenId });
+  const name = nameOf(tokenId);
+  const metadata = {
+    namespace: NAMESPACE,
+    name,
+    ownerReferences: [{ apiVersion: "v1", kind: "Secret", name: token.metadata.name, uid: token.metadata.uid }],
+  };
+  await api.create(
+    { ...secrets, namespace: NAMESPACE },
+    { apiVersion: "v1", kind: "Secret", metadata, data: { bundle: seal(bundle, key).toString("base64") } },
+  );
+  await api.create(
+    { ...builtin(`${RBAC}/v1/Role`), namespace: NAMESPACE },
+    {
+      apiVersion: `${RBAC}/v1`,
+      kind: "Role",
+      metadata,
+      rules: [{ apiGroups: [""], resources: ["secrets"], resourceNames: [name], verbs: ["get"] }],
+    },
+  );
+  await api.create(
+    { ...builtin(`${RBAC}/v1/RoleBinding`), namespace: NAMESPACE },
+    {
+      apiVersion: `${RBAC}/v1`,
+      kind: "RoleBinding",
+      metadata,
+      roleRef: { apiGroup: RBAC, kind: "Role", name },
+      subjects: [{ apiGroup: RBAC, kind: "User", name: `system:bootstrap:${tokenId}` }],
+    },
+  );
+}
+
+export const WORKER_TOKEN = "this token is for workers only; create another with 'kubun token create --control-plane'";
+
+/** @param api authenticates with the token */
+export async function downloadBundle(api: ApiTransport, tokenId: string, key: string): Promise<Bundle> {
+  const secret = await api.get<core.Secret>({ ...secrets, namespace: NAMESPACE, name: nameOf(tokenId) }).catch((error: unknown) => {
+    throw isForbidden(error) || isNotFound(error) ? new UsageError(WORKER_TOKEN) : error;
+  });
+  try {
+    return unseal(Buffer.from(secret.data?.bundle ?? "", "base64"), key);
+  } catch {
+    throw new UsageError("the last part of the token does not decrypt the cluster's keys; copy the whole token again");
+  }
+}

@@ -1,0 +1,71 @@
+// etcd's membership API, for a process that is not a running member: one that joins, or a command.
+import { connect, createClient } from "../../../rpc/client.ts";
+import { Cluster, Maintenance, type Member } from "../../../rpc/gen/etcd/rpc_pb.ts";
+import { type Client, Code, RpcError, type TlsClientOptions } from "../../../rpc/model/types.ts";
+import { addressOf } from "../../../store/peer/url.ts";
+
+/** Milliseconds for a connection, and for a call. A member gives up on a change after 7 s. */
+const CONNECT_TIMEOUT = 3000;
+const CALL_TIMEOUT = 10_000;
+const options = { timeout: CALL_TIMEOUT };
+
+export type EtcdMember = Member;
+
+/** Calls the first endpoint that is available. A change may thus be sent twice; etcd refuses the repetition. */
+export class EtcdMembers {
+  readonly #tls: TlsClientOptions;
+  #endpoints: readonly string[];
+
+  constructor(endpoints: readonly string[], tls: TlsClientOptions) {
+    this.#endpoints = endpoints;
+    this.#tls = tls;
+  }
+
+  /** As a quorum confirms them. */
+  async list(): Promise<EtcdMember[]> {
+    return (await this.#call((c) => c.memberList({ linearizable: true }, options))).members;
+  }
+
+  async addLearner(peerUrl: string): Promise<void> {
+    await this.#call((c) => c.memberAdd({ peerURLs: [peerUrl], isLearner: true }, options));
+  }
+
+  async update(id: bigint, peerUrl: string): Promise<void> {
+    await this.#call((c) => c.memberUpdate({ ID: id, peerURLs: [peerUrl] }, options));
+  }
+
+  /** Succeeds also if it is gone already. */
+  async remove(id: bigint): Promise<void> {
+    await this.#call((c) => c.memberRemove({ ID: id }, options)).catch((error: unknown) => {
+      if (!(error instanceof RpcError && error.code === Code.NotFound)) throw error;
+    });
+  }
+
+  /** Why the member does not respond to this machine; undefined if it does. It needs no quorum to respond. */
+  async problemOf({ clientURLs: [url] }: Pick<EtcdMember, "clientURLs">): Promise<string | undefined> {
+    if (url === undefined) return "it has never started";
+    using channel = connect(addressOf(url), { tls: this.#tls, connectTimeout: CONNECT_TIMEOUT });
+    return await createClient(Maintenance, channel)
+      .status({}, { timeout: CONNECT_TIMEOUT })
+      .then(
+        () => undefined,
+        (error: Error) => error.message,
+      );
+  }
+
+  async #call<T>(call: (client: Client<typeof Cluster>) => Promise<T>): Promise<T> {
+    const failures: string[] = [];
+    for (const endpoint of this.#endpoints) {
+      using channel = connect(addressOf(endpoint), { tls: this.#tls, connectTimeout: CONNECT_TIMEOUT });
+      try {
+        const result = await call(createClient(Cluster, channel));
+        this.#endpoints = [endpoint, ...this.#endpoints.filter((other) => other !== endpoint)];
+        return result;
+      } catch (error) {
+        if (!(error instanceof RpcError && [Code.Unavailable, Code.DeadlineExceeded].includes(error.code))) throw error;
+        failures.push(`${endpoint}: ${error.message}`);
+      }
+    }
+    throw new Error(`no etcd member is available (${failures.join("; ")})`);
+  }
+}

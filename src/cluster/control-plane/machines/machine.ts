@@ -1,0 +1,191 @@
+// What makes the control plane of `up` one of several. It lies dormant until membership.json appears, which
+// `kubun token create --control-plane` writes, and then admits peers without a restart.
+import { setTimeout as delay } from "node:timers/promises";
+import type * as discovery from "../../../api/gen/discovery/v1.ts";
+import type { StoreClient } from "../../../client/etcd.ts";
+import { askStore } from "../../../client/external-etcd.ts";
+import { endpointSlices } from "../../../client/resources.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+import type { Component } from "../../../platform/component.ts";
+import { trusting } from "../../../platform/crypto/trust.ts";
+import { logger } from "../../../platform/log.ts";
+import { directFetch } from "../../../platform/runtime/direct-fetch.ts";
+import type { Store } from "../../../store/mod.ts";
+import { DNS, type DnsEndpoint } from "../../model/dns-slice.ts";
+import type { Problem } from "../../model/problems.ts";
+import type { MemberStatus } from "../../processes/status-socket.ts";
+import { SLICE_SELECTOR } from "./dns-slices.ts";
+import { memberProblems } from "./member-status.ts";
+import { electionIdentity, type Membership, readMembership, writeMembership } from "./membership.ts";
+import { RecordKeeper, syncDnsSlices } from "./record-keeper.ts";
+import { deleteRecord, httpsUrl, type MachineRecord, readRecords } from "./records.ts";
+import type { MemberPlace, StoreMember } from "./store-member.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds between two checks for membership.json. */
+const POLL_INTERVAL = 1000;
+/** Milliseconds for an answer that `status` needs. */
+const STATUS_TIMEOUT = 3000;
+/** Milliseconds that a stop may spend on withdrawing the DNS server. */
+const WITHDRAW_TIMEOUT = 1000;
+
+export interface MachineOptions extends MemberPlace {
+  /** Whether it joined the cluster, rather than created it. */
+  hasJoined: boolean;
+  /** Of the API server. */
+  port: number;
+  /** The API server's address among the endpoints of the `kubernetes` Service. */
+  endpoint: string;
+  /** PEM of the cluster's CA certificate. */
+  ca: string;
+  /** As an administrator. */
+  api: ApiTransport;
+  client: StoreClient;
+  /** A built-in etcd that started alone, or one that started as a member. Neither with an external etcd. */
+  store: { alone?: Store; member?: StoreMember };
+  /** Makes the controllers and the scheduler depend on leader election. Idempotent. */
+  standForElection(identity: string): Promise<void>;
+}
+
+export class ControlPlaneMachine implements Component {
+  readonly name = "control plane machine";
+  readonly #options: MachineOptions;
+  #member: StoreMember | undefined;
+  #keeper: RecordKeeper | undefined;
+  #dns: DnsEndpoint | undefined;
+  #poll: ReturnType<typeof setTimeout> | undefined;
+  #stopping: Promise<void> | undefined;
+
+  constructor(options: MachineOptions) {
+    this.#options = options;
+    this.#member = options.store.member;
+  }
+
+  /** Offers this machine's DNS server to the cluster. After a restart it has another port, so this does not wait for `start`. */
+  async serveDns(endpoint: DnsEndpoint): Promise<void> {
+    this.#dns = endpoint;
+    const membership = readMembership(this.#options.dir);
+    if (membership && !membership.joining && !this.#options.store.alone) await this.#admitPeers(membership);
+  }
+
+  /** The last step of a start. Only now does a joining machine get its vote, so that no earlier failure costs the quorum. */
+  async start(): Promise<void> {
+    const { dir, api } = this.#options;
+    const found = readMembership(dir);
+    if (!found) {
+      void forgetMachines(api)
+        .catch((error: unknown) => log.warn("Failed to check for records of former control plane machines", { err: error }))
+        .then(() => this.#pollForMembership());
+      return;
+    }
+    const { joining, ...membership } = found;
+    if (joining) {
+      await this.#member?.promote();
+      writeMembership(dir, membership);
+    }
+    await this.#admitPeers(membership);
+  }
+
+  notReady(): string | undefined {
+    return undefined;
+  }
+
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stop();
+    return this.#stopping;
+  }
+
+  /** Undefined while it is the only control plane machine and expects no other. */
+  async status(): Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined> {
+    if (!this.#keeper) return undefined;
+    const hasQuorum = Promise.race([
+      askStore(this.#options.client).then(Boolean, () => false),
+      delay(STATUS_TIMEOUT, false, { ref: false }),
+    ]);
+    const members = await (this.#member ? this.#etcdMembers(this.#member) : this.#apiServers(this.#keeper));
+    members.sort((a, b) => a.name.localeCompare(b.name));
+    return { members, problems: memberProblems(members, await hasQuorum) };
+  }
+
+  async #etcdMembers({ store }: StoreMember): Promise<MemberStatus[]> {
+    const records = this.#keeper?.records;
+    return (await store.member.members()).map(({ id, name, role, urls, problem }) => ({
+      name: name || id,
+      server: records?.get(name)?.server ?? "",
+      etcd: role,
+      etcdUrl: urls[0] ?? "",
+      healthy: problem === undefined,
+      message: problem ?? "",
+    }));
+  }
+
+  #apiServers({ records }: RecordKeeper): Promise<MemberStatus[]> {
+    const tls = trusting(this.#options.ca);
+    const probe = async (server: string): Promise<string> => {
+      const response = await directFetch(`${server}/readyz`, { tls, signal: AbortSignal.timeout(STATUS_TIMEOUT) });
+      await response.arrayBuffer();
+      return response.status < 500 ? "" : "its API server is not ready";
+    };
+    return Promise.all(
+      Array.from(records, async ([name, { server }]): Promise<MemberStatus> => {
+        const message = await probe(server).catch((error: Error) => error.message);
+        return { name, server, etcd: "external", etcdUrl: "", healthy: message === "", message };
+      }),
+    );
+  }
+
+  #pollForMembership(): void {
+    if (this.#stopping) return;
+    this.#poll = setTimeout(async () => {
+      try {
+        const membership = readMembership(this.#options.dir);
+        if (membership) return await this.#admitPeers(membership);
+      } catch (error) {
+        log.error("Failed to prepare for more control plane machines; will retry", error);
+      }
+      this.#pollForMembership();
+    }, POLL_INTERVAL).unref();
+  }
+
+  /** The record comes last, and no machine can join before it is there: two controller managers are never active at once. */
+  async #admitPeers(membership: Membership): Promise<void> {
+    if (this.#keeper) return;
+    const { name, api, store, standForElection } = this.#options;
+    await standForElection(electionIdentity(name, membership));
+    if (store.alone) {
+      const { StoreMember } = await import("./store-member.ts");
+      this.#member ??= new StoreMember(this.#options, store.alone);
+      await this.#member.start();
+    }
+    if (this.#stopping) return;
+    const isMember = (machine: string) => this.#member?.store.member.state.membership.members.some((m) => m.name === machine) ?? true;
+    this.#keeper = new RecordKeeper({ api, name, record: this.#record(), isMember });
+    await this.#keeper.start();
+  }
+
+  #record(): MachineRecord {
+    const { name, hasJoined, address, port, endpoint } = this.#options;
+    const dns = this.#dns && { slice: hasJoined ? `${DNS}-${name}` : DNS, ...this.#dns };
+    return { server: httpsUrl(address, port), endpoint, etcd: this.#member?.address, dns };
+  }
+
+  async #stop(): Promise<void> {
+    clearTimeout(this.#poll);
+    await Promise.race([this.#keeper?.withdrawDns(), delay(WITHDRAW_TIMEOUT, undefined, { ref: false })]);
+    await this.#keeper?.stop();
+  }
+}
+
+/** A cluster that was restored from a backup still lists the machines that it had. */
+async function forgetMachines(api: ApiTransport): Promise<void> {
+  const records = await readRecords(api);
+  if (records.size === 0) return;
+  const { items } = await api.list<discovery.EndpointSlice>(endpointSlices, { labelSelector: SLICE_SELECTOR });
+  await syncDnsSlices(
+    api,
+    new Map(),
+    items.filter(({ metadata }) => metadata.name !== DNS),
+  );
+  for (const name of records.keys()) await deleteRecord(api, name);
+}

@@ -1,0 +1,107 @@
+// Keeps this machine's record published, drops those of former members, and derives the DNS endpoints from the rest.
+import type * as core from "../../../api/gen/core/v1.ts";
+import type * as discovery from "../../../api/gen/discovery/v1.ts";
+import { isAlreadyExists, isConflict, isNotFound } from "../../../api/status.ts";
+import { Informer } from "../../../client/informer.ts";
+import { endpointSlices } from "../../../client/resources.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+import { logger } from "../../../platform/log.ts";
+import { dnsSliceChanges, SLICE_SELECTOR } from "./dns-slices.ts";
+import { deleteRecord, type MachineRecord, type MachineRecords, recordsIn, recordsInformer, writeRecord } from "./records.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds between two passes without an event: a failed write is repeated, and etcd's members are not watched. */
+const RESYNC_INTERVAL = 2000;
+
+export interface RecordKeeperOptions {
+  api: ApiTransport;
+  name: string;
+  record: MachineRecord;
+  /** Whether the machine of a record still belongs to the control plane. */
+  isMember(name: string): boolean;
+}
+
+export class RecordKeeper {
+  readonly #options: RecordKeeperOptions;
+  readonly #records: Informer<core.ConfigMap>;
+  readonly #slices: Informer<discovery.EndpointSlice>;
+  #record: MachineRecord;
+  #timer: ReturnType<typeof setInterval> | undefined;
+  #isSyncing = false;
+  #failure: string | undefined;
+
+  constructor(options: RecordKeeperOptions) {
+    this.#options = options;
+    this.#record = options.record;
+    this.#records = recordsInformer(options.api);
+    this.#slices = new Informer(options.api, endpointSlices, { labelSelector: SLICE_SELECTOR });
+  }
+
+  /** As last seen, also without a quorum. */
+  get records(): MachineRecords {
+    return recordsIn(this.#records.lister.list()[0]);
+  }
+
+  /** Resolves after the first attempt to publish the record. */
+  async start(): Promise<void> {
+    const sync = () => void this.#sync();
+    this.#timer = setInterval(sync, RESYNC_INTERVAL).unref();
+    for (const informer of [this.#records, this.#slices]) informer.start();
+    await Promise.all([this.#records.synced, this.#slices.synced]);
+    await this.#sync();
+    for (const informer of [this.#records, this.#slices]) informer.on({ add: sync, update: sync, delete: sync });
+  }
+
+  /** Before a stop, so that queries go to the other machines. */
+  async withdrawDns(): Promise<void> {
+    if (this.records.size < 2) return;
+    this.#record = { ...this.#record, dns: undefined };
+    await this.#sync();
+  }
+
+  async stop(): Promise<void> {
+    clearInterval(this.#timer);
+    await Promise.all([this.#records.stop(), this.#slices.stop()]);
+  }
+
+  async #sync(): Promise<void> {
+    if (this.#isSyncing || !this.#records.hasSynced || !this.#slices.hasSynced) return;
+    this.#isSyncing = true;
+    try {
+      await this.#write();
+      this.#failure = undefined;
+    } catch (error) {
+      // Another machine was first.
+      const isRace = isConflict(error) || isAlreadyExists(error) || isNotFound(error);
+      const { message } = error as Error;
+      if (!isRace && message !== this.#failure)
+        log.warn("Failed to update the list of control plane machines; will retry", { err: message });
+      this.#failure = message;
+    } finally {
+      this.#isSyncing = false;
+    }
+  }
+
+  async #write(): Promise<void> {
+    const { api, name, isMember } = this.#options;
+    const record = this.#record;
+    if (!isMember(name)) return;
+    const records = new Map(this.records);
+    if (JSON.stringify(records.get(name)) !== JSON.stringify(record)) await writeRecord(api, name, record);
+    records.set(name, record);
+    for (const former of [...records.keys()].filter((other) => !isMember(other))) {
+      await deleteRecord(api, former);
+      records.delete(former);
+    }
+    await syncDnsSlices(api, records, this.#slices.lister.list());
+  }
+}
+
+export async function syncDnsSlices(api: ApiTransport, records: MachineRecords, slices: readonly discovery.EndpointSlice[]): Promise<void> {
+  const { create, update, remove } = dnsSliceChanges(records, slices);
+  const target = { ...endpointSlices, namespace: "kube-system" };
+  for (const slice of create) await api.create(target, slice);
+  for (const slice of update) await api.update({ ...target, name: slice.metadata.name! }, slice);
+  for (const { metadata } of remove) await api.delete({ ...target, name: metadata.name! });
+}

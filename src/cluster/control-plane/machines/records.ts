@@ -1,0 +1,66 @@
+// The ConfigMap in which control plane machines list themselves, by node name. Nodes learn their API servers from it.
+import type * as core from "../../../api/gen/core/v1.ts";
+import { isNotFound } from "../../../api/status.ts";
+import { Informer, type InformerOptions } from "../../../client/informer.ts";
+import { configMaps } from "../../../client/resources.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+
+export const RECORDS_NAME = "kubun-control-planes";
+const NAMESPACE = "kube-system";
+const target = { ...configMaps, namespace: NAMESPACE, name: RECORDS_NAME };
+
+export interface MachineRecord {
+  /** The URL at which other machines reach its API server. */
+  server: string;
+  /** Its address among the endpoints of the `kubernetes` Service. */
+  endpoint: string;
+  /** The client URL of its etcd member. Absent with an external etcd. */
+  etcd?: string;
+  /** Its DNS server, and the name of the EndpointSlice for it. */
+  dns?: { slice: string; host: string; port: number };
+}
+
+export type MachineRecords = ReadonlyMap<string, MachineRecord>;
+
+export const httpsUrl = (host: string, port: number): string => `https://${host.includes(":") ? `[${host}]` : host}:${port}`;
+
+function parseRecord(text: string): MachineRecord | undefined {
+  try {
+    const record = JSON.parse(text) as MachineRecord;
+    return new URL(record.server).protocol === "https:" ? record : undefined;
+  } catch {
+    // Edited by hand. Its machine writes it again.
+    return undefined;
+  }
+}
+
+export function recordsIn(configMap: core.ConfigMap | undefined): MachineRecords {
+  const records = new Map<string, MachineRecord>();
+  for (const [name, text] of Object.entries(configMap?.data ?? {})) {
+    const record = parseRecord(text);
+    if (record) records.set(name, record);
+  }
+  return records;
+}
+
+const ignoreNotFound = (error: unknown): undefined => {
+  if (!isNotFound(error)) throw error;
+};
+
+/** Empty in a cluster that has only ever had one control plane machine. */
+export const readRecords = async (api: ApiTransport): Promise<MachineRecords> =>
+  recordsIn(await api.get<core.ConfigMap>(target).catch(ignoreNotFound));
+
+export const recordsInformer = (api: ApiTransport, options: InformerOptions = {}): Informer<core.ConfigMap> =>
+  new Informer(api, configMaps, { ...options, namespace: NAMESPACE, fieldSelector: `metadata.name=${RECORDS_NAME}` });
+
+export async function writeRecord(api: ApiTransport, name: string, record: MachineRecord): Promise<void> {
+  const metadata = { namespace: NAMESPACE, name: RECORDS_NAME };
+  const object = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { [name]: JSON.stringify(record) } };
+  // One field manager for each machine, so that none removes the entry of another. The limit is 128 bytes.
+  await api.patch(target, "apply", object, { fieldManager: `kubun/${name}`.slice(0, 128), force: true });
+}
+
+export async function deleteRecord(api: ApiTransport, name: string): Promise<void> {
+  await api.patch(target, "merge", { data: { [name]: null } }).catch(ignoreNotFound);
+}

@@ -1,0 +1,63 @@
+// The way back from a lost quorum: one member's data becomes a new etcd cluster of one.
+import { randomUUID } from "node:crypto";
+import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { syncDirectory } from "../../../platform/files.ts";
+import { offlineSnapshot } from "../../../store/backup/offline.ts";
+import { restoreSnapshot } from "../../../store/backup/restore.ts";
+import { DEFAULT_PEER_URL } from "../../../store/member/cluster-options.ts";
+import { Member } from "../../../store/member/member.ts";
+import { lockDirectory } from "../../../store/wal/lock.ts";
+import type { DataDir } from "../../model/data-dir.ts";
+import { readMembership, writeMembership } from "./membership.ts";
+
+/** Nodes may have seen revisions that this member never got. Above all of them, every watch starts over with a list. */
+const REVISION_BUMP = 1_000_000_000;
+
+export const BEFORE_RECOVERY = "etcd.before-recovery";
+
+async function buildStore(from: string, work: string, to: string): Promise<void> {
+  const [copy, snapshot] = [join(work, "copy"), join(work, "snapshot.db")];
+  rmSync(work, { recursive: true, force: true });
+  cpSync(from, copy, { recursive: true });
+  const member = new Member({ dataDir: copy, forceNewCluster: true });
+  await member.open();
+  await member.stop();
+  await writeFile(snapshot, offlineSnapshot(copy), { mode: 0o600 });
+  // A new cluster ID, so that the former members are refused if they come back.
+  await restoreSnapshot(snapshot, {
+    dataDir: to,
+    name: "kubun",
+    initialCluster: `kubun=${DEFAULT_PEER_URL}`,
+    initialClusterToken: randomUUID(),
+    initialAdvertisePeerUrls: [DEFAULT_PEER_URL],
+    skipHashCheck: false,
+    bumpRevision: REVISION_BUMP,
+  });
+}
+
+/**
+ * Keeps the member's former data in {@link BEFORE_RECOVERY}. If it is interrupted, it can be run again.
+ * @throws DirectoryLocked while the member runs
+ */
+export async function recoverStore(dir: DataDir): Promise<void> {
+  const [store, work, before] = [dir.file("etcd"), dir.file("etcd.recovering"), dir.file(BEFORE_RECOVERY)];
+  const rebuilt = join(work, "etcd");
+  const { joining: _, ...membership } = readMembership(dir)!;
+  if (existsSync(store) || !existsSync(rebuilt)) {
+    if (!existsSync(join(store, "wal"))) throw new Error(`${store} has no data to recover from; use another machine, or 'kubun restore'`);
+    const lock = lockDirectory(store);
+    try {
+      await buildStore(store, work, rebuilt);
+      writeMembership(dir, membership);
+      rmSync(before, { recursive: true, force: true });
+      renameSync(store, before);
+    } finally {
+      lock.release();
+    }
+  }
+  renameSync(rebuilt, store);
+  syncDirectory(dir.path);
+  rmSync(work, { recursive: true, force: true });
+}

@@ -1,0 +1,30 @@
+// Takes a machine out of the control plane, for `kubun leave` and `kubun machines remove`.
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { EtcdMembers } from "./etcd-members.ts";
+import { nameOfMember } from "./learner.ts";
+
+type MembersApi = Pick<EtcdMembers, "list" | "remove" | "problemOf">;
+
+/**
+ * Removes a machine's etcd member, unless the rest would have no quorum.
+ * @returns whether it had one
+ */
+export async function removeMember(api: MembersApi, name: string): Promise<boolean> {
+  const members = await api.list();
+  // A member that has never started has no name, and `status` shows its ID.
+  const member = members.find((m) => m.name === name || m.ID.toString(16) === name);
+  if (!member) return false;
+  if (!member.isLearner) {
+    const rest = members.filter((m) => m !== member && !m.isLearner);
+    if (rest.length === 0) throw new UsageError(`${name} is the only control plane machine; 'kubun down --purge' deletes the cluster`);
+    const problems = await Promise.all(rest.map((m) => api.problemOf(m)));
+    const down = rest.filter((_, i) => problems[i] !== undefined).map(nameOfMember);
+    if (down.length * 2 >= rest.length) {
+      throw new UsageError(
+        `without ${name}, etcd would have no quorum, because there is no response from ${down.join(", ")}; start that first, or run 'kubun machines remove ${down[0]}'`,
+      );
+    }
+  }
+  await api.remove(member.ID);
+  return true;
+}

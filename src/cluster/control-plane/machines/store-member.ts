@@ -1,0 +1,229 @@
+// The etcd member of one of several control plane machines.
+import { existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { StoreClient } from "../../../client/etcd.ts";
+import { askStore } from "../../../client/external-etcd.ts";
+import type { Component } from "../../../platform/component.ts";
+import { logger } from "../../../platform/log.ts";
+import type { TlsClientOptions } from "../../../rpc/model/types.ts";
+import { Store, type StoreNetwork, type StoreOptions } from "../../../store/mod.ts";
+import { REMOVED } from "../../../store/peer/identity.ts";
+import { Pki } from "../../certificates/pki.ts";
+import type { Certificate, Renewal } from "../../certificates/renewal.ts";
+import { freePort } from "../../machine/free-port.ts";
+import type { DataDir } from "../../model/data-dir.ts";
+import { EtcdMembers } from "./etcd-members.ts";
+import { addLearner } from "./learner.ts";
+import { type Membership, readMembership, writeMembership } from "./membership.ts";
+import { httpsUrl } from "./records.ts";
+
+const log = logger("etcd");
+
+const CLIENT_PORT = 2379;
+const PEER_PORT = 2380;
+/** Milliseconds between two attempts. */
+const RETRY_INTERVAL = 250;
+/** Milliseconds for which failed attempts are not worth a warning. */
+const QUIET_PERIOD = 2000;
+/** Milliseconds within which a learner has to hear from the leader. */
+const CONTACT_TIMEOUT = 30_000;
+
+const WAS_REMOVED = "this machine was removed from the cluster; run 'kubun leave' here, and join it again with a new token";
+
+export interface MemberPlace {
+  dir: DataDir;
+  /** Of the machine's node. */
+  name: string;
+  /** At which other machines reach this one. */
+  address: string;
+  renewal: Renewal;
+  /** In place of etcd's defaults. */
+  timing?: Pick<StoreOptions, "heartbeatInterval" | "electionTimeout">;
+}
+
+const clientSpec = { name: "client", commonName: "root" };
+
+/** For commands on a control plane machine. */
+export function etcdClientTls(dir: DataDir): TlsClientOptions {
+  const pki = Pki.open(dir.file("pki/etcd"));
+  return { ...pki.leaf(clientSpec), ca: pki.ca.cert };
+}
+
+/** etcd's own ports, unless another program has them. Chosen once. */
+async function portsOf({ dir, address }: MemberPlace): Promise<NonNullable<Membership["ports"]>> {
+  const membership = readMembership(dir)!;
+  if (membership.ports) return membership.ports;
+  const choose = (port: number) =>
+    freePort(address, port)
+      .then(() => freePort("127.0.0.1", port))
+      .catch(() => freePort(address, 0));
+  const ports = { client: await choose(CLIENT_PORT), peer: await choose(PEER_PORT) };
+  writeMembership(dir, { ...membership, ports });
+  return ports;
+}
+
+export class StoreMember implements Component {
+  readonly name = "etcd";
+  readonly #place: MemberPlace;
+  readonly #stop = new AbortController();
+  #store: Store | undefined;
+  #certificate: Certificate | undefined;
+  #network!: StoreNetwork;
+
+  /** @param running a store that started alone, whose ports `start` opens */
+  constructor(place: MemberPlace, running?: Store) {
+    this.#place = place;
+    this.#store = running;
+  }
+
+  get store(): Store {
+    if (!this.#store) throw new Error("the etcd member was not started");
+    return this.#store;
+  }
+
+  /** Its client URL. */
+  get address(): string | undefined {
+    return this.#network?.advertiseClientUrls[0];
+  }
+
+  client(): StoreClient {
+    return this.store.client();
+  }
+
+  /** Resolves once a quorum is there, however long that takes: machines start in any order. */
+  async start(): Promise<void> {
+    this.#network = await this.#describeNetwork();
+    if (this.#store) await this.#store.expose(this.#network);
+    else await this.#open();
+    this.#certificate!.onRenewed((pair) => this.store.useCertificate(pair));
+    await this.#updatePeerUrl();
+    await this.#waitForQuorum();
+  }
+
+  /** Gives the learner its vote. Never gives up, as a process that exits after an unconfirmed promotion could cost the quorum. */
+  async promote(): Promise<void> {
+    const { member } = this.store;
+    await this.#retry("Waiting for this etcd member to be promoted to a voter", async () => {
+      if (member.isLearner) await member.changeMembership({ kind: "promote", id: member.identity.memberId, peerUrls: [] });
+    });
+  }
+
+  notReady(): string | undefined {
+    if (!this.#store) return "not started";
+    return this.#store.member.removed ? WAS_REMOVED : this.#store.notReady();
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await this.#store?.stop();
+  }
+
+  async #describeNetwork(): Promise<StoreNetwork> {
+    const { dir, name, address, renewal } = this.#place;
+    const ports = await portsOf(this.#place);
+    const pki = Pki.open(dir.file("pki/etcd"));
+    if (!this.#certificate) {
+      renewal.issue(pki, clientSpec);
+      this.#certificate = renewal.issue(pki, { name: "member", commonName: name, hosts: [address, "localhost", "127.0.0.1"], peer: true });
+    }
+    const { current } = this.#certificate;
+    const tls = { ...current, clientCa: pki.ca.cert, requireClientCert: true };
+    return {
+      name,
+      listen: [...new Set([address, "127.0.0.1"])].map((host) => ({ host, port: ports.client })),
+      tls,
+      advertiseClientUrls: [httpsUrl(address, ports.client)],
+      peerUrls: [httpsUrl(address, ports.peer)],
+      peer: { listen: [{ host: address, port: ports.peer }], tls, clientTls: { ...current, ca: pki.ca.cert } },
+    };
+  }
+
+  async #open(): Promise<void> {
+    const { dir, name, timing } = this.#place;
+    const { joining } = readMembership(dir)!;
+    const dataDir = dir.file("etcd");
+    const options: StoreOptions = { ...timing, ...this.#network, dataDir, unattended: true };
+    if (joining) {
+      const members = this.#remote(joining.endpoints);
+      const peerUrl = this.#network.peerUrls[0]!;
+      const hasData = existsSync(join(dataDir, "wal"));
+      // Without a quorum, this member's vote may be the one that is missing.
+      const listed = hasData ? await members.list().catch(() => undefined) : undefined;
+      const wasDropped = listed?.every((member) => member.name !== name && !member.peerURLs.includes(peerUrl));
+      if (!hasData || wasDropped) {
+        // Another join took the place of this learner while it was down.
+        rmSync(dataDir, { recursive: true, force: true });
+        const all = await addLearner(members, { name, peerUrl }, this.#stop.signal);
+        const entries = all.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
+        Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
+      }
+    } else if (!existsSync(join(dataDir, "wal"))) {
+      throw new UsageError(
+        `${dataDir} is missing: run 'kubun machines remove ${name}' on another control plane machine and 'kubun leave' here, and join again`,
+      );
+    }
+    this.#stop.signal.throwIfAborted();
+    this.#store = new Store(options);
+    await this.#store.start().catch((error: Error) => {
+      throw error.message === REMOVED ? new UsageError(WAS_REMOVED) : error;
+    });
+  }
+
+  #remote(endpoints: readonly string[]): EtcdMembers {
+    return new EtcdMembers(endpoints, this.#network.peer.clientTls!);
+  }
+
+  /** A store that started alone has a placeholder, and a machine may have another address after a restart. */
+  async #updatePeerUrl(): Promise<void> {
+    const { member } = this.store;
+    const { membership } = member.state;
+    const id = member.identity.memberId;
+    const { peerUrls } = this.#network;
+    await this.#retry("Waiting to update this etcd member's peer URL", async () => {
+      const known = membership.get(id);
+      if (!known || known.peerUrls.join() === peerUrls.join()) return;
+      const others = membership.members.filter((other) => other.id !== id && !membership.isLearner(other.id));
+      // The leader's messages go to the old address, so it has to be asked from outside.
+      if (others.length > 0) await this.#remote(others.flatMap((other) => other.clientUrls)).update(id, peerUrls[0]!);
+      else await member.propose({ type: "memberUpdate", id, peerUrls });
+    });
+  }
+
+  async #waitForQuorum(): Promise<void> {
+    const { member } = this.store;
+    const isNew = member.state.membership.size === 0;
+    const deadline = performance.now() + CONTACT_TIMEOUT;
+    const waiting = isNew
+      ? "Waiting for the etcd leader to send its data"
+      : "Waiting for a quorum of etcd; start the other control plane machines, or see 'kubun machines recover --help'";
+    await this.#retry(waiting, async () => {
+      if (isNew && member.consensus.leader === 0n && performance.now() > deadline) {
+        const url = this.#network.peerUrls[0]!;
+        throw new UsageError(
+          `the etcd leader has not connected to ${url}: open TCP port ${new URL(url).port} between the control plane machines`,
+        );
+      }
+      await askStore(this.client());
+    });
+  }
+
+  /** Repeats `work` until it succeeds or throws a UsageError, or the member stops. */
+  async #retry(waiting: string, work: () => Promise<void>): Promise<void> {
+    const quietUntil = performance.now() + QUIET_PERIOD;
+    for (let logged: string | undefined; ; await delay(RETRY_INTERVAL)) {
+      this.#stop.signal.throwIfAborted();
+      if (this.store.member.removed) throw new UsageError(WAS_REMOVED);
+      try {
+        return await work();
+      } catch (error) {
+        if (error instanceof UsageError) throw error;
+        const { message } = error as Error;
+        if (message === logged || performance.now() < quietUntil) continue;
+        log.warn(waiting, { err: message });
+        logged = message;
+      }
+    }
+  }
+}

@@ -1,0 +1,29 @@
+// The endpoints of the Service kube-dns.
+import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
+
+/** Where the DNS server listens. */
+export interface DnsEndpoint {
+  host: string;
+  port: number;
+}
+
+export const DNS = "kube-dns";
+
+export const MANAGED_BY = "endpointslice.kubernetes.io/managed-by";
+export const MANAGER = "kubun.dev";
+
+export const dnsPorts = (port: number) => [
+  { name: "dns", protocol: "UDP" as const, port },
+  { name: "dns-tcp", protocol: "TCP" as const, port },
+];
+
+/** The EndpointSlice for the DNS server of one machine. */
+export const dnsSlice = (name: string, { host, port }: DnsEndpoint, ready: boolean): discovery.EndpointSlice => ({
+  apiVersion: "discovery.k8s.io/v1",
+  kind: "EndpointSlice",
+  metadata: { namespace: "kube-system", name, labels: { [SERVICE_NAME_LABEL]: DNS, [MANAGED_BY]: MANAGER } },
+  addressType: "IPv4",
+  endpoints: [{ addresses: [host], conditions: { ready, serving: ready, terminating: false } }],
+  ports: dnsPorts(port),
+});
