@@ -4,8 +4,9 @@ import type { GroupVersionResource, KubeObject } from "../api/object.ts";
 import { isForbidden, isGone, isNotFound, StatusError } from "../api/status.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { Backoff, reflectorBackoff } from "./backoff.ts";
-import { type Clock, realClock, wait } from "./clock.ts";
+import { type Clock, realClock } from "./clock.ts";
 import { keyOf } from "./resources.ts";
+import { waitToRetry } from "./retry-now.ts";
 import { type IndexFunction, type Lister, Store } from "./store.ts";
 import type { ApiTransport, Target } from "./transport.ts";
 
@@ -151,7 +152,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         };
         const events = await this.#watch(!listed, onState, well);
         // A watch that ends at once without news would otherwise spin.
-        if (events === 0 && this.#clock.now() - began < 1000) await wait(this.#clock, backoff.next(), signal);
+        if (events === 0 && this.#clock.now() - began < 1000) await waitToRetry(this.#clock, backoff.next(), signal);
         else settle();
       } catch (error) {
         if (signal.aborted) return;
@@ -172,7 +173,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         const { onForbidden } = this.#options;
         if (onForbidden && isForbidden(error)) onForbidden(error as StatusError);
         else this.#log.warn(`Failed ${what}; will retry`, { err: message, in: `${Math.round(delay)}ms` });
-        await wait(this.#clock, delay, signal);
+        await waitToRetry(this.#clock, delay, signal);
       }
     }
   }

@@ -8,7 +8,7 @@ import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
 import { admitPeers, startPlane } from "./steps/control-plane.ts";
 import { prepareMachine } from "./steps/machine.ts";
-import { prepareNodes, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
+import { prepareNodes, runtimeEndpointOf, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
 import { beginStart, recordStart, type Start } from "./steps/start.ts";
 
 export interface RunningCluster {
@@ -41,7 +41,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
   const workers = await startWorkerNodes(start, machine, plane);
   await startAddons("afterNodes", addons);
   if (start.cluster.pid !== undefined) await endLeftovers(start.dir);
-  recordStart(start, { server: plane.server, runtimeEndpoint: node?.runtimeEndpoint, hostCidr: machine.hosts?.cidr });
+  recordStart(start, { server: plane.server, runtimeEndpoint: runtimeEndpointOf(start), hostCidr: machine.hosts?.cidr });
   await admitPeers(start, plane);
   return {
     dir: start.dir,
@@ -50,8 +50,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
     server: plane.server,
     api: addons.api,
     controlPlane: start.shown,
-    node,
     members: async () => plane.machine?.status(),
-    further: async () => (await Promise.all([plane.rows?.() ?? [], workers?.components() ?? []])).flat(),
+    further: async () => (await Promise.all([node?.components() ?? [], plane.rows?.() ?? [], workers?.components() ?? []])).flat(),
   };
 }

@@ -25,7 +25,7 @@ export interface StatusSources {
   api: ApiTransport;
   controlPlane: readonly Component[];
   /** Components of the node in this process. */
-  node: { name: string; components: readonly Component[] } | undefined;
+  node?: { name: string; components: readonly Component[] } | undefined;
   /** Undefined unless control plane machines can join. */
   members: () => Promise<{ members: MemberStatus[]; problems: Problem[] } | undefined>;
   /** Components of other processes. */

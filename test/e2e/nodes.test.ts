@@ -226,7 +226,7 @@ test("status tells the components of every node, with the process and memory of 
     return own[0]!.pid;
   });
   expect(new Set(pids).size).toBe(3);
-  expect(pids).toContain(cluster.state.pid);
+  expect(pids).not.toContain(cluster.state.pid);
 });
 
 describe("maintenance", () => {

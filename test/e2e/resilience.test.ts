@@ -63,7 +63,9 @@ test("a container that ended while kubun was away is restarted, and its exit cod
   const running = await pods();
   const victim = running[0]!;
   const pid = await containerPid(victim.container.split("//")[1]!);
-  process.kill(cluster.state.pid, "SIGKILL");
+  const main = cluster.state.pid;
+  process.kill(main, "SIGTERM");
+  await until("the process to end", () => !identify(main));
   process.kill(pid, "SIGKILL");
   await cluster.start();
   await until("the restart", async () => (await pods()).find((p) => p.name === victim.name)?.restarts === victim.restarts + 1);

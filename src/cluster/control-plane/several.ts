@@ -4,19 +4,16 @@
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import type { GivenGates } from "../../api/features/option.ts";
-import { AGENT_GROUP, AGENT_PREFIX } from "../../api/rules/node-join.ts";
-import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { ADMIN, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWith } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
-import type { Certificate, Renewal } from "../certificates/renewal.ts";
+import type { Renewal } from "../certificates/renewal.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import { FIRST_PLANE, insideHost, makeHosts } from "../hosts/namespaces.ts";
 import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { nodeName } from "../model/node-layout.ts";
 import type { UpOptions } from "../model/up-options.ts";
 import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
@@ -75,26 +72,16 @@ class ControlPlanes implements Component {
   }
 }
 
-/** Users whose systems run in this process, and the groups of their certificates. */
-const users = (node: string): [user: string, file: string, ...groups: string[]][] => [
-  ["system:kubun", "admin", ADMIN],
-  [`system:node:${node}`, `${node}-kubelet-client`, "system:nodes"],
-  [AGENT_PREFIX + node, `${node}-agent-client`, AGENT_GROUP],
-];
-
 async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile, addresses: readonly string[], hosts: readonly string[]) {
   const [pki, etcd] = [Pki.open(dir.file("pki")), Pki.open(dir.file("pki/etcd"))];
-  const clients = users(nodeName(cluster, 0)).map(([user, name, ...organizations]): [string, Certificate] => {
-    const commonName = name === "admin" ? "kubernetes-admin" : user;
-    return [user, renewal.issue(pki, { name, commonName, organizations })];
-  });
+  const admin = renewal.issue(pki, { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN] });
   issueApiServerCertificates(renewal, pki, dir, cluster, [...addresses, ...hosts]);
   // For etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });
   for (const [i, host] of hosts.entries())
     renewal.issue(etcd, { name: planeName(i), commonName: planeName(i), hosts: [host, "localhost", "127.0.0.1"], peer: true });
   pki.serviceAccountKeys();
-  return { pki, clients: new Map(clients) };
+  return { pki, admin };
 }
 
 /** As startControlPlane, with several. */
@@ -145,7 +132,7 @@ export async function startControlPlanes(
         indexes.map((i) => ({ index: FIRST_PLANE + i })),
       ),
     );
-    const [{ pki, clients }] = await Promise.all([
+    const [{ pki, admin }] = await Promise.all([
       progress.run("certificates", () => certificates(renewal, dir, cluster, ips, hosts)),
       start(planes),
     ]);
@@ -170,16 +157,10 @@ export async function startControlPlanes(
       ),
     ]);
     const server = front.address;
-    await keepKubeconfigs(dir, options.kubeconfig, { server, caPem: pki.ca.cert }, clients.get("system:kubun")!);
-    const transports = new Map<string, ApiTransport>();
-    const transport = (user: string): ApiTransport => {
-      const certificate = clients.get(user);
-      if (!certificate) throw new Error(`no certificate for ${user}`);
-      const known = transports.get(user) ?? transportWith(certificate, server, pki.ca.cert);
-      transports.set(user, known);
-      return known;
-    };
-    return { pki, server, components, transport, rows: () => planes.rows() };
+    await keepKubeconfigs(dir, options.kubeconfig, { server, caPem: pki.ca.cert }, admin);
+    // Nodes and add-ons have certificates of their own, so this process only ever is the administrator.
+    const api = transportWith(admin, server, pki.ca.cert);
+    return { pki, server, components, transport: () => api, rows: () => planes.rows() };
   } catch (e) {
     for (const c of components.reverse()) await c.stop();
     throw e;

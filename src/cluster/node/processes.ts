@@ -10,8 +10,10 @@ import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
+import { MAIN_LOG } from "../processes/launch.ts";
 import { endGroup, ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
+import type { Progress } from "../progress/progress.ts";
 import { createToken, listTokens } from "../tokens/secrets.ts";
 import { bearerOf } from "../tokens/text.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "./process-file.ts";
@@ -47,23 +49,22 @@ export class NodeProcesses implements Component {
       name: (index) => nodeName(cluster, index),
       inside: (index) => (index === 0 ? [] : insideHost(cluster.id, index)),
       runDir: (index) => processDir(dir, cluster, index),
-      logFile: (index) => `log/node${index + 1}.log`,
+      logFile: (index) => (index === 0 ? MAIN_LOG : `log/node${index + 1}.log`),
       verbosity: options.verbosity,
       settings: (index) => ({ file: nodeFile(cluster, index), content: this.#file(index) }),
       prepare: (index) => void mkdirSync(nodeHome(dir, cluster, index).dir, { recursive: true, mode: 0o700 }),
     });
   }
 
-  /** Resolves once every node serves; rejects when one can't. */
-  async start(): Promise<void> {
+  /**
+   * Resolves once every node serves; rejects when one can't. Adopts those that a crash has left running.
+   * @param progress gets the steps of their starts
+   */
+  async start(progress?: Progress): Promise<void> {
     const { indexes } = this.#options;
     const workers = indexes.filter((index) => index > 0);
-    await Promise.all([
-      // A kubun that was killed leaves its nodes' processes; they go before new ones come.
-      endNodeProcesses(this.#dir, Math.min(...indexes)),
-      workers.length > 0 && Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]),
-    ]);
-    await Promise.all(indexes.map((index) => this.#group.start(index)));
+    if (workers.length > 0) await Promise.all([this.#makeHosts(workers), this.#findTokens(workers)]);
+    await Promise.all(indexes.map((index) => this.#group.adopt(index).then(() => this.#group.start(index, progress))));
   }
 
   notReady(): string | undefined {

@@ -44,7 +44,7 @@ export const embeddedPaths = (spec: Pick<NodeHome, "runtimeDir" | "runDir">) => 
   socketPath: join(spec.runDir, "cri.sock"),
 });
 
-/** The CRI socket of a node after the first. */
+/** The CRI socket of a runtime that kubun starts. */
 export const runtimeSocket = (cluster: Pick<ClusterFile, "runtime">, home: Pick<NodeHome, "runtimeDir" | "runDir">): string =>
   cluster.runtime === "containerd" ? containerdPaths(home).socket : embeddedPaths(home).socketPath;
 

@@ -14,7 +14,7 @@ import type { DetachedMessage, Progress } from "../progress/progress.ts";
 import { CRASH_LOOP, restartDelay, SETTLED } from "./back-off.ts";
 import { endProcesses, findProcesses } from "./find.ts";
 import { DATA_DIR, type GroupCommand, isPreloaded, launch } from "./launch.ts";
-import { type ComponentStatus, fetchComponents } from "./status-socket.ts";
+import { type ComponentStatus, fetchComponents, reconnectComponents } from "./status-socket.ts";
 
 const log = logger("kubun");
 /** Milliseconds that a process has to end by itself. */
@@ -134,7 +134,7 @@ export class ProcessGroup {
     if (!first) return false;
     const { file, text } = this.#settings(index);
     const same = existsSync(file) && readFileSync(file, "utf8") === text;
-    const rows = same && found.length === 1 ? await fetchComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
+    const rows = same && found.length === 1 ? await reconnectComponents(this.#options.runDir(index), ADOPT_TIMEOUT).catch(() => []) : [];
     if (!rows.some((row) => row.pid === first.pid)) {
       await endProcesses(found, GRACE);
       return false;

@@ -2,6 +2,8 @@
 // further nodes: HTTP on a unix socket in the run directory.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { retryNow } from "../../client/retry-now.ts";
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import { proportionalSetSize } from "../../platform/runtime/memory.ts";
@@ -70,6 +72,24 @@ export function componentRows(components: readonly Component[], node: string): C
   });
 }
 
+/** How often, and how many milliseconds apart, back-offs are cut short. A watch may have to fail once more before it lists again. */
+const reconnects = { count: 20, interval: 100 };
+
+/** Resolves once the components are healthy, or after two seconds. */
+function reconnect(status: () => unknown): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const run = async () => {
+    for (let i = 0; i < reconnects.count; i++) {
+      retryNow();
+      await delay(reconnects.interval);
+      const rows = await status();
+      if (Array.isArray(rows) && rows.every((row: ComponentStatus) => row.healthy)) resolve();
+    }
+  };
+  run().then(resolve, resolve);
+  return promise;
+}
+
 export function serveControl(
   runDir: string,
   status: () => Promise<ClusterStatus | ComponentStatus[]> | ComponentStatus[],
@@ -77,7 +97,9 @@ export function serveControl(
   const unix = controlSocket(runDir);
   rmSync(unix, { force: true });
   const server = serveHttp({ unix }, async (request) => {
-    if (new URL(request.url).pathname === "/status") return Response.json(await status());
+    const { pathname } = new URL(request.url);
+    if (pathname === "/reconnect") await reconnect(status);
+    if (pathname === "/status" || pathname === "/reconnect") return Response.json(await status());
     return new Response("not found\n", { status: 404 });
   });
   return {
@@ -88,8 +110,8 @@ export function serveControl(
   };
 }
 
-async function ask(runDir: string, timeout: number): Promise<unknown> {
-  const response = await directFetch("http://kubun/status", {
+async function ask(runDir: string, timeout: number, path = "status"): Promise<unknown> {
+  const response = await directFetch(`http://kubun/${path}`, {
     unix: controlSocket(runDir),
     signal: AbortSignal.timeout(timeout),
     keepalive: false,
@@ -103,3 +125,7 @@ export const fetchStatus = async (runDir: string, timeout = 5000) => (await ask(
 
 /** What runs in the process of a further node. Throws when nobody listens. */
 export const fetchComponents = async (runDir: string, timeout = 2000) => (await ask(runDir, timeout)) as ComponentStatus[];
+
+/** As `fetchComponents`, after telling a process that has outlived the API server that it is back. */
+export const reconnectComponents = async (runDir: string, timeout: number) =>
+  (await ask(runDir, timeout, "reconnect")) as ComponentStatus[];

@@ -18,12 +18,17 @@ export abstract class Progress {
   /** Takes a warning or an error from the log, which may explain a slow step. */
   problem(_text: string): void {}
 
+  /** Rejects early if the user interrupts a start that is stuck. */
+  interruptible<T>(work: Promise<T>): Promise<T> {
+    return work;
+  }
+
   /** Runs a step and tells how it goes; `note` of its result stands behind its name. */
   async run<T>(name: string, work: () => Promise<T>, note?: (result: T) => string): Promise<T> {
     const started = performance.now();
     this.step({ name, state: "starting", note: "", took: 0 });
     try {
-      const result = await work();
+      const result = await this.interruptible(work());
       this.step({ name, state: "ready", note: note?.(result) ?? "", took: performance.now() - started });
       return result;
     } catch (e) {

@@ -31,8 +31,8 @@ export class StartMonitor extends Progress {
   }
 
   /** A slow step rejects after an interrupt; stopping its component is left to the caller. */
-  override run<T>(name: string, work: () => Promise<T>, note?: (result: T) => string): Promise<T> {
-    return super.run(name, () => Promise.race([work(), this.#interrupted.promise]), note);
+  override interruptible<T>(work: Promise<T>): Promise<T> {
+    return Promise.race([work, this.#interrupted.promise]);
   }
 
   step(event: StepEvent): void {

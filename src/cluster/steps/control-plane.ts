@@ -2,7 +2,6 @@
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { boundAddress, listenHosts } from "../model/bind-address.ts";
-import type { RunState } from "../model/cluster-file.ts";
 import type { Machine } from "./machine.ts";
 import type { Start } from "./start.ts";
 
@@ -20,7 +19,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
     several && hosts
       ? (await import("../control-plane/several.ts")).startControlPlanes(options, dir, cluster, hosts, ips, renewal, progress)
       : startControlPlane(options, dir, cluster, { ips, listen, address }, renewal, progress);
-  loadAhead(runtime, several ? "none" : cluster.etcd ? "outside" : "own");
+  loadAhead(several ? "none" : cluster.etcd ? "outside" : "own");
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
@@ -40,7 +39,7 @@ export async function admitPeers({ cluster, group, progress }: Start, { machine 
  * Begins to load the systems' code while certificates are made and files are
  * opened. A failure comes up again where the code is used.
  */
-function loadAhead(runtime: RunState["runtime"], store: "own" | "outside" | "none"): void {
+function loadAhead(store: "own" | "outside" | "none"): void {
   const systems = [
     ...(store === "own" ? [import("../../store/mod.ts")] : []),
     ...(store === "outside" ? [import("../control-plane/external-etcd.ts")] : []),
@@ -53,8 +52,6 @@ function loadAhead(runtime: RunState["runtime"], store: "own" | "outside" | "non
           import("../../controllers/mod.ts"),
           import("../../scheduler/mod.ts"),
         ]),
-    ...(runtime === "none" ? [] : [import("../../kubelet/mod.ts"), import("../../proxy/mod.ts"), import("../../calico/felix/mod.ts")]),
-    ...(runtime === "embedded" ? [import("../../runtime/mod.ts")] : []),
   ];
   void Promise.allSettled(systems);
 }

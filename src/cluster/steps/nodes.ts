@@ -1,15 +1,13 @@
 // Starts the nodes of this machine.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { AGENT_GROUP, AGENT_PREFIX, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
 import { publishSettings } from "../join/published.ts";
-import { nodeName } from "../model/node-layout.ts";
+import { nodeHome, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
-import { certificateSpecs, type NodeCredentials } from "../node/credentials.ts";
-import { firstHost } from "../node/host.ts";
-import { type RunningNode, startNode } from "../node/node.ts";
-import type { NodeProcesses } from "../node/processes.ts";
+import { certificateSpecs } from "../node/credentials.ts";
+import { NodeProcesses } from "../node/processes.ts";
+import { CONTAINERD_SOCKET, runtimeSocket } from "../node/runtime.ts";
 import type { Machine } from "./machine.ts";
 import type { Setup } from "./setup-step.ts";
 import type { Start } from "./start.ts";
@@ -36,41 +34,44 @@ const nodeSettingsOf = ({ options, cluster, runtime }: Start, { hosts }: Machine
   runtimeEndpoint: options.containerRuntimeEndpoint,
 });
 
+/** They are stopped with the cluster, and not started yet. */
+function nodeProcesses(start: Start, machine: Machine, plane: ControlPlane, indexes: readonly number[]): NodeProcesses {
+  const processes = new NodeProcesses(start.dir, start.cluster, {
+    indexes,
+    settings: nodeSettingsOf(start, machine),
+    server: plane.server,
+    api: plane.transport("system:kubun", "system:masters"),
+    verbosity: start.options.verbosity,
+  });
+  start.group.adopt(processes);
+  return processes;
+}
+
 /** Resolves when it is Ready. Undefined for a control plane alone. */
-export async function startFirstNode(start: Start, machine: Machine, plane: ControlPlane): Promise<RunningNode | undefined> {
-  const { dir, cluster, renewal, group, progress } = start;
+export async function startFirstNode(start: Start, machine: Machine, plane: ControlPlane): Promise<NodeProcesses | undefined> {
+  const { cluster, renewal, progress } = start;
   if (machine.nodeIp === undefined) return undefined;
   const name = nodeName(cluster, 0);
-  const host = firstHost(dir, cluster, machine.hosts ? [machine.hosts.cidr] : []);
-  const credentials: NodeCredentials = {
-    nodeName: name,
-    ca: plane.pki.ca.cert,
-    kubelet: plane.transport(NODE_PREFIX + name, NODE_GROUP),
-    agent: plane.transport(AGENT_PREFIX + name, AGENT_GROUP),
-    serving: renewal.issue(plane.pki, certificateSpecs(name, host.address).serving),
-  };
-  const node = await startNode(credentials, host, nodeSettingsOf(start, machine), progress);
-  group.adopt(...node.components);
+  for (const spec of Object.values(certificateSpecs(name, machine.nodeIp))) renewal.issue(plane.pki, spec);
+  const node = nodeProcesses(start, machine, plane, [0]);
+  await progress.interruptible(node.start(progress));
   await progress.run(`node ${name}`, () => nodeReady(plane, name));
   return node;
 }
 
+/** The CRI socket of the first node. */
+export function runtimeEndpointOf({ options, dir, cluster, runtime }: Start): string {
+  if (runtime === "none") return "";
+  if (runtime === "external") return options.containerRuntimeEndpoint || CONTAINERD_SOCKET;
+  return runtimeSocket({ runtime }, nodeHome(dir, cluster, 0));
+}
+
 /** Resolves when they are Ready. Undefined if there are none. */
 export async function startWorkerNodes(start: Start, machine: Machine, plane: ControlPlane): Promise<NodeProcesses | undefined> {
-  const { options, dir, cluster, runtime, progress } = start;
-  const { nodes, verbosity } = options;
-  if (nodes === 1 || runtime === "none") return undefined;
-  const { NodeProcesses } = await import("../node/processes.ts");
-  const indexes = Array.from({ length: nodes - 1 }, (_, i) => i + 1);
-  const api = plane.transport("system:kubun", "system:masters");
-  const workers = new NodeProcesses(dir, cluster, {
-    indexes,
-    settings: nodeSettingsOf(start, machine),
-    server: plane.server,
-    api,
-    verbosity,
-  });
-  start.group.adopt(workers);
+  const { options, cluster, runtime, progress } = start;
+  if (options.nodes === 1 || runtime === "none") return undefined;
+  const indexes = Array.from({ length: options.nodes - 1 }, (_, i) => i + 1);
+  const workers = nodeProcesses(start, machine, plane, indexes);
   start.shown.push(workers);
   await progress.run("worker nodes", () => workers.start());
   const names = indexes.map((index) => nodeName(cluster, index));

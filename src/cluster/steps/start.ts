@@ -51,7 +51,7 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
 
 /** Not those that a crash has left running, which are likely to be adopted. */
 function preloadProcesses(dir: DataDir, cluster: ClusterFile, verbosity: number): void {
-  const commands: GroupCommand[] = isEnabled(cluster, "dns") ? ["addon dns"] : [];
+  const commands: GroupCommand[] = isEnabled(cluster, "dns") ? ["node", "addon dns"] : ["node"];
   for (const command of commands)
     if (cluster.pid === undefined || processesOf(dir, command).length === 0)
       preload({ dir, command, index: 0, verbosity, inside: [], logFile: MAIN_LOG });

@@ -16,6 +16,7 @@ export function proportionalSetSize(): number | undefined {
 const MIB = 2 ** 20;
 /** Milliseconds between two looks, and how many in a row have to find the process quiet. */
 const PERIOD = 5000;
+const FIRST_PERIOD = 1000;
 const QUIET_LOOKS = 2;
 /** Share of a processor up to which a process is quiet: leases and probes go on. */
 const QUIET_SHARE = 0.05;
@@ -44,11 +45,17 @@ export class IdleMemory {
 export function shrinkWhenIdle(): void {
   const memory = new IdleMemory();
   let before = process.cpuUsage();
-  setInterval(() => {
+  // What the start has compiled goes sooner.
+  let period = FIRST_PERIOD;
+  const look = () => {
     const { user, system } = process.cpuUsage(before);
     before = process.cpuUsage();
-    if (!memory.isDue((user + system) / 1000 / PERIOD, process.memoryUsage.rss())) return;
-    // Deprecated, and nothing else drops code: a Bun that lacks it keeps the memory.
-    runtime.shrink?.();
-  }, PERIOD).unref();
+    if (memory.isDue((user + system) / 1000 / period, process.memoryUsage.rss())) {
+      // Deprecated, and nothing else drops code: a Bun that lacks it keeps the memory.
+      runtime.shrink?.();
+      period = PERIOD;
+    }
+    setTimeout(look, period).unref();
+  };
+  setTimeout(look, period).unref();
 }
