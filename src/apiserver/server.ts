@@ -319,6 +319,11 @@ export class ApiServer implements Component {
     return this.#audit;
   }
 
+  /** Listens on one more address, with the same port. */
+  listenAlso(host: string): Promise<void> {
+    return this.#listen({ host, port: Number(new URL(this.#address!).port) });
+  }
+
   /** Shows new connections another certificate. Throws where it does not listen yet, or the key is not that one's. */
   async useCertificate(pair: KeyPair): Promise<void> {
     if (this.#listeners.length === 0) throw new Error("the API server is not listening");

@@ -59,6 +59,7 @@ export const reservedIn = ({ family, base }: Network): Network[] =>
       ];
 
 export const calicoNetwork: PodNetwork = {
+  hasOwnIpam: true,
   sysctls: {},
   lacking: async () => undefined,
   links: (clusterId) => [`${prefixOf(clusterId)}*`, ...Object.values(linksOf(clusterId))],

@@ -2,12 +2,12 @@
 
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
-import { isReady } from "../api/rules/conditions.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import type { Certificate } from "./certificates/renewal.ts";
 import { certificateFileProblems, certificateProblems, diskProblems, stateProblems } from "./health/data-dir.ts";
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
+import { componentProblem, nodeRows } from "./health/report.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
@@ -37,19 +37,6 @@ const fromCache = { resourceVersion: "0" };
 
 const coreV1 = (resource: string) => ({ group: "", version: "v1", resource });
 
-function nodeRows(nodes: readonly core.Node[], pods: readonly core.Pod[]): NodeStatus[] {
-  const count = new Map<string | undefined, number>();
-  for (const pod of pods) count.set(pod.spec.nodeName, (count.get(pod.spec.nodeName) ?? 0) + 1);
-  return nodes.map((n) => ({
-    name: n.metadata.name!,
-    ready: isReady(n),
-    address: n.status?.addresses?.find((a) => a.type === "InternalIP")?.address ?? "",
-    version: n.status?.nodeInfo?.kubeletVersion ?? "",
-    runtime: n.status?.nodeInfo?.containerRuntimeVersion ?? "",
-    pods: count.get(n.metadata.name) ?? 0,
-  }));
-}
-
 async function examineNodes(api: ApiTransport): Promise<{ nodes: NodeStatus[]; problems: Problem[] }> {
   const [{ items: nodes }, { items: pods }] = await Promise.all([
     api.list<core.Node>(coreV1("nodes"), fromCache),
@@ -78,9 +65,6 @@ async function rowsOf(components: readonly Component[], node: string): Promise<C
   const own = componentRows(components, node);
   return (await Promise.all(components.map((c, i) => c.rows?.() ?? own[i]!))).flat();
 }
-
-const componentProblem = ({ name, node, message }: ComponentStatus): Problem =>
-  problem("ComponentUnhealthy", node ? `${name} on ${node}` : name, message);
 
 /** `ready` is about components and nodes; `examineRunning` adds the problems to it. */
 export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {

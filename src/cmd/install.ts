@@ -14,7 +14,7 @@ import { readTextFile } from "../platform/text-file.ts";
 import { installPackages, packagesByCommand } from "./doctor/packages.ts";
 import { type Init, inits, runningInit } from "./install/init.ts";
 import { copySelf } from "./install/program.ts";
-import { at, folderOf, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "./install/service.ts";
+import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "./install/service.ts";
 import { clusterFolder, flagsIn, settingsText } from "./install/settings-file.ts";
 import { displayName, shortName } from "./model/component-names.ts";
 import { withConfigFlag } from "./model/flag-file.ts";
@@ -31,6 +31,7 @@ const defaultsOf = (name: string, root: string): Record<string, string> => {
   const user = root === "" ? sudoUser() : undefined;
   const owner: Record<string, string> = user ? { owner: `${user.uid}:${user.gid}` } : {};
   if (name === "up") return { "data-dir": folderOf(name), kubeconfig: `${SETTINGS}/admin.kubeconfig`, ...owner };
+  if (name === "join") return { "data-dir": folderOf(name) };
   return name === "provisioner" ? { path: `${folderOf(name)}/volumes` } : {};
 };
 
@@ -43,6 +44,8 @@ interface Asked {
 function split(words: readonly string[]): Asked {
   for (const length of [2, 1]) {
     const service = services.find(({ name }) => name === shortName(words.slice(0, length).join(" ")));
+    // A settings file has only flags.
+    if (service?.name === "join" && /^[^-]/.test(words[1] ?? "")) return { service, argv: ["--server", ...words.slice(1)] };
     if (service) return { service, argv: words.slice(length) };
   }
   const names = services.map(({ name }) => displayName(name));
@@ -119,12 +122,13 @@ function writeUnit(root: string, init: Init, service: Service): void {
 }
 
 /** OpenRC does not hear when the cluster is ready. */
-async function untilReady(init: Init, unit: string): Promise<void> {
-  const dir = new DataDir(await clusterFolder(""));
+async function untilReady(init: Init, name: string): Promise<void> {
+  const [dir, unit] = [new DataDir(await clusterFolder("", name)), unitOf(name)];
   for (;;) {
     const cluster = dir.read();
     const status = isRunning(cluster) ? await fetchStatus(cluster.runDir).catch(() => undefined) : undefined;
-    if (status?.ready) return;
+    // A worker is not ready while its control plane is down, which its service can't change.
+    if (status?.ready || (status && cluster?.worker && !status.starting)) return;
     if (!init.runs(unit)) throw new Error(init.why(unit));
     await delay(100);
   }
@@ -137,6 +141,7 @@ export default command({
   examples: [
     ["kubun install", "Install the cluster that 'kubun up' starts; with a newer kubun, upgrade all installed services"],
     ["kubun install up --nodes 3", "Install it with flags of 'up', which are saved in /etc/kubun/up.yaml"],
+    ["kubun install join https://192.0.2.10:6443 --token TOKEN", "Install this machine as a worker node of another's cluster"],
     ["kubun install etcd", "Install a single component"],
   ],
   flags: {
@@ -169,7 +174,8 @@ export default command({
       for (const unit of changed)
         await progress.run(unit, async () => {
           await init.restart(unit);
-          if (unit === unitOf("up")) await untilReady(init, unit);
+          const name = hasDataDir.find((name) => unitOf(name) === unit);
+          if (name) await untilReady(init, name);
         });
     };
     if (root === "" && start) {

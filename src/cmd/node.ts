@@ -28,13 +28,14 @@ async function startWorker(
   file: NodeProcessFile,
   undo: AsyncDisposableStack,
 ): Promise<RunningNode> {
-  const [{ ClusterConnection }, { NodeIdentity }, { currentSettings }] = await Promise.all([
+  const [{ ServerPool }, { ClusterConnection }, { NodeIdentity }, { currentSettings }] = await Promise.all([
+    import("../client/failover.ts"),
     import("../cluster/join/connection.ts"),
     import("../cluster/join/identity.ts"),
-    import("../cluster/join/published.ts"),
+    import("../cluster/tokens/published.ts"),
   ]);
   const host = namespaceHost(dir, cluster, index, file.ip);
-  const connection = undo.use(new ClusterConnection([file.server], read(dir.file("pki/ca.crt"))));
+  const connection = new ClusterConnection(undo.use(new ServerPool({ servers: [file.server] })), read(dir.file("pki/ca.crt")));
   const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, index), address: file.ip, dir: host.dir, token: file.token });
   undo.defer(() => identity.stop());
   await progress.run(identity.name, () => identity.start());

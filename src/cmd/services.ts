@@ -12,6 +12,14 @@ export const services: readonly Service[] = [
     load: async () => (await import("./up.ts")).default,
   },
   {
+    name: "join",
+    isLarge: true,
+    needsBun: true,
+    service: "Kubernetes node",
+    summary: "Adds this machine to a cluster as a worker node, or starts that node again",
+    load: async () => (await import("./join.ts")).default,
+  },
+  {
     name: "apiserver",
     isLarge: true,
     service: "Kubernetes API server",

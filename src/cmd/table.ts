@@ -3,6 +3,7 @@
 import type { Row } from "./model/row.ts";
 import { services } from "./services.ts";
 
+const isJoin = ({ name }: Row) => name === "join";
 const isUp = ({ name }: Row) => name === "up";
 
 export const groups: readonly { readonly title: string; readonly rows: readonly Row[] }[] = [
@@ -121,6 +122,35 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
     ],
   },
   {
+    title: "Clusters of several machines",
+    rows: [
+      {
+        name: "token create",
+        summary: "Prints the command that adds another machine to a cluster",
+        load: async () => (await import("./token/create.ts")).default,
+      },
+      {
+        name: "token list",
+        aliases: ["ls"],
+        summary: "Lists the tokens that machines can join a cluster with",
+        load: async () => (await import("./token/list.ts")).default,
+      },
+      {
+        name: "token revoke",
+        aliases: ["delete"],
+        summary: "Deletes join tokens; machines that have joined with them stay",
+        load: async () => (await import("./token/revoke.ts")).default,
+      },
+      ...services.filter(isJoin),
+      {
+        name: "leave",
+        needsBun: true,
+        summary: "Takes this machine out of the cluster that it joined, and deletes its node's data",
+        load: async () => (await import("./leave.ts")).default,
+      },
+    ],
+  },
+  {
     title: "Any cluster",
     rows: [
       {
@@ -195,7 +225,7 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
       },
     ],
   },
-  { title: "Standalone components, with upstream's flags", rows: services.filter((row) => !isUp(row)) },
+  { title: "Standalone components, with upstream's flags", rows: services.filter((row) => !isUp(row) && !isJoin(row)) },
   {
     title: "Internal commands",
     rows: [

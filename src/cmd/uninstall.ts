@@ -8,7 +8,7 @@ import { Checklist } from "../cluster/progress/checklist.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { removeEmpty, removeTree } from "../platform/remove-tree.ts";
 import { type Init, inits, runningInit } from "./install/init.ts";
-import { at, folderOf, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "./install/service.ts";
+import { at, folderOf, hasDataDir, installed, LINK, PROGRAM, SETTINGS, settingsOf, unitOf } from "./install/service.ts";
 import { clusterFolder } from "./install/settings-file.ts";
 import { displayName, shortName } from "./model/component-names.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
@@ -21,9 +21,11 @@ import { services } from "./services.ts";
 /** Deletes a service's data. Returns what is left, and why. */
 async function removeData(root: string, name: string): Promise<string[]> {
   const left: string[] = [];
-  if (name === "up") {
-    const dir = new DataDir(await clusterFolder(root));
-    if (dir.read()) {
+  if (hasDataDir.includes(name)) {
+    const dir = new DataDir(await clusterFolder(root, name));
+    const cluster = dir.read();
+    if (cluster) {
+      if (cluster.worker && root === "") left.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
       left.push(...(await leaveKubeconfigs(dir)));
       left.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
     }
@@ -88,7 +90,7 @@ export default command({
       await progress.run(unitOf(name), async () => {
         if (root === "") {
           init.stop(unitOf(name));
-          if (name === "up") await takeDown(new DataDir(await clusterFolder(root)), impatient());
+          if (hasDataDir.includes(name)) await takeDown(new DataDir(await clusterFolder(root, name)), impatient());
           else await cleanUp(found.find((service) => service.name === name)!, !o["keep-data"]);
         }
         removeUnit(root, init, name);

@@ -5,6 +5,14 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import type { CniPlugin, CniPrograms } from "./cni.ts";
 
+/** The interface that leads to the other hosts. */
+export interface Uplink {
+  link: string;
+  /** Set if it leads to other machines, and not only to network namespaces of this one. */
+  address?: string | undefined;
+  addressV6?: string | undefined;
+}
+
 /** A node as its pod network knows it. */
 export interface NetworkNode {
   /** Of its Node object. */
@@ -63,6 +71,8 @@ export interface NetworkCluster {
 }
 
 export interface PodNetwork {
+  /** Whether pods get their addresses without regard to the pod CIDR of their Node. */
+  readonly hasOwnIpam?: true;
   /** Kernel settings that every node needs, by their path below /proc/sys. */
   readonly sysctls: Readonly<Record<string, string>>;
   /** What this machine's kernel lacks for it, and what helps; undefined when nothing. */

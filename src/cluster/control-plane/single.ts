@@ -29,6 +29,8 @@ export interface ControlPlane {
   transport(name: string, ...groups: string[]): ApiTransport;
   /** Not started yet. Absent for replicas in namespaces, which no other machine can join. */
   machine?: ControlPlaneMachine;
+  /** Has the API server listen on one more address. Absent for replicas in namespaces. */
+  listenAlso?(host: string): Promise<void>;
   /** Components of control planes in processes of their own. */
   rows?(): Promise<ComponentStatus[]>;
 }
@@ -106,6 +108,6 @@ export async function startControlPlane(
       store,
       standForElection,
     });
-    return { pki, server: api.address!, components: group.members, transport, machine };
+    return { pki, server: api.address!, components: group.members, transport, machine, listenAlso: (host) => api.listenAlso(host) };
   });
 }

@@ -73,6 +73,7 @@ function storeProblems(dir: DataDir, { etcd, server }: ClusterFile): Problem[] {
 
 /** Of the CAs, the keys and the store. Throws where this user may not read them. */
 export function stateProblems(dir: DataDir, cluster: ClusterFile, isRunning: boolean, now: number): Problem[] {
+  if (cluster.worker) return [];
   const pki = dir.file("pki");
   return [
     ...caProblems(pki, isRunning, now),

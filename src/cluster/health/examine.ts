@@ -51,7 +51,7 @@ function withTimeout(request: Promise<unknown>): Promise<unknown> {
 export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunState): Promise<Examined | undefined> {
   const status = await fetchStatus(cluster.runDir).catch(() => undefined);
   if (!status) return undefined;
-  const problems = [...(status.problems ?? []), ...(status.starting ? [] : await clientProblems(dir, cluster))];
+  const problems = [...(status.problems ?? []), ...(status.starting || cluster.worker ? [] : await clientProblems(dir, cluster))];
   return { ...status, ready: status.ready && !problems.some(isError), problems };
 }
 

@@ -1,5 +1,5 @@
 // How a node that joined reaches its cluster's API servers.
-import { ServerPool } from "../../client/failover.ts";
+import type { ServerPool } from "../../client/failover.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 
 /**
@@ -8,13 +8,13 @@ import { HttpTransport, type RestConfig } from "../../client/http.ts";
  */
 export const API_SERVER_NAME = "kubernetes.default.svc";
 
-export class ClusterConnection implements Disposable {
+export class ClusterConnection {
   readonly pool: ServerPool;
   /** PEM of the CA certificate. */
   readonly ca: string;
 
-  constructor(servers: readonly string[], ca: string) {
-    this.pool = new ServerPool({ servers });
+  constructor(pool: ServerPool, ca: string) {
+    this.pool = pool;
     this.ca = ca;
   }
 
@@ -23,9 +23,5 @@ export class ClusterConnection implements Disposable {
       { server: this.pool.current, ca: this.ca, tlsServerName: API_SERVER_NAME, ...user },
       { fetch: this.pool.fetch },
     );
-  }
-
-  [Symbol.dispose](): void {
-    this.pool[Symbol.dispose]();
   }
 }

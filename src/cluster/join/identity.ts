@@ -138,6 +138,11 @@ export class NodeIdentity implements NodeCredentials, Component {
     this.#renewing = this.#keepRenewing();
   }
 
+  /** Replaces the kubelet's certificate with the token, as a node that was removed from the cluster has to. */
+  bootstrap(): Promise<void> {
+    return this.kubeletCertificate.renew(this.#withToken(), this.#end.signal);
+  }
+
   notReady(): string | undefined {
     return this.certificates.every((certificate) => certificate.isValid(this.#clock.now())) ? undefined : this.#failure;
   }

@@ -1,8 +1,9 @@
 // The bridge of a machine's pods, which has an address of the node that stays.
 import { existsSync, readFileSync } from "node:fs";
+import { addressIn } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { IpRoute } from "../../network/iproute.ts";
-import { type NetworksV6, nodeV6 } from "../model/dual-stack.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
 import { forwarding, procFile, type Sysctls, setSysctl } from "./sysctls.ts";
 
 /** The routing table of a cluster, out of the range of those that people number. */
@@ -17,12 +18,19 @@ async function withoutRules(ip: IpRoute, clusterId: string): Promise<string[]> {
   return rules!.rows.filter((r) => r.table === table).map(() => `rule del lookup ${table}`);
 }
 
-/**
- * Makes the bridge of the machine's pods, and gives it the node's address there:
- * one that stays, whatever network the machine is in, or without any. Services
- * are reached through it where there is no default route. Idempotent.
- */
-export async function makeBridge(clusterId: string, address: string, serviceCidr: string, ipv6?: NetworksV6): Promise<void> {
+type Cluster = Pick<ClusterFile, "id" | "serviceCidr" | "ipv6">;
+
+export interface BridgedNode {
+  /** The node's own. The first node's is on the bridge, where it stays whatever network the machine is in. */
+  address: string;
+  /** The bridge has the first address of each. */
+  podCidrs: readonly string[];
+}
+
+const gatewayOf = (podCidr: string): string => `${addressIn(podCidr, 1)}/${podCidr.split("/")[1]}`;
+
+/** Makes the bridge of the machine's pods. Services are reached through it where there is no default route. Idempotent. */
+export async function makeBridge({ id: clusterId, serviceCidr, ipv6 }: Cluster, { address, podCidrs }: BridgedNode): Promise<void> {
   const ip = new IpRoute();
   const bridge = bridgeName(clusterId);
   const table = tableOf(clusterId);
@@ -30,15 +38,13 @@ export async function makeBridge(clusterId: string, address: string, serviceCidr
   const mac = ["02", "ff", ...clusterId.match(/../g)!].join(":");
   await ip.must("ip", [
     ...(existsSync(procFile(`net/ipv4/conf/${bridge}`)) ? [] : [`link add ${bridge} address ${mac} type bridge`]),
-    `addr replace ${address}/24 dev ${bridge}`,
+    ...podCidrs.map((cidr) => `addr replace ${gatewayOf(cidr)} dev ${bridge}${cidr.includes(":") ? " nodad" : ""}`),
     `link set ${bridge} up`,
     `route replace ${serviceCidr} dev ${bridge} src ${address} table ${table}`,
     ...(await withoutRules(ip, clusterId)),
     `rule add priority ${LAST} to ${serviceCidr} lookup ${table}`,
     // It goes with the bridge, and every other route to a part of it wins.
-    ...(ipv6?.podCidr
-      ? [`addr replace ${nodeV6(ipv6.podCidr, 0).address}/64 dev ${bridge} nodad`, `route replace ${ipv6.serviceCidr} dev ${bridge}`]
-      : []),
+    ...(ipv6?.serviceCidr ? [`route replace ${ipv6.serviceCidr} dev ${bridge}`] : []),
   ]);
 }
 
@@ -49,15 +55,12 @@ const isLocal = (address: string): boolean => readFileSync("/proc/net/fib_trie",
  * Does again what scripts of VPNs and managers of networks undo: kernel settings,
  * and the bridge's address, if the machine has a node. Returns what was undone.
  */
-export async function mendNetwork(
-  clusterId: string,
-  node: { address: string; sysctls: Sysctls } | undefined,
-  { serviceCidr, ipv6 }: { serviceCidr: string; ipv6?: NetworksV6 },
-): Promise<string[]> {
+export async function mendNetwork(cluster: Cluster, node: (BridgedNode & { sysctls: Sysctls }) | undefined): Promise<string[]> {
   const undone = Object.entries({ ...forwarding, ...node?.sysctls }).flatMap(([key, value]) => (setSysctl(key, value) ? [key] : []));
-  if (node === undefined || isLocal(node.address)) return undone;
-  await makeBridge(clusterId, node.address, serviceCidr, ipv6);
-  return [...undone, `the address ${node.address}`];
+  const gateway = node?.podCidrs[0] && addressIn(node.podCidrs[0], 1);
+  if (!node || !gateway || isLocal(gateway)) return undone;
+  await makeBridge(cluster, node);
+  return [...undone, `the address ${gateway}`];
 }
 
 export async function removeBridge(clusterId: string): Promise<void> {

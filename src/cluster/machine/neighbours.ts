@@ -1,6 +1,6 @@
 // Other kubun clusters of this machine, by what each leaves in its run directory:
 // which networks and port they have, also while they are only half there.
-import { chmodSync, closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync } from "node:fs";
+import { chmodSync, closeSync, existsSync, fstatSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { check, libc } from "../../platform/ffi.ts";
 import { writeAtomic } from "../../platform/files.ts";
@@ -71,6 +71,7 @@ export function noClusterIn(path: string): string {
 }
 
 const LOCK_EX = 2;
+const LOCK_FILE = "lock";
 
 /** Undefined for a user without a home directory. */
 function lockedDir(): string | undefined {
@@ -81,16 +82,28 @@ function lockedDir(): string | undefined {
   return SHARED_DIR;
 }
 
+/** Opens and locks the file. Its last holder deletes it, so the lock may turn out to be on a file that is gone. */
+function lock(dir: string): number {
+  const file = join(dir, LOCK_FILE);
+  for (;;) {
+    mkdirSync(dir, { recursive: true });
+    // Not the directory itself: whoever can open something can lock it, and so keep every `up` waiting.
+    const fd = openSync(file, "a", 0o600);
+    check(libc().flock(fd, LOCK_EX), "flock");
+    if (statSync(file, { throwIfNoEntry: false })?.ino === fstatSync(fd).ino) return fd;
+    closeSync(fd);
+  }
+}
+
 /** Runs `choose` while no other `up` of this machine chooses, so that two never take the same. */
 export function alone<R>(choose: () => R): R {
   const dir = lockedDir();
   if (dir === undefined) return choose();
-  // The folder itself, so that nothing has to be left in it.
-  const fd = openSync(dir, "r");
+  const fd = lock(dir);
   try {
-    check(libc().flock(fd, LOCK_EX), "flock");
     return choose();
   } finally {
+    rmSync(join(dir, LOCK_FILE));
     closeSync(fd);
   }
 }

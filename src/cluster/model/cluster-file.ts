@@ -1,5 +1,6 @@
 // What is on record of a cluster: cluster.json in its data directory.
 
+import type { ClusterSettings } from "./cluster-settings.ts";
 import type { Owner } from "./owner.ts";
 import type { ClusterSpec } from "./spec.ts";
 
@@ -24,7 +25,20 @@ export interface ClusterConfig extends ClusterSpec {
   owner?: Owner;
   /** Set on a machine that joined the cluster as a control plane. The rest is then a copy of the first machine's spec. */
   joinedControlPlane?: true;
+  /** Set on a machine that joined the cluster as a worker. The spec then has only what `down` needs. */
+  worker?: Worker;
+  /** From `join --node-ip`. */
+  nodeIp?: string;
   createdAt: string;
+}
+
+export interface Worker {
+  /** PEM of the cluster's CA certificate. */
+  ca: string;
+  /** The node's address at its last start. */
+  address: string;
+  /** As they were last fetched. */
+  settings: ClusterSettings;
 }
 
 /** What the last start chose; stays after a crash, for `down` and `status`. */

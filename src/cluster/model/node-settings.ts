@@ -1,16 +1,8 @@
 // What a node is configured with: the cluster's settings, and its own. Both are plain JSON.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { ClusterFile, RunState } from "./cluster-file.ts";
+import type { ClusterSettings } from "./cluster-settings.ts";
 import { nodeName } from "./node-layout.ts";
-
-/** The same on every node. The control plane publishes them in the cluster. */
-export interface ClusterSettings
-  extends Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6" | "clusterDomain" | "network" | "featureGates" | "disable" | "hostCidr"> {
-  /** The ID of the data directory in which the cluster was created. */
-  clusterId: string;
-  /** The node of that machine, which forwards to the network namespaces in `hostCidr`. */
-  firstNode: string;
-}
 
 export interface NodeSettings {
   cluster: ClusterSettings;
@@ -23,7 +15,7 @@ export interface NodeSettings {
 }
 
 /** @param hostCidr the network of its hosts in network namespaces, if it has any now */
-export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefined): ClusterSettings {
+export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefined, nodes: number): ClusterSettings {
   const { id, podCidr, serviceCidr, ipv6, clusterDomain, network, featureGates, disable } = cluster;
   return {
     clusterId: id,
@@ -36,5 +28,6 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     featureGates,
     disable,
     hostCidr,
+    hasNamespaces: nodes > 1 || (cluster.controlPlanes ?? 1) > 1,
   };
 }

@@ -6,11 +6,11 @@ import { StatusError } from "../../api/status.ts";
 const OFFLINE_TIMEOUT = 5000;
 
 /** The result of a request, or `stored` if there is any and the API server does not answer. A refusal is an answer. */
-export async function orStored<T>(request: Promise<T>, stored: T | undefined): Promise<T> {
+export async function orStored<T>(request: Promise<T>, stored: T | undefined, timeout = OFFLINE_TIMEOUT): Promise<T> {
   if (stored === undefined) return request;
   const answered = request.catch((error: unknown) => {
     if (error instanceof UsageError || (error instanceof StatusError && error.code < 500)) throw error;
     return stored;
   });
-  return Promise.race([answered, delay(OFFLINE_TIMEOUT, stored, { ref: false })]);
+  return Promise.race([answered, delay(timeout, stored, { ref: false })]);
 }

@@ -1,11 +1,13 @@
 // Where a node runs.
+
 import { writeFileSync } from "node:fs";
-import type { PodNetwork } from "../../network/pod-network.ts";
+import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
 import { renameHost } from "../../platform/linux/netns.ts";
 import { uplinkOf } from "../hosts/namespaces.ts";
 import { shareMounts } from "../machine/shared-mounts.ts";
 import { procFile, setSysctl } from "../machine/sysctls.ts";
+import { type MachineUplink, uplinkTo, uplinkWith } from "../machine/uplink.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { firstNodeIp, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
@@ -25,7 +27,9 @@ export interface Host extends NodeHome {
   /** The node's InternalIP. */
   readonly address: string;
   /** The interface that leads to the other nodes. */
-  readonly uplink: string;
+  readonly uplink: Uplink;
+  /** The interface that leads to another machine's address. Absent in a network namespace, whose machine forwards for it. */
+  uplinkTo?(address: string): Promise<MachineUplink | undefined>;
   readonly mtu: number;
   /** Set where `address` is part of the pod CIDR, which then has to be known before there is an API server to assign one. */
   readonly podCidrs?: readonly string[];
@@ -50,7 +54,8 @@ export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: read
   return {
     ...hostBase(dir, cluster, 0),
     address: firstNodeIp(cluster.podCidr),
-    uplink: uplinkOf(cluster.id, 0),
+    uplink: { link: uplinkOf(cluster.id, 0) },
+    uplinkTo: (address) => (cluster.nodeIp ? uplinkWith(cluster.nodeIp) : uplinkTo(address)),
     podCidrs: firstPodCidrs(cluster),
     hostNetworks,
     setSysctl,
@@ -66,7 +71,7 @@ export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number,
   return {
     ...hostBase(dir, cluster, index),
     address,
-    uplink: uplinkOf(cluster.id, index),
+    uplink: { link: uplinkOf(cluster.id, index) },
     hostNetworks: [],
     setSysctl: (key, value) => writeFileSync(procFile(key), value),
     async prepare({ name }) {

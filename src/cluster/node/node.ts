@@ -33,16 +33,21 @@ export interface RunningNode {
   stop(): Promise<void>;
 }
 
-/** Starts a node's components side by side; resolves when each serves. If one fails, stops the others. */
+/**
+ * Starts a node's components side by side; resolves when each serves. If one fails, stops the others.
+ * @param interrupt stops a node that still waits for the API server
+ */
 export async function startNode(
   credentials: NodeCredentials,
   host: Host,
   settings: NodeSettings,
   progress: Progress,
+  interrupt?: AbortSignal,
 ): Promise<RunningNode> {
   shareNewFiles();
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);
+  interrupt?.addEventListener("abort", () => void group.stop());
   const runtimeEndpoint = await group.rollBackOnError(() => startComponents(group, credentials, host, settings, progress));
   return { name: credentials.nodeName, runtimeEndpoint, components: group.members, stop: () => group.stop() };
 }
@@ -72,7 +77,7 @@ async function startComponents(
     clusterPodCidrV6: cluster.ipv6?.podCidr,
     ipamDir: join(host.dir, "cni/ipam"),
     runDir: host.runDir,
-    uplink: host.uplink,
+    uplink: host.uplink.link,
     mtu: host.mtu,
     transport: () => agent,
   });

@@ -25,15 +25,13 @@ export interface Registration extends Pick<NodeSettings, "labels" | "taints"> {
   podCidrs?: readonly string[] | undefined;
 }
 
-async function createNode(api: ApiTransport, { name, labels, taints, podCidrs }: Registration): Promise<core.Node> {
+/** Throws a StatusError if it exists. */
+export function createNode(api: ApiTransport, { name, labels, taints, podCidrs }: Registration): Promise<core.Node> {
   const node = {
     metadata: { name, labels, annotations: { "volumes.kubernetes.io/controller-managed-attach-detach": "true" } },
     spec: { taints, podCIDR: podCidrs?.[0], podCIDRs: podCidrs },
   };
-  return api.create<core.Node>(nodes, node).catch((error: unknown) => {
-    if (!isAlreadyExists(error)) throw error;
-    return resource(api, nodes).get(name);
-  });
+  return api.create<core.Node>(nodes, node);
 }
 
 /**
@@ -50,6 +48,10 @@ export async function registerNode(api: ApiTransport, reader: ApiTransport, regi
     .catch(async (error: unknown) => {
       if (!isNotFound(error)) throw error;
       return createNode(api, { ...registration, podCidrs: before && !(await isTaken(before[0]!)) ? before : undefined });
+    })
+    .catch((error: unknown) => {
+      if (!isAlreadyExists(error)) throw error;
+      return resource(api, nodes).get(name);
     });
   const isAssigned = (node: core.Node) => podCidrsOf(node).length > 0;
   if (isAssigned(node)) return podCidrsOf(node);

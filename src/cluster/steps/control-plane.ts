@@ -1,7 +1,7 @@
 // Starts the control plane in this process, or its replicas in processes of their own.
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
-import { boundAddress, listenHosts } from "../model/bind-address.ts";
+import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";
 import type { Machine } from "./machine.ts";
 import type { Start } from "./start.ts";
 
@@ -24,6 +24,13 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
   if (plane.machine) start.group.adopt(plane.machine);
+  if (plane.listenAlso && (cluster.bindAddress ?? LOCAL) === LOCAL && !listen.some(isWildcard)) {
+    const { JoinListener } = await import("../control-plane/join-listener.ts");
+    const api = plane.transport("system:kubun", "system:masters");
+    const listener = new JoinListener(api, listen, () => cluster.nodeIp ?? nodeAddress(), plane.listenAlso);
+    start.group.adopt(listener);
+    await listener.start();
+  }
   return plane;
 }
 

@@ -1,18 +1,14 @@
 // Prepares the machine for a start: kernel, file system, links and firewall.
-import { mkdirSync } from "node:fs";
 import { bridgeName } from "../../network/bridge.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
 import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
-import { makeBridge, mendNetwork } from "../machine/bridge.ts";
-import { delegateCgroupRoot } from "../machine/cgroup-root.ts";
-import { mountRuntimeFs } from "../machine/runtime-fs.ts";
-import { setSysctl } from "../machine/sysctls.ts";
-import { transitTables } from "../machine/transit.ts";
+import { type BridgedNode, makeBridge } from "../machine/bridge.ts";
+import { firewallKeeper, prepareForPods } from "../machine/prepare.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { firstNodeIp, type NodeHome, nodeHome, nodeHomes, proxyTable } from "../model/node-layout.ts";
+import { firstNodeIp, firstPodCidrs, type NodeHome, nodeHomes } from "../model/node-layout.ts";
 import type { Start } from "./start.ts";
 
 export interface Machine {
@@ -28,30 +24,23 @@ export interface Machine {
   firewall: Promise<void> | undefined;
 }
 
+const firstNode = (cluster: ClusterFile): BridgedNode => ({ address: firstNodeIp(cluster.podCidr), podCidrs: firstPodCidrs(cluster) });
+
 export async function prepareMachine(start: Start): Promise<Machine> {
   const { options, cluster, runtime } = start;
   const network = runtime === "none" ? undefined : await podNetwork(cluster);
-  if (network) await prepareForPods(start, network);
+  if (network) await prepareForPods(start.dir, cluster, network, start.progress);
   // A control plane alone leaves the nodes as they are.
   const removed = network ? await removeSurplusNodes(start) : [];
   const nodeIp = network && firstNodeIp(cluster.podCidr);
   // A network's daemon needs the link to other nodes before there are any.
   const linked = network !== undefined && cluster.network !== undefined;
   const hosts = linked || (network && options.nodes > 1) || options.controlPlanes > 1 ? await hostNetworkOf(cluster) : undefined;
-  if (nodeIp) await makeBridge(cluster.id, nodeIp, cluster.serviceCidr, cluster.ipv6);
+  if (nodeIp) await makeBridge(cluster, firstNode(cluster));
   // The API server may listen on its address.
   if (hosts) await makeHosts(cluster, hosts, []);
   const links = [...(network ? [bridgeName(cluster.id), ...network.links(cluster.id)] : []), ...(hosts ? [hostBridge(cluster.id)] : [])];
   return { network, nodeIp, hosts, removed, firewall: links.length > 0 ? openFirewall(start, network, links) : undefined };
-}
-
-async function prepareForPods({ dir, cluster, progress }: Start, network: PodNetwork): Promise<void> {
-  for (const [key, value] of Object.entries(network.sysctls)) if (key.startsWith("net/bridge/")) setSysctl(key, value);
-  delegateCgroupRoot();
-  const inMemory = await mountRuntimeFs(dir);
-  if (inMemory) progress.step({ name: "image storage", state: "ready", note: `in memory until 'kubun down': ${inMemory}`, took: 0 });
-  // `down` finds a node, and what was made for it, by its directory.
-  mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
 }
 
 async function removeSurplusNodes({ options, dir, cluster, progress }: Start): Promise<NodeHome[]> {
@@ -69,12 +58,7 @@ async function hostNetworkOf(cluster: ClusterFile): Promise<HostNetwork> {
 
 /** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports what it can't do. */
 async function openFirewall({ cluster, group, progress }: Start, network: PodNetwork | undefined, links: readonly string[]): Promise<void> {
-  const { FirewallKeeper } = await import("../../network/firewall/keeper.ts");
-  const node = network && { address: firstNodeIp(cluster.podCidr), sysctls: network.sysctls };
-  const keeper = new FirewallKeeper(proxyTable(cluster.id), links, {
-    mend: () => mendNetwork(cluster.id, node, cluster),
-    tables: transitTables(cluster.ipv6 !== undefined),
-  });
+  const keeper = await firewallKeeper(cluster, links, network && { ...firstNode(cluster), sysctls: network.sysctls });
   group.adopt(keeper);
   await keeper.start();
   const trouble = keeper.notReady();

@@ -2,22 +2,22 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
-import { publishSettings } from "../join/published.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { NodeProcesses } from "../node/processes.ts";
 import { CONTAINERD_SOCKET, runtimeSocket } from "../node/runtime.ts";
+import { publishSettings } from "../tokens/published.ts";
 import type { Machine } from "./machine.ts";
 import type { Setup } from "./setup-step.ts";
 import type { Start } from "./start.ts";
 
 /** Writes what the API must have, and deletes what it must not have, before nodes start. */
-export async function prepareNodes({ cluster }: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
+export async function prepareNodes({ options, cluster }: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
   const { network, removed, firewall } = machine;
   const api = plane.transport("system:kubun", "system:masters");
   if (removed.length > 0) await setup("node-removal", async () => (await import("../node/removal.ts")).forgetNodes(api, cluster, removed));
-  const settings = clusterSettings(cluster, machine.hosts?.cidr);
+  const settings = clusterSettings(cluster, machine.hosts?.cidr, options.nodes);
   await Promise.all([firewall, setup("node-settings", () => publishSettings(api, settings, plane.pki.stored("apiserver").cert))]);
   await setup("network-objects", async () =>
     network?.install?.(api, {
@@ -29,7 +29,7 @@ export async function prepareNodes({ cluster }: Start, machine: Machine, plane: 
 }
 
 const nodeSettingsOf = ({ options, cluster, runtime }: Start, { hosts }: Machine): NodeSettings => ({
-  cluster: clusterSettings(cluster, hosts?.cidr),
+  cluster: clusterSettings(cluster, hosts?.cidr, options.nodes),
   runtime,
   runtimeEndpoint: options.containerRuntimeEndpoint,
 });

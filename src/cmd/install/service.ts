@@ -14,7 +14,10 @@ export const LINK = "/usr/local/bin/kubun";
 export const SETTINGS = "/etc/kubun";
 
 /** Containers and hosts live on while these are away, and the next start takes them over. */
-export const leavesPrograms = (command: string): boolean => ["up", "kubelet", "cri"].includes(command);
+export const leavesPrograms = (command: string): boolean => ["up", "join", "kubelet", "cri"].includes(command);
+
+/** Commands that run a cluster, or a node of one, from a data directory. */
+export const hasDataDir: readonly string[] = ["up", "join"];
 
 const dashed = (command: string): string => command.replaceAll(" ", "-");
 
@@ -26,7 +29,7 @@ export const folderOf = (command: string): string => `${SYSTEM_STATE_DIR}/${comm
 export const at = (root: string, path: string): string => (root === "" ? path : join(root, path));
 
 /** Commands that are installed as services of an init system, by the files in its folder. */
-export const installed = (services: readonly Service[], root: string, file: (unit: string) => string): Service[] =>
+export const installed = <S extends Pick<Service, "name">>(services: readonly S[], root: string, file: (unit: string) => string): S[] =>
   services.filter(({ name }) => {
     const path = at(root, file(unitOf(name)));
     return existsSync(path) && readFileSync(path, "utf8").includes(MARK);

@@ -32,13 +32,13 @@ export async function flagsIn(c: AnyCommand, argv: readonly string[]): Promise<M
 }
 
 /** Where the data of the installed cluster is, which the user may have put elsewhere. */
-export async function clusterFolder(root: string): Promise<string> {
+export async function clusterFolder(root: string, command = "up"): Promise<string> {
   const { parseTree } = await import("../../api/config/syntax-tree.ts");
-  const file = at(root, settingsOf("up"));
+  const file = at(root, settingsOf(command));
   const { document, error } = parseTree(existsSync(file) ? readTextFile(file) : "", "strings");
   if (error) throw new UsageError(`${file}:${error.line}: ${error.message}`);
   const settings = document.toJS() as { "data-dir"?: string } | null;
-  return at(root, settings?.["data-dir"] ?? folderOf("up"));
+  return at(root, settings?.["data-dir"] ?? folderOf(command));
 }
 
 /** The file's text with these flags in it, and `defaults` where there was no file. */

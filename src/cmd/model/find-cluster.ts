@@ -104,7 +104,8 @@ export async function findCluster(choice: ClusterChoice): Promise<{ dir: DataDir
 }
 
 /** `up` never guesses, so it may need a flag that this command did not. */
-export function upCommand({ inferred }: Located, { name }: ClusterFile): string {
+export function upCommand({ dir, inferred }: Located, { name, worker }: ClusterFile): string {
+  if (worker) return `kubun join --data-dir ${dir.path}`;
   return ["kubun up", name ? `--name ${name}` : inferred].filter((word) => word !== undefined).join(" ");
 }
 
@@ -113,6 +114,8 @@ export function clusterToStart(choice: ClusterChoice): Located {
   const located = chosenCluster(choice);
   if (isRunning(located.orphan)) throw new UsageError(whyMissing(located));
   const { dir, name } = located;
+  if (dir.read()?.worker)
+    throw new UsageError(`${dir.path} holds a worker node of another cluster: 'kubun join --data-dir ${dir.path}' starts it`);
   if (isRoot() && name && dir.read()?.runDir.startsWith("/run/kubun/") === false)
     throw new UsageError(`the cluster ${name} was created without root: start it without sudo, or choose another --name`);
   return located;

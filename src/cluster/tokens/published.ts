@@ -7,7 +7,7 @@ import { API_NAMES_KEY, SETTINGS_KEY, settingsConfigMap } from "../../api/rules/
 import { builtin, type Collection, configMaps, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
-import type { ClusterSettings } from "../model/node-settings.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { orStored } from "../model/offline.ts";
 
 /** Raised when a node of the version before could not use the settings. */

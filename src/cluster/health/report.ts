@@ -1,0 +1,21 @@
+// Rows and problems of `status`, on a control plane machine and on a worker.
+import type * as core from "../../api/gen/core/v1.ts";
+import { isReady } from "../../api/rules/conditions.ts";
+import { type Problem, problem } from "../model/problems.ts";
+import type { ComponentStatus, NodeStatus } from "../processes/status-socket.ts";
+
+export function nodeRows(nodes: readonly core.Node[], pods: readonly core.Pod[]): NodeStatus[] {
+  const count = new Map<string | undefined, number>();
+  for (const pod of pods) count.set(pod.spec.nodeName, (count.get(pod.spec.nodeName) ?? 0) + 1);
+  return nodes.map((n) => ({
+    name: n.metadata.name!,
+    ready: isReady(n),
+    address: n.status?.addresses?.find((a) => a.type === "InternalIP")?.address ?? "",
+    version: n.status?.nodeInfo?.kubeletVersion ?? "",
+    runtime: n.status?.nodeInfo?.containerRuntimeVersion ?? "",
+    pods: count.get(n.metadata.name) ?? 0,
+  }));
+}
+
+export const componentProblem = ({ name, node, message }: ComponentStatus): Problem =>
+  problem("ComponentUnhealthy", node ? `${name} on ${node}` : name, message);

@@ -1,0 +1,97 @@
+// How a machine gets to trust a cluster, as in kubeadm's discovery: it fetches the CA certificate without
+// credentials, and sends its token only once that matches the hash in the token.
+import type * as authentication from "../../api/gen/authentication/v1.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { boundNode, JOIN_GROUP } from "../../api/rules/node-join.ts";
+import { StatusError } from "../../api/status.ts";
+import { HttpTransport } from "../../client/http.ts";
+import { builtin } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { clusterInfo, fetchSettings, readClusterInfo } from "../tokens/published.ts";
+import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
+import { API_SERVER_NAME } from "./connection.ts";
+import { clockProblem, connectionProblem, versionProblem } from "./problems.ts";
+
+/** Milliseconds that the API server has to answer. */
+const TIMEOUT = 10_000;
+
+const NEW_TOKEN = "run 'kubun token create' on the control plane for a new one";
+
+export interface Discovered {
+  /** PEM of the CA certificate. */
+  ca: string;
+  /** The API as the token's holder. */
+  transport: HttpTransport;
+  groups: readonly string[];
+  /** The only node that the token is valid for. */
+  nodeName: string | undefined;
+  settings: ClusterSettings;
+}
+
+/** "https://HOST:PORT" of what a user wrote; the scheme and the port 6443 may be left out. Throws a UsageError. */
+export function parseServer(text: string): string {
+  const url = URL.parse(text.includes("://") ? text : `https://${text}`);
+  if (url?.protocol !== "https:" || url.pathname !== "/" || url.username)
+    throw new UsageError(`${text} is not the URL of an API server, such as https://192.0.2.10:6443`);
+  return `https://${url.hostname}:${url.port || (/:443\/?$/.test(text) ? 443 : 6443)}`;
+}
+
+/** Returns the CA certificate, and the server's time. */
+async function fetchCa(server: string, token: JoinToken): Promise<{ ca: string; now: number }> {
+  const url = `${server}/api/v1/namespaces/${clusterInfo.namespace}/configmaps/${clusterInfo.name}`;
+  const init = { tls: { rejectUnauthorized: false }, redirect: "manual", signal: AbortSignal.timeout(TIMEOUT) } as const;
+  const response = await directFetch(url, init).catch((error: Error) => {
+    throw new Error(connectionProblem(server, error), { cause: error });
+  });
+  if (response.status === 401)
+    throw new UsageError(
+      `${server} refuses anonymous requests, by which a machine fetches the cluster's CA: allow them while machines join`,
+    );
+  const info = readClusterInfo(await response.json().catch(() => undefined));
+  if (!info)
+    throw new UsageError(
+      `${server} is not the cluster of this token: it publishes no CA for joining (HTTP ${response.status}); check the URL, or ${NEW_TOKEN}`,
+    );
+  const hash = caHashOf(info.ca);
+  if (hash !== token.caHash)
+    throw new UsageError(
+      `the CA of ${server} (sha256:${hash}) is not the one that the token pins (sha256:${token.caHash}): this is another cluster, or the connection is intercepted; the token was not sent`,
+    );
+  return { ca: info.ca, now: Date.parse(response.headers.get("date") ?? "") || Date.now() };
+}
+
+async function groupsOf(transport: ApiTransport, server: string, { id, expires }: JoinToken, now: number): Promise<readonly string[]> {
+  const reviews = builtin("authentication.k8s.io/v1/SelfSubjectReview");
+  const review = await transport.create<authentication.SelfSubjectReview>(reviews, {}).catch((error: Error) => {
+    if (!(error instanceof StatusError))
+      throw new UsageError(`${server} has no valid certificate of the CA that the token pins (${error.message}); the token was not sent`);
+    if (error.code !== 401) throw error;
+    // The server's time is in whole seconds.
+    const isExpired = expires !== undefined && expires <= now + 1000;
+    throw new UsageError(
+      `the token ${id} ${isExpired ? `expired at ${new Date(expires).toISOString()}` : "was revoked, or is mistyped"}: ${NEW_TOKEN}`,
+    );
+  });
+  const groups = review.status?.userInfo?.groups ?? [];
+  if (!groups.includes(JOIN_GROUP)) throw new UsageError(`the token ${id} is not one for joining: ${NEW_TOKEN}`);
+  return groups;
+}
+
+/** Throws a UsageError if this kubun's kubelet is not supported by that API server. */
+export async function checkVersion(api: ApiTransport): Promise<void> {
+  const problem = versionProblem(((await api.raw("/version")) as { gitVersion: string }).gitVersion);
+  if (problem) throw new UsageError(problem);
+}
+
+/** Changes nothing. Throws an error that names the cause if this machine can't join with this token. */
+export async function discover(server: string, token: JoinToken): Promise<Discovered> {
+  const { ca, now } = await fetchCa(server, token);
+  const skew = clockProblem(Date.now(), now);
+  if (skew) throw new UsageError(skew);
+  const transport = new HttpTransport({ server, ca, tlsServerName: API_SERVER_NAME, token: bearerOf(token) }, { timeout: TIMEOUT });
+  const groups = await groupsOf(transport, server, token, now);
+  await checkVersion(transport);
+  return { ca, transport, groups, nodeName: boundNode(groups), settings: await fetchSettings(transport) };
+}

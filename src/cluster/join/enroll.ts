@@ -1,0 +1,103 @@
+// The part of `kubun join` that needs the token: it ends with a data directory from which the node starts.
+import { mkdirSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { isAlreadyExists } from "../../api/status.ts";
+import { nodes, resource } from "../../client/resources.ts";
+import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import { type Claim, machineClaims } from "../machine/claims.ts";
+import { uplinkWith } from "../machine/uplink.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeHome } from "../model/node-layout.ts";
+import { orStored } from "../model/offline.ts";
+import { createNode } from "../node/registration.ts";
+import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
+import { type Discovered, discover } from "./discovery.ts";
+import { chooseAddress, nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
+
+/** What the user chose for this machine. */
+export type WorkerChoices = Pick<ClusterFile, "nodeName" | "nodeIp" | "owner" | "runtime" | "runtimeEndpoint" | "mtu">;
+
+/** Why this machine can't have the cluster's networks. A wider route, such as a VPN's to 10.0.0.0/8, does no harm. */
+export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims: readonly Claim[]): string | undefined {
+  const [pods, services] = [parseNetwork(podCidr), parseNetwork(serviceCidr)];
+  const clash = claims.find(({ cidr, cluster }) =>
+    cluster === undefined ? overlaps(cidr, pods) && cidr.prefix >= pods.prefix : overlaps(cidr, pods) || overlaps(cidr, services),
+  );
+  if (!clash) return undefined;
+  const remedy = clash.cluster
+    ? "stop that cluster with 'kubun down', or join from another machine"
+    : "create the cluster with another --pod-cidr";
+  return `the cluster's ${overlaps(clash.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${clash.by}: ${remedy}`;
+}
+
+async function addressOf(server: string, nodeIp: string | undefined): Promise<string> {
+  if (nodeIp !== undefined && !(await uplinkWith(nodeIp)))
+    throw new UsageError(`--node-ip ${nodeIp}: no interface of this machine has this IPv4 address`);
+  const address = nodeIp ?? (await chooseAddress(server));
+  if (address === undefined) throw new UsageError("this machine has no IPv4 address besides loopback, and a node needs one");
+  return address;
+}
+
+/** Gets the certificates and creates the Node. If that fails, nothing is left on the machine, and no Node in the cluster. */
+export async function enroll(
+  dir: DataDir,
+  server: string,
+  token: JoinToken,
+  found: Discovered,
+  choices: WorkerChoices,
+): Promise<WorkerFile> {
+  const { ca, settings } = found;
+  const problem = machinesProblem(settings) ?? networkProblem(settings, machineClaims(undefined));
+  if (problem) throw new UsageError(problem);
+  const worker = { ca, settings, address: await addressOf(server, choices.nodeIp) };
+  const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
+  const { podCidr, serviceCidr, clusterDomain } = settings;
+  const created = dir.open({ podCidr, serviceCidr, clusterDomain, settings: { worker } }, new Set());
+  const cluster = withSettings({ ...created, ...choices, nodeName: name, nodes: 1, server, worker }, settings);
+  try {
+    dir.write(cluster);
+    mkdirSync(nodeHome(dir, cluster, 0).dir, { mode: 0o700 });
+    await using session = openSession(dir, cluster, bearerOf(token));
+    await session.identity.start();
+    await createNode(session.identity.kubelet, { name, ...nodeSettingsOf(cluster) }).catch((error: unknown) => {
+      if (!isAlreadyExists(error)) throw error;
+      if (found.nodeName !== name) throw new UsageError(`another machine has just joined as ${name}: choose another name with --node-name`);
+    });
+    return cluster;
+  } catch (error) {
+    await dir.purge();
+    throw error;
+  }
+}
+
+/** Throws a UsageError for the token of another cluster. */
+export function checkSameCluster({ worker, server }: WorkerFile, token: JoinToken): void {
+  if (token.caHash !== caHashOf(worker.ca))
+    throw new UsageError(`this machine is a node of a cluster with another CA, at ${server}: run 'kubun leave' first`);
+}
+
+/**
+ * For a machine that has joined before. The token is only used if the node's certificate is missing or has
+ * expired, or the node was removed, so the line that `token create` printed starts the node for good.
+ */
+export async function enrollAgain(dir: DataDir, cluster: WorkerFile, token: JoinToken): Promise<void> {
+  await using session = openSession(dir, cluster, bearerOf(token));
+  const { identity } = session;
+  if (!identity.kubeletCertificate.isValid(Date.now())) {
+    await discover(cluster.server, token);
+    return await identity.bootstrap();
+  }
+  const isRemoved = await orStored(
+    resource(identity.kubelet, nodes)
+      .get(identity.nodeName)
+      .catch(ignoreMissing)
+      .then((node) => node === undefined),
+    false,
+  );
+  // A Node that was only deleted registers again without a token.
+  if (isRemoved && (await discover(cluster.server, token).catch(() => undefined))) await identity.bootstrap();
+}

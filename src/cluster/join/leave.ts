@@ -1,0 +1,47 @@
+// Takes a worker machine out of its cluster.
+import { setTimeout as delay } from "node:timers/promises";
+import { LEAVING } from "../../api/rules/node-join.ts";
+import { nodes, resource } from "../../client/resources.ts";
+import { ignoreMissing } from "../../controllers/nodejoin/removal.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { orStored } from "../model/offline.ts";
+import { openSession, type WorkerFile } from "./worker-dir.ts";
+
+/** Milliseconds that the control plane has to delete the Node, and between checks. */
+const REMOVAL_TIMEOUT = 30_000;
+const POLL = 100;
+
+/** Whether the API server answers this node. */
+export async function isConnected(dir: DataDir, cluster: WorkerFile): Promise<boolean> {
+  await using session = openSession(dir, cluster);
+  const answered = resource(session.identity.kubelet, nodes).get(session.identity.nodeName).catch(ignoreMissing);
+  return await orStored(
+    answered.then(() => true).catch(() => false),
+    false,
+  );
+}
+
+/** Has the control plane delete the Node, which a kubelet may not do itself. The node must be stopped. */
+export async function deregister(dir: DataDir, cluster: WorkerFile): Promise<void> {
+  await using session = openSession(dir, cluster);
+  const { kubelet, nodeName } = session.identity;
+  const all = resource(kubelet, nodes);
+  await all.patch(nodeName, "merge", { metadata: { annotations: { [LEAVING]: "true" } } }).catch(ignoreMissing);
+  const deadline = performance.now() + REMOVAL_TIMEOUT;
+  while (await all.get(nodeName).catch(ignoreMissing)) {
+    if (performance.now() > deadline) throw new Error(`the control plane has not deleted node ${nodeName}: check 'kubun status' there`);
+    await delay(POLL);
+  }
+}
+
+/** For a node that goes in any case. Returns what is left for the user to do. */
+export async function tryDeregister(dir: DataDir): Promise<string[]> {
+  const cluster = dir.read() as WorkerFile;
+  try {
+    if (!(await isConnected(dir, cluster))) throw new Error(`${cluster.server} does not answer`);
+    await deregister(dir, cluster);
+    return [];
+  } catch (error) {
+    return [`the Node is still in its cluster (${(error as Error).message}): run 'kubectl delete node ${cluster.nodeName}' there`];
+  }
+}

@@ -1,0 +1,45 @@
+// Why a machine can't join a cluster, in words. A core.
+import { KUBERNETES_VERSION } from "../../platform/version.ts";
+
+/** Milliseconds. Signers date certificates back by this much, so a clock that is further behind finds them not yet valid. */
+const MAX_CLOCK_SKEW = 300_000;
+/** Minor versions that a kubelet may be older than its API server (Kubernetes' version skew policy). */
+const MAX_VERSION_SKEW = 3;
+
+function roughly(milliseconds: number): string {
+  const minutes = Math.round(milliseconds / 60_000);
+  return minutes < 120 ? `${minutes} minutes` : minutes < 2880 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / 1440)} days`;
+}
+
+/** Both times are milliseconds since the epoch. */
+export function clockProblem(own: number, server: number): string | undefined {
+  const skew = Math.abs(own - server);
+  if (skew <= MAX_CLOCK_SKEW) return undefined;
+  const [here, there] = [own, server].map((time) => new Date(time).toISOString().replace(/\.\d+/, ""));
+  return `this machine's clock is ${roughly(skew)} ${own < server ? "behind" : "ahead of"} the API server's (${here} here, ${there} there): synchronize both clocks, for example with 'timedatectl set-ntp true'`;
+}
+
+const minorOf = (version: string): number => Number(/^v1\.(\d+)\./.exec(version)?.[1]);
+
+/** Both versions are as in /version: "v1.35.0+kubun-0.2.0". */
+export function versionProblem(server: string, own: string = KUBERNETES_VERSION): string | undefined {
+  const behind = minorOf(server) - minorOf(own);
+  if (behind >= 0 && behind <= MAX_VERSION_SKEW) return undefined;
+  const versions = `this kubun is Kubernetes version ${own} and the API server is ${server}`;
+  return behind < 0
+    ? `${versions}: a node must not be newer than its control plane, so upgrade that first`
+    : `${versions}: a node may be at most ${MAX_VERSION_SKEW} minor versions older, so install a newer kubun here`;
+}
+
+/** What a failed connection to an API server means. */
+export function connectionProblem(server: string, error: Error): string {
+  const { hostname, port } = new URL(server);
+  const { code = "" } = error as NodeJS.ErrnoException;
+  const cannot = `cannot reach the API server at ${server}`;
+  if (/^(ENOTFOUND|EAI_|DNS)/.test(code)) return `${cannot}: the name ${hostname} does not resolve`;
+  if (error.name === "TimeoutError" || code === "ETIMEDOUT")
+    return `${cannot}: the connection timed out; a firewall may block TCP port ${port}, or that machine is down`;
+  if (/^(ConnectionRefused|ECONNREFUSED|FailedToOpenSocket|E\w+UNREACH)$/.test(code))
+    return `${cannot}: the connection was refused or has no route; check that the cluster runs, and that no firewall blocks TCP port ${port}`;
+  return `${cannot}: ${error.message}; check that TCP port ${port} leads to it`;
+}

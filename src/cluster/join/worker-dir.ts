@@ -1,0 +1,56 @@
+// The data directory of a worker machine. It has no CA key, no store and no kubeconfig.
+import { lookup } from "node:dns/promises";
+import { SERVERS_FILE, ServerList } from "../control-plane/machines/server-list.ts";
+import { nodeAddress } from "../machine/address.ts";
+import { uplinkTo, uplinkWith } from "../machine/uplink.ts";
+import type { ClusterFile, Worker } from "../model/cluster-file.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeHome, nodeName } from "../model/node-layout.ts";
+import type { NodeSettings } from "../model/node-settings.ts";
+import { ClusterConnection } from "./connection.ts";
+import { NodeIdentity } from "./identity.ts";
+
+export type WorkerFile = ClusterFile & { server: string; worker: Worker };
+
+export const isWorker = (cluster: ClusterFile | undefined): cluster is WorkerFile => cluster?.worker !== undefined;
+
+/** What `down` needs to know of the cluster. */
+export function withSettings(cluster: WorkerFile, settings: ClusterSettings): WorkerFile {
+  const { podCidr, serviceCidr, ipv6, clusterDomain, network } = settings;
+  return { ...cluster, podCidr, serviceCidr, ipv6, clusterDomain, network, worker: { ...cluster.worker, settings } };
+}
+
+export const nodeSettingsOf = ({ worker, runtime = "embedded", runtimeEndpoint = "" }: WorkerFile): NodeSettings => ({
+  cluster: worker.settings,
+  runtime,
+  runtimeEndpoint,
+});
+
+/** The address of before while the machine has it, else that of the route to the API server, else that of the default route. */
+export async function chooseAddress(server: string, before?: string): Promise<string | undefined> {
+  if (before !== undefined && (await uplinkWith(before))) return before;
+  const resolved = await lookup(new URL(server).hostname, 4).catch(() => undefined);
+  return (resolved && (await uplinkTo(resolved.address))?.address) ?? nodeAddress();
+}
+
+export interface Session extends AsyncDisposable {
+  servers: ServerList;
+  /** Not started yet. */
+  identity: NodeIdentity;
+}
+
+/** @param token a bearer token, for a node without a valid certificate */
+export function openSession(dir: DataDir, cluster: WorkerFile, token?: string): Session {
+  const { ca, address } = cluster.worker;
+  const servers = new ServerList(dir.file(SERVERS_FILE), { seed: cluster.server });
+  const connection = new ClusterConnection(servers.pool, ca);
+  const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, 0), address, dir: nodeHome(dir, cluster, 0).dir, token });
+  return {
+    servers,
+    identity,
+    async [Symbol.asyncDispose]() {
+      await Promise.all([identity.stop(), servers.stop()]);
+    },
+  };
+}

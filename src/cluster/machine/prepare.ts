@@ -1,0 +1,36 @@
+// Prepares a machine for the pods of a node, whether `up` or `join` starts it.
+import { mkdirSync } from "node:fs";
+import type { PodNetwork } from "../../network/pod-network.ts";
+import type { Component } from "../../platform/component.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeHome, proxyTable } from "../model/node-layout.ts";
+import type { Progress } from "../progress/progress.ts";
+import { type BridgedNode, mendNetwork } from "./bridge.ts";
+import { delegateCgroupRoot } from "./cgroup-root.ts";
+import { mountRuntimeFs } from "./runtime-fs.ts";
+import { setSysctl } from "./sysctls.ts";
+import { transitTables } from "./transit.ts";
+
+/** Prepares the kernel and the file system, before anything else is changed. */
+export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network: PodNetwork, progress: Progress): Promise<void> {
+  for (const [key, value] of Object.entries(network.sysctls)) if (key.startsWith("net/bridge/")) setSysctl(key, value);
+  delegateCgroupRoot();
+  const inMemory = await mountRuntimeFs(dir);
+  if (inMemory) progress.step({ name: "image storage", state: "ready", note: `in memory until 'kubun down': ${inMemory}`, took: 0 });
+  // `down` finds a node, and what was made for it, by its directory.
+  mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
+}
+
+/** Lets the cluster's links through the machine's own firewall, and restores what other programs undo. */
+export async function firewallKeeper(
+  cluster: ClusterFile,
+  links: readonly string[],
+  node: (BridgedNode & Pick<PodNetwork, "sysctls">) | undefined,
+): Promise<Component> {
+  const { FirewallKeeper } = await import("../../network/firewall/keeper.ts");
+  return new FirewallKeeper(proxyTable(cluster.id), links, {
+    mend: () => mendNetwork(cluster, node),
+    tables: transitTables(cluster.ipv6 !== undefined),
+  });
+}

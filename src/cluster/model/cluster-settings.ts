@@ -1,0 +1,20 @@
+// The part of a ClusterSpec that nodes need.
+import type { ClusterSpec } from "./spec.ts";
+
+/** The same on every node. The control plane publishes them in the cluster. */
+export interface ClusterSettings
+  extends Pick<ClusterSpec, "podCidr" | "serviceCidr" | "ipv6" | "clusterDomain" | "network" | "featureGates" | "disable"> {
+  /** The ID of the data directory in which the cluster was created. */
+  clusterId: string;
+  /** The node of that machine, which forwards to the network namespaces in `hostCidr`. */
+  firstNode: string;
+  hostCidr?: string | undefined;
+  /** Whether nodes or control planes run in those network namespaces. */
+  hasNamespaces?: boolean;
+}
+
+/** Why no other machine can be part of this cluster. The daemons of other networks need every node's address to be routable. */
+export const machinesProblem = ({ network, hasNamespaces }: ClusterSettings): string | undefined =>
+  network && hasNamespaces
+    ? `with --network ${network.name}, a cluster has either other machines or the network namespaces of --nodes and --control-planes; the default network can have both`
+    : undefined;

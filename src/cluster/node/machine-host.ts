@@ -1,0 +1,34 @@
+import { bridgeName } from "../../network/bridge.ts";
+import { makeBridge } from "../machine/bridge.ts";
+import { firewallKeeper } from "../machine/prepare.ts";
+import { shareMounts } from "../machine/shared-mounts.ts";
+import { setSysctl } from "../machine/sysctls.ts";
+import { uplinkWith } from "../machine/uplink.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { type Host, hostBase } from "./host.ts";
+
+/**
+ * A machine that joined the cluster, after `prepareForPods`.
+ * @param address its IPv4 address at which the other machines reach it
+ */
+export async function machineHost(dir: DataDir, cluster: ClusterFile, address: string): Promise<Host> {
+  const uplink = await uplinkWith(address);
+  if (!uplink) throw new Error(`no interface of this machine has the node's address ${address}: choose another with --node-ip`);
+  return {
+    ...hostBase(dir, cluster, 0),
+    address,
+    uplink,
+    uplinkTo: async () => uplink,
+    mtu: cluster.mtu || uplink.mtu,
+    hostNetworks: [],
+    setSysctl,
+    async prepare({ podCidrs, network }) {
+      shareMounts();
+      // Such a network may give any address of the node's pod CIDR to a pod of another node.
+      const node = { address, podCidrs: network.hasOwnIpam ? [] : podCidrs, sysctls: network.sysctls };
+      await makeBridge(cluster, node);
+      return [await firewallKeeper(cluster, [bridgeName(cluster.id), ...network.links(cluster.id)], node)];
+    },
+  };
+}

@@ -1,0 +1,63 @@
+// `kubun leave`: undoes `kubun join`.
+import { join } from "node:path";
+import { knownClusters } from "../cluster/catalog/catalog.ts";
+import { deregister, isConnected } from "../cluster/join/leave.ts";
+import { isWorker } from "../cluster/join/worker-dir.ts";
+import { DataDir } from "../cluster/model/data-dir.ts";
+import { nodeHome } from "../cluster/model/node-layout.ts";
+import { readableNames, stateDir } from "../cluster/model/state-dir.ts";
+import { impatient } from "../cluster/node/end-programs.ts";
+import { takeDown } from "../cluster/take-down.ts";
+import { inits } from "./install/init.ts";
+import { folderOf, installed } from "./install/service.ts";
+import { bool, command, optionalText, UsageError } from "./model/flags.ts";
+import { checkMayChange } from "./model/sudo.ts";
+
+/** The default directory of `join`. Data is never deleted on a guess, so another one is only suggested. */
+function defaultDir(): DataDir {
+  const dir = new DataDir(join(stateDir(), "join"));
+  const others = knownClusters().filter(({ cluster }) => isWorker(cluster));
+  if (dir.read() || others.length === 0) return dir;
+  throw new UsageError(`no node in ${dir.path}: add ${others.map(({ path }) => `--data-dir ${path}`).join(" or ")}`);
+}
+
+const isInstalled = (dir: DataDir): boolean =>
+  dir.path === folderOf("join") && Object.values(inits).some(({ file }) => installed([{ name: "join" }], "", file).length > 0);
+
+export default command({
+  name: "leave",
+  working: "leaving the cluster",
+  summary: "Takes this machine out of the cluster that it joined, and deletes its node's data",
+  examples: [
+    ["kubun leave", "Stop this node's pods, remove it from the cluster, and undo its changes to the machine"],
+    ["kubun leave --force --purge", "The same if the cluster is gone, and even if the node holds volumes"],
+  ],
+  flags: {
+    "data-dir": optionalText("DIR", "data directory of the node (default: /var/lib/kubun/join)"),
+    purge: bool(false, "leave even if the node holds PersistentVolumes, and delete their data"),
+    force: bool(false, "leave even if the API server does not answer; the Node then stays in the cluster"),
+  },
+  async run(values) {
+    const dir = values["data-dir"] === undefined ? defaultDir() : new DataDir(values["data-dir"]);
+    const cluster = dir.read();
+    if (!cluster) return void process.stdout.write(`no node in ${dir.path}: this machine has not joined a cluster\n`);
+    if (!isWorker(cluster)) throw new UsageError(`${dir.path} holds a cluster of its own: 'kubun down --purge' deletes it`);
+    checkMayChange(cluster);
+    const volumes = readableNames(join(nodeHome(dir, cluster, 0).dir, "volumes"));
+    if (volumes.length > 0 && !values.purge)
+      throw new UsageError(
+        `this node holds the data of the PersistentVolumes ${volumes.join(", ")}: delete their claims first, or add --purge`,
+      );
+    const connected = await isConnected(dir, cluster);
+    if (!connected && !values.force)
+      throw new Error(`the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`);
+    await takeDown(dir, impatient());
+    if (connected) await deregister(dir, cluster);
+    await dir.purge();
+    const { nodeName } = cluster;
+    process.stdout.write(
+      `node ${nodeName} ${connected ? "has left the cluster" : `is stopped: run 'kubectl delete node ${nodeName}' in its cluster`}\n`,
+    );
+    if (isInstalled(dir)) process.stdout.write("'kubun uninstall join' removes its service\n");
+  },
+});

@@ -1,0 +1,94 @@
+// `kubun token create`: the line that adds another machine to the cluster.
+import { setTimeout as delay } from "node:timers/promises";
+import { duration } from "../../api/options/option.ts";
+import { nodeNameOf } from "../../api/rules/node-name.ts";
+import { HttpTransport, type RestConfig } from "../../client/http.ts";
+import { API_SERVER_NAME } from "../../cluster/join/connection.ts";
+import { parseServer } from "../../cluster/join/discovery.ts";
+import { nodeAddress } from "../../cluster/machine/address.ts";
+import { boundAddress } from "../../cluster/model/bind-address.ts";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { machinesProblem } from "../../cluster/model/cluster-settings.ts";
+import { isRoot } from "../../cluster/model/owner.ts";
+import { fetchSettings, publishClusterInfo } from "../../cluster/tokens/published.ts";
+import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
+import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
+import { command, optionalText, text, UsageError } from "../model/flags.ts";
+import { openAdmin } from "./api.ts";
+
+/** Milliseconds that the API server has to begin listening on the address, and between checks. */
+const LISTEN_TIMEOUT = 10_000;
+const POLL = 50;
+
+const note = (line: string): void => void process.stderr.write(`${line}\n`);
+
+/** The API server's URL at an address of this machine that others can reach. */
+function ownServer(cluster: ClusterFile, { server }: RestConfig): string {
+  if (cluster.bindAddress === "127.0.0.1")
+    throw new UsageError("this cluster was started with --bind-address 127.0.0.1, so no other machine can reach it: start it with another");
+  const address = boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress();
+  if (address === undefined) throw new UsageError("this machine has no IPv4 address besides loopback, so no other machine can reach it");
+  return `https://${address.includes(":") ? `[${address}]` : address}:${new URL(server).port}`;
+}
+
+const answers = (config: RestConfig, server: string): Promise<boolean> =>
+  new HttpTransport({ ...config, server, tlsServerName: API_SERVER_NAME }, { timeout: LISTEN_TIMEOUT }).raw("/version").then(
+    () => true,
+    () => false,
+  );
+
+async function untilAnswering(config: RestConfig, server: string): Promise<void> {
+  const deadline = performance.now() + LISTEN_TIMEOUT;
+  while (!(await answers(config, server))) {
+    if (performance.now() > deadline)
+      throw new Error(`the API server does not answer at ${server}: see 'kubun logs', or start the cluster with --bind-address 0.0.0.0`);
+    await delay(POLL);
+  }
+}
+
+/** kubun opens no port to machines that have not joined. */
+async function noteFirewall(server: string): Promise<void> {
+  const { closedChains } = await import("../../network/firewall/firewall.ts");
+  const closed = isRoot() ? await closedChains().catch(() => []) : [];
+  const input = closed.find((chain) => /input/i.test(chain));
+  if (input)
+    note(
+      `This machine's firewall (${input}) drops incoming connections by default: allow TCP port ${new URL(server).port} for the new machine.`,
+    );
+}
+
+export default command({
+  name: "token create",
+  summary: "Prints the command that adds another machine to a cluster",
+  examples: [
+    ["kubun token create", "Print a 'kubun join' line that is valid for 24 hours"],
+    ["kubun token create --ttl 10m --node-name worker-1", "Print one for ten minutes and a single node name"],
+  ],
+  flags: {
+    ...clusterFlags,
+    ttl: duration(86_400_000, "how long machines can join with the token; 0 for no expiry"),
+    description: text("TEXT", "", "what the token is for, shown by 'kubun token list'"),
+    "node-name": optionalText("NAME", "the only node that can join with the token; it may replace an existing node of that name"),
+    server: optionalText("URL", "URL to print for the API server, such as a DNS name or a NAT gateway (default: this machine's address)"),
+  },
+  async run(values) {
+    const { ttl, description, "node-name": nodeName } = values;
+    if (ttl !== 0 && ttl < 1000) throw new UsageError("--ttl must be at least 1s, or 0 for no expiry");
+    if (nodeName !== undefined && nodeNameOf(nodeName) !== nodeName)
+      throw new UsageError(`--node-name ${nodeName}: must be a DNS name in lower case, of at most 63 characters`);
+    const shown = values.server === undefined ? undefined : parseServer(values.server);
+    const { cluster, config, api } = await openAdmin(values);
+    const problem = machinesProblem(await fetchSettings(api));
+    if (problem) throw new UsageError(problem);
+    const server = ownServer(cluster, config);
+    const wasListening = await answers(config, server);
+    await publishClusterInfo(api, server, config.ca!);
+    await untilAnswering(config, server);
+    if (!wasListening) note(`The API server now also listens on ${server}.`);
+    await noteFirewall(server);
+    for (const { id, expires } of await listTokens(api)) if (expires !== undefined && expires < Date.now()) await revokeToken(api, id);
+    const token = await createToken(api, { ttl, description, nodeName });
+    process.stdout.write(`kubun join ${shown ?? server} --token ${formatToken({ ...token, caHash: caHashOf(config.ca!) })}\n`);
+  },
+});

@@ -1,0 +1,29 @@
+// `kubun token list`
+import { listTokens } from "../../cluster/tokens/secrets.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
+import { command } from "../model/flags.ts";
+import { output } from "../model/shared-flags.ts";
+import { columns } from "../model/text-table.ts";
+import { openAdmin } from "./api.ts";
+
+export default command({
+  name: "token list",
+  summary: "Lists the tokens that machines can join a cluster with",
+  examples: [["kubun token list", "List the IDs of the tokens that have not expired; their secrets are not shown"]],
+  flags: { ...clusterFlags, output },
+  async run(values) {
+    const { api } = await openAdmin(values);
+    const tokens = (await listTokens(api))
+      .filter(({ expires }) => expires === undefined || expires > Date.now())
+      .map(({ id, expires, nodeName = "", description }) => ({
+        id,
+        expires: expires === undefined ? "" : new Date(expires).toISOString().replace(/\.\d+/, ""),
+        nodeName,
+        description,
+      }));
+    if (values.output === "json") return void process.stdout.write(`${JSON.stringify(tokens, null, 2)}\n`);
+    if (tokens.length === 0) return void process.stderr.write("no tokens: 'kubun token create' creates one\n");
+    const rows = tokens.map(({ id, expires, nodeName, description }) => [id, expires || "never", nodeName || "any", description]);
+    process.stdout.write(`${columns([["ID", "EXPIRES", "NODE", "DESCRIPTION"], ...rows])}\n`);
+  },
+});
