@@ -21,6 +21,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   plane: [
     ...front,
     "cluster/start.ts",
+    "cluster/{addons/usual-objects,control-plane/metrics-port}.ts",
     "{apiserver,controllers,scheduler,store}/mod.ts",
     "apiserver/sockets.ts",
     "controllers/*/{controller,approver,cleaner,signer}.ts",

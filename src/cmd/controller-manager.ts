@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { FeatureGates } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
+import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { AccountTransports } from "../client/service-account.ts";
@@ -39,7 +40,7 @@ export default componentCommand({
     "service-account-private-key-file": optionalText("FILE", "private key file to sign the tokens in service account Secrets"),
     ...signingFlags,
     "use-service-account-credentials": bool(false, "run each controller with its own service account in kube-system"),
-    ...secureFlags("kube-controller-manager", 10257),
+    ...secureFlags("kube-controller-manager", metricsPorts["kube-controller-manager"]),
     v: verbosity,
   },
   settings: managerOptions,
@@ -78,6 +79,7 @@ export default componentCommand({
       flag: "secure-port",
       host: o["bind-address"],
       port: o["secure-port"],
+      isDefaultPort: o["secure-port"] === metricsPorts["kube-controller-manager"],
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
       metrics: () => manager.metrics.text(),

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 import { writeDurable } from "../platform/files.ts";
 import { healthEndpoints, type Monitored } from "../platform/health-endpoints.ts";
+import { logger } from "../platform/log.ts";
 import { serveHttp } from "../platform/runtime/serve-http.ts";
 import { type Flag, integer, text, UsageError } from "./model/flags.ts";
 
@@ -17,6 +18,8 @@ export interface HealthOptions extends Monitored {
   host: string;
   /** 0: none is served. */
   port: number;
+  /** `kubun up` has the default ports of the scheduler and the controller manager, and a second one may run beside it. */
+  isDefaultPort?: boolean;
   /** In place of all that: what the component itself answers. */
   answer?(request: Request): Response;
   tls?: { cert: string; key: string };
@@ -30,6 +33,10 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
     return serveHttp(o, o.answer ?? (({ url }) => answer(new URL(url).pathname)), o.tls);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
+    if (code === "EADDRINUSE" && o.isDefaultPort) {
+      logger("kubun").warn(`Not serving health and metrics, because port ${o.port} is in use; set --${o.flag} to serve them on another`);
+      return { stop: async () => {} };
+    }
     const why = code === "EADDRINUSE" ? "address already in use" : message;
     throw new UsageError(`--${o.flag}: failed to listen on ${o.host}:${o.port}: ${why}`);
   }

@@ -1,6 +1,7 @@
 // `kubun scheduler`: kube-scheduler with upstream's flags.
 
 import { settingsOf } from "../api/options/settings.ts";
+import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -39,7 +40,7 @@ export default componentCommand({
   flags: {
     ...clientFlags,
     ...leaderFlags("kube-scheduler"),
-    ...secureFlags("kube-scheduler", 10259),
+    ...secureFlags("kube-scheduler", metricsPorts["kube-scheduler"]),
     config: configFlag(schedulerConfig.kind),
     plugin: pluginFlag,
     v: verbosity,
@@ -58,6 +59,7 @@ export default componentCommand({
       flag: "secure-port",
       host: o["bind-address"],
       port: o["secure-port"],
+      isDefaultPort: o["secure-port"] === metricsPorts["kube-scheduler"],
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
       metrics: () => scheduler.metrics.text(),

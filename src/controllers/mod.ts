@@ -79,8 +79,15 @@ export class ControllerManager implements Component {
       events: (component) => this.#recorder(component),
     };
     const rows = enabled(this.#options.controllers ?? ["*"]);
-    const { rootCaPem, tokenKeyPem, authorityOf, admitsNodes } = this.#options;
-    const settings: ManagerSettings = { ...withDefaults(managerOptions, this.#options), rootCaPem, tokenKeyPem, authorityOf, admitsNodes };
+    const { rootCaPem, tokenKeyPem, authorityOf, admitsNodes, components } = this.#options;
+    const settings: ManagerSettings = {
+      ...withDefaults(managerOptions, this.#options),
+      rootCaPem,
+      tokenKeyPem,
+      authorityOf,
+      admitsNodes,
+      components,
+    };
     const make = async (name: string) => {
       const row = table[name]!;
       const needs: Needs = new Set();

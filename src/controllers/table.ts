@@ -66,7 +66,8 @@ export const table: Record<string, Row> = {
   "endpointslice-controller": {
     account: "endpointslice-controller",
     aliases: ["endpointslice"],
-    make: async (ctx, s) => (await import("./endpointslice/controller.ts")).endpointSliceController(ctx, s.concurrentServiceEndpointSyncs),
+    make: async (ctx, s) =>
+      (await import("./endpointslice/controller.ts")).endpointSliceController(ctx, s.concurrentServiceEndpointSyncs, s.components),
   },
   "endpointslice-mirroring-controller": {
     account: "endpointslicemirroring-controller",
@@ -81,7 +82,7 @@ export const table: Record<string, Row> = {
   "endpoints-controller": {
     account: "endpoint-controller",
     aliases: ["endpoint"],
-    make: async (ctx, s) => (await import("./endpoints/controller.ts")).endpointsController(ctx, s.concurrentEndpointSyncs),
+    make: async (ctx, s) => (await import("./endpoints/controller.ts")).endpointsController(ctx, s.concurrentEndpointSyncs, s.components),
   },
   "horizontal-pod-autoscaler-controller": {
     account: "horizontal-pod-autoscaler",

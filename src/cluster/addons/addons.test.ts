@@ -38,7 +38,7 @@ test("a StorageClass that the user deleted does not come back, while the DNS ser
   for (const port of [5301, 5302]) {
     await start(api, port);
     expect(await classesOf(api)).toEqual([]);
-    expect(await api.get(slice)).toMatchObject({ ports: [{ port }, { port }] });
+    expect(await api.get(slice)).toMatchObject({ ports: [{ port }, { port }, { name: "metrics", port: 9153 }] });
   }
 });
 

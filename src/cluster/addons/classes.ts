@@ -2,13 +2,12 @@
 // created once: what a user changes or deletes afterwards stays that way.
 import type { ApiTransport } from "../../client/transport.ts";
 import { PROVISIONER } from "../../provisioner/settings.ts";
-import { type AddonObject, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
+import { type AddonObject, createIfMissing, dnsSliceTarget, find, kubeSystem } from "./objects.ts";
 
 type Kind = "StorageClass" | "RuntimeClass";
 
 const storageClasses = { group: "storage.k8s.io", version: "v1", resource: "storageclasses" };
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
-const kubeSystem = { group: "", version: "v1", resource: "namespaces", name: "kube-system" };
 
 /** An annotation of kube-system: "true" once the class was created, "false" once its add-on removed it. */
 const createdKey = (kind: Kind): string => `kubun.dev/${kind.toLowerCase()}-created`;

@@ -33,3 +33,22 @@ export async function createIfMissing(api: ApiTransport, { target, object }: Add
     if (!isAlreadyExists(e)) throw e;
   });
 }
+
+export const kubeSystem: NamedTarget = { group: "", version: "v1", resource: "namespaces", name: "kube-system" };
+
+/**
+ * Does `work` once in the life of `holder`, which gets an annotation afterwards. What a user
+ * changes or deletes later stays that way. `work` must be idempotent.
+ */
+export async function once(api: ApiTransport, holder: NamedTarget, annotation: string, work: () => Promise<unknown>): Promise<void> {
+  if ((await api.get(holder)).metadata.annotations?.[annotation] === "true") return;
+  await work();
+  await api.patch(holder, "merge", { metadata: { annotations: { [annotation]: "true" } } });
+}
+
+/** Reverses `once`, if that has run. */
+export async function undoOnce(api: ApiTransport, holder: NamedTarget, annotation: string, undo: () => Promise<unknown>): Promise<void> {
+  if ((await find(api, holder))?.metadata.annotations?.[annotation] !== "true") return;
+  await undo();
+  await api.patch(holder, "merge", { metadata: { annotations: { [annotation]: null } } });
+}

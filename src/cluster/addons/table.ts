@@ -1,18 +1,23 @@
 // The add-ons, by the names that `--disable` takes.
+
 import { join } from "node:path";
 import { list } from "../../api/options/option.ts";
 import type { Component } from "../../platform/component.ts";
+import { nodeName } from "../model/node-layout.ts";
 import { setting } from "../model/setting.ts";
 import { checkedList } from "../model/setting-values.ts";
 import { type ClusterSpec, isEnabled } from "../model/spec.ts";
 import type { Addon, NodeContext } from "./addon.ts";
 
 const classes = () => import("./classes.ts");
+const usual = () => import("./usual-objects.ts");
 
 export const addons: Readonly<Record<string, Addon>> = {
   dns: {
     withControlPlane: async (context) => context.nodeIp && (await import("./dns.ts")).startDns(context, context.nodeIp),
-    uninstall: async (api) => (await import("./dns.ts")).removeDns(api),
+    afterNodes: async ({ api, cluster, nodeIp, setup }) =>
+      nodeIp && setup("dns-objects", async () => (await usual()).createDnsObjects(api, cluster.clusterDomain)),
+    uninstall: async (api) => Promise.all([(await import("./dns.ts")).removeDns(api), (await usual()).removeCorefile(api)]),
   },
   provisioner: {
     withControlPlane: async ({ api, nodeIp, setup }) =>
@@ -27,6 +32,17 @@ export const addons: Readonly<Record<string, Addon>> = {
     withControlPlane: async ({ api, nodeIp, setup }) =>
       nodeIp && setup("runtime-class", async () => (await classes()).createOnce(api, "RuntimeClass")),
     uninstall: async (api) => (await classes()).removeClass(api, "RuntimeClass"),
+  },
+  // The control plane and each node's proxy open the ports.
+  "metrics-endpoints": {
+    withControlPlane: async ({ api, nodeIp, setup }) =>
+      nodeIp && setup("metrics-services", async () => (await usual()).createMetricsServices(api)),
+    uninstall: async (api) => (await usual()).removeMetricsServices(api),
+  },
+  "role-label": {
+    afterNodes: async ({ api, cluster, nodeIp, setup }) =>
+      nodeIp && setup("role-label", async () => (await usual()).labelControlPlane(api, nodeName(cluster, 0))),
+    uninstall: async (api) => (await usual()).unlabelControlPlane(api),
   },
   simulation: {
     // Earlier, simulated nodes would be allocated the pod CIDRs of the real ones.

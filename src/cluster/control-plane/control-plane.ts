@@ -6,7 +6,6 @@ import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { serveConsole } from "../../console/mod.ts";
-import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
 import { describeHosts } from "../model/bind-address.ts";
@@ -15,6 +14,7 @@ import { explainers } from "../model/explainers.ts";
 import { type ClusterSpec, isEnabled } from "../model/spec.ts";
 import { storageOptions } from "../model/store-choice.ts";
 import { LeaderElected } from "./leader-elected.ts";
+import { type Measured, Monitoring, monitoredComponents } from "./monitoring.ts";
 
 /** Where and how one instance of the control plane runs. */
 export interface Placement {
@@ -28,6 +28,8 @@ export interface Placement {
   /** This replica's unique identity in leader elections. Without it, the controllers and the scheduler run unconditionally. */
   candidate?: string;
   clock?: Clock;
+  /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
+  monitored?: boolean;
   /** Runs once the API server serves, before the controllers start. */
   serving?(api: ApiServer): Promise<void>;
 }
@@ -48,10 +50,16 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
   await place.serving?.(api);
   const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, "system:authenticated"] });
   const [controllers, scheduler] = await Promise.all([controllersOf(spec, pki, transport, place), schedulerOf(spec, transport, place)]);
-  const elected = Object.entries({ "kube-controller-manager": controllers, "kube-scheduler": scheduler }).map(
-    ([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }),
-  );
+  const monitoring = new Monitoring();
+  const elected = Object.entries({
+    "kube-controller-manager": monitoring.track(controllers),
+    "kube-scheduler": monitoring.track(scheduler),
+  }).map(([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }));
   await group.startTogether(elected);
+  for (const port of await monitoring.ports(spec, pki, place, elected, transport)) {
+    group.adopt(port);
+    await port.start();
+  }
   const standForElection = async (identity: string) => void (await Promise.all(elected.map((c) => c.standForElection(identity))));
   return { api, transport, standForElection };
 }
@@ -92,7 +100,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
 
 type Transports = RunningPlane["transport"];
 
-async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transports, { clock }: Placement): Promise<() => Component> {
+async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transports, place: Placement): Promise<() => Measured> {
   const { ControllerManager } = await import("../../controllers/mod.ts");
   return () =>
     new ControllerManager({
@@ -103,12 +111,13 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       admitsNodes: true,
       clusterCidr: rangesOf(spec, "podCidr").join(),
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
+      components: monitoredComponents(spec, place),
       featureGates: spec.featureGates,
-      clock,
+      clock: place.clock,
     });
 }
 
-async function schedulerOf(spec: ClusterSpec, transport: Transports, { clock }: Placement): Promise<() => Component> {
+async function schedulerOf(spec: ClusterSpec, transport: Transports, { clock }: Placement): Promise<() => Measured> {
   const { Scheduler } = await import("../../scheduler/mod.ts");
   return () => new Scheduler({ transport: transport("system:kube-scheduler"), featureGates: spec.featureGates, clock });
 }

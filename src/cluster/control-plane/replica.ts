@@ -99,7 +99,10 @@ async function rowsOf(name: string, components: readonly Component[], store: Sto
     ),
     delay(LOOK).then(() => "no response from a quorum of etcd"),
   ]);
-  const rows = componentRows(components, name);
+  const rows = componentRows(
+    components.filter((component) => !component.rows),
+    name,
+  );
   if (problem === undefined) return rows;
   const needy = ["etcd", "kube-apiserver"];
   return rows.map((row) => (row.healthy && needy.includes(row.name) ? { ...row, healthy: false, message: problem } : row));
@@ -135,6 +138,7 @@ export async function startPlane(
       dataDir: dir.path,
       listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
+      monitored: true,
       candidate: `${name}_${randomUUID()}`,
     });
     await Promise.race([grown, ended]);

@@ -92,6 +92,7 @@ export async function startControlPlane(
       dataDir: dir.path,
       listen: listen.map((host) => ({ host, port: options.port })),
       advertiseAddress: ips[0],
+      monitored: true,
       candidate: membership && electionIdentity(place.name, membership),
       serving: (api) => keepKubeconfigs(dir, options.kubeconfig, { server: api.address!, caPem: pki.ca.cert }, admin),
     }).catch((e: unknown) => {

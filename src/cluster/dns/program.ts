@@ -1,7 +1,11 @@
 // What the DNS process runs.
+import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { DnsServer } from "../../dns/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import { readText, writeAtomic } from "../../platform/files.ts";
+import { healthEndpoints } from "../../platform/health-endpoints.ts";
+import { logger } from "../../platform/log.ts";
+import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
 import { type ApiAccess, transportOf } from "../processes/api-access.ts";
 
 export interface DnsProgramSettings {
@@ -15,6 +19,8 @@ export interface DnsProgramSettings {
 
 class DnsOnKeptPort extends DnsServer {
   readonly #portFile: string;
+  readonly #ip: string;
+  #metrics: HttpServer | undefined;
 
   constructor({ api, ip, domain, portFile }: DnsProgramSettings) {
     super({
@@ -25,11 +31,27 @@ class DnsOnKeptPort extends DnsServer {
       corefile: { namespace: "kube-system", name: "coredns" },
     });
     this.#portFile = portFile;
+    this.#ip = ip;
   }
 
   override async start(): Promise<void> {
     await super.start();
     writeAtomic(this.#portFile, new URL(this.address).port, 0o600);
+    this.#serveMetrics();
+  }
+
+  override async stop(): Promise<void> {
+    await Promise.all([this.#metrics?.stop(), super.stop()]);
+  }
+
+  #serveMetrics(): void {
+    const answer = healthEndpoints({ notReady: () => this.notReady(), metrics: () => this.metrics.text() });
+    const [host, port] = [this.#ip, metricsPorts["kube-dns"]];
+    try {
+      this.#metrics = serveHttp({ host, port }, ({ url }) => answer(new URL(url).pathname));
+    } catch (error) {
+      logger(this.name).warn("Failed to listen for metrics", { address: `${host}:${port}`, err: error });
+    }
   }
 }
 

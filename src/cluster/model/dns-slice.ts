@@ -1,5 +1,7 @@
 // The endpoints of the Service kube-dns.
+
 import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 
 /** Where the DNS server listens. */
@@ -16,6 +18,7 @@ export const MANAGER = "kubun.dev";
 export const dnsPorts = (port: number) => [
   { name: "dns", protocol: "UDP" as const, port },
   { name: "dns-tcp", protocol: "TCP" as const, port },
+  { name: "metrics", protocol: "TCP" as const, port: metricsPorts["kube-dns"] },
 ];
 
 /** The EndpointSlice for the DNS server of one machine. */

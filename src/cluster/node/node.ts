@@ -2,6 +2,7 @@
 
 import { join } from "node:path";
 import { addressIn } from "../../api/rules/ip.ts";
+import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
 import { PortClaims } from "../../network/port-claims.ts";
@@ -18,6 +19,7 @@ import { podNetwork } from "../model/network-choice.ts";
 import { cniConfDirOf, policyTable, proxyTable } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, share } from "../model/owner.ts";
+import { isEnabled } from "../model/spec.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
@@ -136,6 +138,7 @@ async function startComponents(
     imageGCHighThresholdPercent: 100,
     connected: (pod, addresses) => felix.admit(pod, addresses),
   });
+  const metricsHosts = ["127.0.0.1", ...(isEnabled(cluster, "metrics-endpoints") ? [host.address] : [])];
   const proxy = new KubeProxy({
     transport: agent,
     nodeName,
@@ -149,7 +152,10 @@ async function startComponents(
     routed: claimsWithin(cluster.serviceCidr, host.id),
     setSysctl: host.setSysctl,
     // By upstream's ports.
-    status: { health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })), status: [{ host: "127.0.0.1", port: 10249 }] },
+    status: {
+      health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })),
+      status: metricsHosts.map((host) => ({ host, port: metricsPorts["kube-proxy"] })),
+    },
   });
   const startRuntime = async (): Promise<void> => {
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });

@@ -1,18 +1,20 @@
 // The shell of classic Endpoints.
 
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
+import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import { isNamespaceTerminating, isNotFound } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import { endpoints, keyOf, pods, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
+import { type Components, DNS_SERVICE, followComponents } from "../endpointslice/components.ts";
 import { TriggerTimes } from "../endpointslice/trigger-time.ts";
 import { wakeServices } from "../endpointslice/wake.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Pace } from "../framework/pace.ts";
 import { remove } from "../framework/write.ts";
-import { reconcileEndpoints } from "./core.ts";
+import { reconcileDnsEndpoints, reconcileEndpoints } from "./core.ts";
 
-export function endpointsController(ctx: ControllerContext, workers: number): Controller {
+export function endpointsController(ctx: ControllerContext, workers: number, monitored: readonly MonitoredComponent[] = []): Controller {
   const sink: EventSink = ctx.events("endpoint-controller");
   const allServices = ctx.informers.for(services);
   const allPods = ctx.informers.for(pods);
@@ -20,6 +22,7 @@ export function endpointsController(ctx: ControllerContext, workers: number): Co
 
   const times = new TriggerTimes();
   const pace = new Pace(ctx.clock);
+  const components: Components | undefined = followComponents(ctx, monitored, (key) => queue.add(key));
 
   const queue = new WorkQueue(
     "endpoint",
@@ -35,12 +38,17 @@ export function endpointsController(ctx: ControllerContext, workers: number): Co
           return;
         }
         const selector = service.spec?.selector;
+        if (components && key === DNS_SERVICE && !selector) {
+          const write = reconcileDnsEndpoints(service, components.dnsSlices(), present);
+          if (write) await execute(ctx.transport, sink, write);
+          return;
+        }
         if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0) return;
         const wait = pace.wait(key);
         if (wait !== undefined) return { requeueAfter: wait };
         const write = pace.look(key, () => {
           const matching = allPods.lister.list(splitKey(key).namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
-          return reconcileEndpoints(service, matching, present, times.next(service, matching));
+          return reconcileEndpoints(service, matching.concat(components?.podsOf(service) ?? []), present, times.next(service, matching));
         });
         if (write) await execute(ctx.transport, sink, write);
       } catch (error) {

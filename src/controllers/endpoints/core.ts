@@ -1,6 +1,8 @@
 // The classic Endpoints object of a Service (k8s.io/kubernetes/pkg/controller/endpoint).
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { endpoints } from "../../client/resources.ts";
 import {
@@ -60,6 +62,32 @@ export function reconcileEndpoints(
   return update(endpoints, { ...present, metadata: { ...metadata, labels: wanted, ...annotated(others) }, subsets });
 }
 
+/**
+ * The write that makes the Endpoints of kube-dns, a Service without a selector, equal to the slices of the DNS servers.
+ * Endpoints that somebody else wrote are left alone.
+ */
+export function reconcileDnsEndpoints(
+  { metadata: { name, namespace, labels: own } }: coreV1.Service,
+  slices: readonly discoveryV1.EndpointSlice[],
+  present: coreV1.Endpoints | undefined,
+): Write | undefined {
+  const subsets = sorted(
+    slices.flatMap(({ endpoints: all, ports }): coreV1.EndpointSubset[] => {
+      const addresses = (all ?? []).flatMap(({ addresses: [ip], conditions }) => (ip && conditions?.ready !== false ? [{ ip }] : []));
+      return addresses.length > 0
+        ? [{ addresses, ports: (ports ?? []).map(({ name, port, protocol }) => ({ name, port: port!, protocol })) }]
+        : [];
+    }),
+  );
+  const wanted = { ...own, [labels.skipMirror]: "true", [MANAGED_BY]: "kubun.dev" };
+  if (!present)
+    return subsets.length > 0
+      ? create(endpoints, { apiVersion: "v1", kind: "Endpoints", metadata: { name, namespace, labels: wanted }, subsets })
+      : undefined;
+  if (present.metadata.labels?.[MANAGED_BY] !== "kubun.dev" || deepEqual(sorted(present.subsets ?? []), subsets)) return undefined;
+  return update(endpoints, { ...present, subsets });
+}
+
 function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1.EndpointSubset[] {
   const unready = service.spec?.publishNotReadyAddresses === true;
   const type = addressTypes(service)[0]!;
@@ -87,7 +115,7 @@ function subsetsOf(service: coreV1.Service, pods: readonly coreV1.Pod[]): coreV1
       ip,
       ...(hostname ? { hostname } : {}),
       ...(pod.spec.nodeName ? { nodeName: pod.spec.nodeName } : {}),
-      targetRef: targetOf(pod),
+      ...targetOf(pod),
     };
     const where = unready || isReady(pod) ? "addresses" : "notReadyAddresses";
     subset[where] ??= [];

@@ -5,6 +5,7 @@ import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
+import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import { isNamespaceTerminating } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
@@ -13,6 +14,7 @@ import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { Pace } from "../framework/pace.ts";
 import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
+import { type Components, followComponents } from "./components.ts";
 import { HINTS_ENABLED, reconcileSlices } from "./core.ts";
 import { labels, SLICE_MANAGER } from "./endpoints.ts";
 import { followsTopology, zoneShares } from "./topology.ts";
@@ -21,8 +23,12 @@ import { wakeServices } from "./wake.ts";
 
 const SERVICE_INDEX = "service";
 
-export function endpointSliceController(ctx: ControllerContext, workers: number): Controller {
-  return new EndpointSliceController(ctx, workers);
+export function endpointSliceController(
+  ctx: ControllerContext,
+  workers: number,
+  components: readonly MonitoredComponent[] = [],
+): Controller {
+  return new EndpointSliceController(ctx, workers, components);
 }
 
 class EndpointSliceController implements Controller {
@@ -33,6 +39,7 @@ class EndpointSliceController implements Controller {
   readonly #pods: Informer<coreV1.Pod>;
   readonly #slices: Informer<discoveryV1.EndpointSlice>;
   readonly #nodes: Informer<coreV1.Node>;
+  readonly #components: Components | undefined;
   readonly #unseen: UnseenWrites;
   readonly #times = new TriggerTimes();
   readonly #pace: Pace;
@@ -41,7 +48,7 @@ class EndpointSliceController implements Controller {
   /** What the nodes say; undefined when they have changed since. */
   #shares: { of: ReadonlyMap<string, number> | undefined } | undefined;
 
-  constructor(ctx: ControllerContext, workers: number) {
+  constructor(ctx: ControllerContext, workers: number, components: readonly MonitoredComponent[]) {
     this.#ctx = ctx;
     this.#events = ctx.events("endpoint-slice-controller");
     this.#unseen = new UnseenWrites(ctx.clock);
@@ -54,6 +61,7 @@ class EndpointSliceController implements Controller {
     const enqueue = (s: coreV1.Service) => this.#queue.add(keyOf(s));
     this.#services.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
     wakeServices(this.#pods, this.#services, (key) => this.#queue.add(key));
+    this.#components = followComponents(ctx, components, (key) => this.#queue.add(key));
     const wake = (slice: discoveryV1.EndpointSlice) => {
       const key = serviceKey(slice);
       if (key) this.#queue.add(key);
@@ -126,7 +134,7 @@ class EndpointSliceController implements Controller {
       const matching = this.#pods.lister.list(service.metadata.namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
       return reconcileSlices({
         service,
-        pods: matching,
+        pods: matching.concat(this.#components?.podsOf(service) ?? []),
         slices,
         node: (name) => this.#nodes.lister.get(name),
         shares: followsTopology(service) ? this.#zoneShares() : undefined,

@@ -13,6 +13,7 @@ import {
   endpointPorts,
   isEligible,
   isHeadless,
+  isStandIn,
   labels,
   podAddresses,
   portsKey,
@@ -62,7 +63,7 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
     if (!isEligible(pod, true) || podAddresses(pod, type).length === 0) continue;
     const node = input.node(pod.spec.nodeName ?? "");
     // Nobody runs a pod on a node that is not there, and nobody will say that it ended.
-    if (!node && !service.spec?.publishNotReadyAddresses) continue;
+    if (!node && !isStandIn(pod) && !service.spec?.publishNotReadyAddresses) continue;
     const ports = endpointPorts(service, pod);
     const key = portsKey(ports);
     let group = groups.get(key);

@@ -77,8 +77,12 @@ export function hostnameOf(pod: coreV1.Pod, service: coreV1.Service): string | u
   return hostname && subdomain === service.metadata.name && pod.metadata.namespace === service.metadata.namespace ? hostname : undefined;
 }
 
-export function targetOf(pod: coreV1.Pod): coreV1.ObjectReference {
-  return { kind: "Pod", namespace: pod.metadata.namespace, name: pod.metadata.name, uid: pod.metadata.uid };
+/** Whether it stands in for a component that is not a pod (components.ts). */
+export const isStandIn = (pod: coreV1.Pod): boolean => pod.metadata.name === undefined;
+
+export function targetOf(pod: coreV1.Pod): { targetRef?: coreV1.ObjectReference } {
+  const { namespace, name, uid } = pod.metadata;
+  return isStandIn(pod) ? {} : { targetRef: { kind: "Pod", namespace, name, uid } };
 }
 
 export function sliceEndpoint(
@@ -97,7 +101,7 @@ export function sliceEndpoint(
     addresses: podAddresses(pod, type),
     conditions: { ready, serving, terminating },
     ...(hostname ? { hostname } : {}),
-    targetRef: targetOf(pod),
+    ...targetOf(pod),
     ...(nodeName ? { nodeName } : {}),
     ...(zone ? { zone } : {}),
   };

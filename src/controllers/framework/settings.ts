@@ -1,8 +1,10 @@
 // What kube-controller-manager can be told, by upstream's names and with its defaults.
+
 import { planeGates } from "../../api/features/option.ts";
 import { bool, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
+import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 
 /** Networks of addresses, with commas between them; an IPv4 and an IPv6 one at most. */
@@ -99,4 +101,6 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   readonly authorityOf?: (signer: string) => KeyPair | undefined;
   /** Whether the nodes of `kubun join` get their certificates; false. */
   readonly admitsNodes?: boolean;
+  /** Components that run as processes, for the endpoints of Services that select them as if they were pods. */
+  readonly components?: readonly MonitoredComponent[];
 }

@@ -143,7 +143,8 @@ function server(block: Block, context: CorefileContext, note: (at: Directive, wh
     else if (Object.hasOwn(always, d.name)) {
       if (d.name === "loadbalance" && d.args.length > 0 && d.args[0] !== "round_robin")
         throw failed(d, `${d.args[0]} is not supported, only round_robin is`);
-      if (always[d.name] && d.args.length + d.options.length > 0) note(d, always[d.name]!);
+      const isUsual = d.name === "prometheus" && d.args.join() === ":9153";
+      if (always[d.name] && !isUsual && d.args.length + d.options.length > 0) note(d, always[d.name]!);
     } else throw new ConfigError(d.line, `plugin ${JSON.stringify(d.name)} is not supported; supported plugins are ${plugins}`, d.file);
   }
   return draft;

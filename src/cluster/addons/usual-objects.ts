@@ -1,0 +1,85 @@
+// Objects that other distributions have and that software relies on. Each is written once.
+import { deepEqual } from "../../api/equal.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { configMaps, nodes, services } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { defaultCorefile } from "../../dns/corefile/default.ts";
+import { type AddonObject, createIfMissing, find, kubeSystem, once, undoOnce } from "./objects.ts";
+
+const NAMESPACE = "kube-system";
+const ROLE = "node-role.kubernetes.io/control-plane";
+const ROLE_LABELED = "kubun.dev/role-labeled";
+const DNS_CREATED = "kubun.dev/dns-objects-created";
+const SERVICES_CREATED = "kubun.dev/metrics-services-created";
+
+/** A kubelet may not give its own node a role. */
+export function labelControlPlane(api: ApiTransport, name: string): Promise<void> {
+  const node = { ...nodes, name };
+  return once(api, node, ROLE_LABELED, async () => {
+    if ((await api.get(node)).metadata.labels?.[ROLE] === undefined)
+      await api.patch(node, "merge", { metadata: { labels: { [ROLE]: "" } } });
+  });
+}
+
+export function unlabelControlPlane(api: ApiTransport): Promise<unknown> {
+  const unlabel = (node: AddonObject["target"]) =>
+    undoOnce(api, node, ROLE_LABELED, () => api.patch(node, "merge", { metadata: { labels: { [ROLE]: null } } }));
+  return api
+    .list(nodes, { labelSelector: ROLE })
+    .then(({ items }) => Promise.all(items.map(({ metadata }) => unlabel({ ...nodes, name: metadata.name! }))));
+}
+
+const corefileTarget = { ...configMaps, namespace: NAMESPACE, name: "coredns" };
+/** Distinguishes these objects from ones that a user created. */
+const ownLabels = { "app.kubernetes.io/managed-by": "kubun" };
+
+/** Earlier versions created the Service without it. A Service with a selector is the user's. */
+async function addDnsMetricsPort(api: ApiTransport): Promise<void> {
+  const target = { ...services, namespace: NAMESPACE, name: "kube-dns" };
+  const service = (await find(api, target)) as coreV1.Service | undefined;
+  const { selector, ports } = service?.spec ?? {};
+  const port = { name: "metrics", protocol: "TCP", port: metricsPorts["kube-dns"] };
+  if (selector || !ports || ports.some(({ name, port: number }) => name === port.name || number === port.port)) return;
+  await api.update(target, { ...service, spec: { ...service?.spec, ports: [...ports, port] } });
+}
+
+export function createDnsObjects(api: ApiTransport, domain: string): Promise<void> {
+  const metadata = { namespace: NAMESPACE, name: "coredns", labels: ownLabels };
+  const object = { apiVersion: "v1", kind: "ConfigMap", metadata, data: { Corefile: defaultCorefile(domain) } };
+  return once(api, kubeSystem, DNS_CREATED, () =>
+    Promise.all([createIfMissing(api, { target: corefileTarget, object }), addDnsMetricsPort(api)]),
+  );
+}
+
+/** Frees the ConfigMap's name for another DNS server, unless a user has edited it. */
+export function removeCorefile(api: ApiTransport): Promise<void> {
+  return undoOnce(api, kubeSystem, DNS_CREATED, async () => {
+    const { data = {}, metadata } = ((await find(api, corefileTarget)) ?? { metadata: {} }) as coreV1.ConfigMap;
+    const domain = /kubernetes (\S+)/.exec(data.Corefile ?? "")?.[1] ?? "";
+    if (deepEqual(metadata.labels, ownLabels) && deepEqual(data, { Corefile: defaultCorefile(domain) })) await api.delete(corefileTarget);
+  });
+}
+
+/** What kube-prometheus' ServiceMonitors select. Its manifests have no such Services. */
+const metricsServices = (["kube-controller-manager", "kube-scheduler"] as const).map(
+  (name): AddonObject => ({
+    target: { ...services, namespace: NAMESPACE, name },
+    object: {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { namespace: NAMESPACE, name, labels: { "app.kubernetes.io/name": name, ...ownLabels } },
+      spec: { clusterIP: "None", selector: { component: name }, ports: [{ name: "https-metrics", port: metricsPorts[name] }] },
+    },
+  }),
+);
+
+export const createMetricsServices = (api: ApiTransport): Promise<void> =>
+  once(api, kubeSystem, SERVICES_CREATED, () => Promise.all(metricsServices.map((service) => createIfMissing(api, service))));
+
+export function removeMetricsServices(api: ApiTransport): Promise<void> {
+  return undoOnce(api, kubeSystem, SERVICES_CREATED, async () => {
+    for (const { target, object } of metricsServices)
+      if (deepEqual((await find(api, target))?.metadata.labels, object.metadata.labels)) await api.delete(target);
+  });
+}

@@ -1,0 +1,102 @@
+// The HTTPS port of the scheduler or the controller manager in `up`. As upstream, the health
+// endpoints are open to everybody, and the API server decides who may read the others.
+import { DelegatedAuth, type User } from "../../client/delegated-auth.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { Component } from "../../platform/component.ts";
+import { healthEndpoints, healthPaths, type Monitored } from "../../platform/health-endpoints.ts";
+import { logger } from "../../platform/log.ts";
+import type { Exchange } from "../../rpc/model/exchange.ts";
+import type { Peer } from "../../rpc/model/peer.ts";
+import type { StreamListener } from "../../rpc/model/stream.ts";
+import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
+import type { PlanePki } from "../certificates/plane-pki.ts";
+
+export interface MetricsPortOptions {
+  name: string;
+  component: Monitored;
+  hosts: readonly string[];
+  port: number;
+  serving: NonNullable<PlanePki["serving"]>;
+  /** PEM of the CA of client certificates. */
+  clientCa: string;
+  /** May create TokenReviews and SubjectAccessReviews. */
+  transport: ApiTransport;
+}
+
+const anonymous: User = { name: "system:anonymous", groups: ["system:unauthenticated"] };
+
+const field = (fields: readonly string[], name: string): string | undefined => fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
+
+export class MetricsPort implements Component {
+  readonly name: string;
+  readonly listeners: Http2Listener[] = [];
+  readonly #options: MetricsPortOptions;
+  readonly #auth: DelegatedAuth;
+  readonly #endpoints: (path: string) => Response;
+
+  constructor(options: MetricsPortOptions) {
+    this.name = `${options.name}-metrics`;
+    this.#options = options;
+    this.#auth = new DelegatedAuth(options.transport);
+    this.#endpoints = healthEndpoints(options.component);
+  }
+
+  /** A cluster works without its metrics, so an address that is in use is only logged. */
+  async start(): Promise<void> {
+    const { name, hosts, port, serving, clientCa } = this.#options;
+    const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) => this.#request(exchange, fields, peer);
+    const tls = { ...serving.current, clientCa, admitUnverified: true };
+    for (const host of hosts) {
+      try {
+        this.listeners.push(await listen({ host, port }, { tls, request, request1: request }));
+      } catch (error) {
+        // Of several clusters on a machine, the first one has the port on loopback.
+        logger(name).info("Failed to listen for metrics", { address: `${host}:${port}`, err: error }, host === "127.0.0.1" ? 2 : 0);
+      }
+    }
+    serving.onRenewed(async (pair) => void (await Promise.all(this.listeners.map((listener) => listener.useCertificate(pair)))));
+  }
+
+  notReady(): undefined {
+    return undefined;
+  }
+
+  /** It is a part of its component, which has the row in `status`. */
+  async rows(): Promise<[]> {
+    return [];
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.listeners.splice(0).map((listener) => listener.close()));
+  }
+
+  #request(exchange: Exchange, fields: readonly string[], peer: Peer): StreamListener {
+    let isGone = false;
+    const send = async (response: Response) => {
+      const body = new Uint8Array(await response.arrayBuffer());
+      if (isGone) return;
+      const type = response.headers.get("content-type") ?? "text/plain; charset=utf-8";
+      const isHead = field(fields, ":method") === "HEAD";
+      exchange.sendHeaders([":status", String(response.status), "content-type", type, "content-length", String(body.length)], isHead);
+      if (!isHead) exchange.sendData(body, true);
+    };
+    void this.#answer(fields, peer)
+      .catch((error: Error) => new Response(`${error.message}\n`, { status: 500 }))
+      .then(send);
+    const failed = () => {
+      isGone = true;
+    };
+    return { headers() {}, data: (data) => exchange.consume(data.length), drain() {}, failed };
+  }
+
+  async #answer(fields: readonly string[], { certificate, certificateError }: Peer): Promise<Response> {
+    const path = field(fields, ":path")?.split("?")[0] ?? "/";
+    if (healthPaths.includes(path)) return this.#endpoints(path);
+    const authorization = field(fields, "authorization");
+    const hasCredentials = authorization !== undefined || certificateError !== undefined;
+    const user = (await this.#auth.authenticate(certificate, authorization)) ?? (hasCredentials ? undefined : anonymous);
+    if (!user) return new Response("Unauthorized\n", { status: 401 });
+    if (await this.#auth.allows(user, { nonResourceAttributes: { verb: "get", path } })) return this.#endpoints(path);
+    return new Response(`forbidden: User ${JSON.stringify(user.name)} cannot get path ${JSON.stringify(path)}\n`, { status: 403 });
+  }
+}

@@ -1,0 +1,72 @@
+// How the scheduler and the controller manager of `up` are scraped.
+import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { Component } from "../../platform/component.ts";
+import type { PlanePki } from "../certificates/plane-pki.ts";
+import { isWildcard } from "../model/bind-address.ts";
+import { type ClusterSpec, isEnabled } from "../model/spec.ts";
+
+export interface Measured extends Component {
+  readonly name: "kube-controller-manager" | "kube-scheduler";
+  readonly metrics: { text(): string };
+}
+
+interface Place {
+  /** False for the library, whose clusters must not take the machine's well-known ports. */
+  monitored?: boolean;
+  listen: readonly { host: string }[];
+  advertiseAddress?: string | undefined;
+}
+
+/** The address at which pods reach this control plane, if it listens there. */
+const podFacing = ({ monitored, listen, advertiseAddress }: Place): string | undefined =>
+  monitored && listen.some(({ host }) => isWildcard(host) || host === advertiseAddress) ? advertiseAddress : undefined;
+
+/** The components that pods can scrape. */
+export function monitoredComponents(spec: ClusterSpec, place: Place): MonitoredComponent[] {
+  if (podFacing(place) === undefined) return [];
+  const others = ["kube-controller-manager", "kube-scheduler", "kube-proxy"] as const;
+  return ["kube-dns", ...(isEnabled(spec, "metrics-endpoints") ? others : [])];
+}
+
+/** The instances of the two components. Under leader election, each term has a new one. */
+export class Monitoring {
+  readonly #current = new Map<Measured["name"], Measured>();
+
+  track(make: () => Measured): () => Component {
+    return () => {
+      const component = make();
+      this.#current.set(component.name, component);
+      return component;
+    };
+  }
+
+  /**
+   * The ports, not yet started.
+   * @param members have the health of each component, which for a standby is not that of its instance
+   */
+  async ports(
+    spec: ClusterSpec,
+    { serving, ca }: PlanePki,
+    place: Place,
+    members: readonly Component[],
+    transport: (user: string) => ApiTransport,
+  ): Promise<Component[]> {
+    if (!place.monitored || !serving || !isEnabled(spec, "metrics-endpoints")) return [];
+    const { MetricsPort } = await import("./metrics-port.ts");
+    const hosts = [...new Set(["127.0.0.1", podFacing(place) ?? "127.0.0.1"])];
+    return Array.from(this.#current.keys(), (name) => {
+      const member = members.find((m) => m.name === name)!;
+      const component = { notReady: () => member.notReady(), metrics: () => this.#current.get(name)!.metrics.text() };
+      return new MetricsPort({
+        name,
+        component,
+        hosts,
+        port: metricsPorts[name],
+        serving,
+        clientCa: ca.cert,
+        transport: transport(`system:${name}`),
+      });
+    });
+  }
+}

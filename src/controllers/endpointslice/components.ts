@@ -1,0 +1,103 @@
+// Components that are pods in other distributions and processes here. Monitoring stacks find them
+// with Services in kube-system that select those pods' labels, so such Services get endpoints.
+import { deepEqual } from "../../api/equal.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
+import { serviceOf } from "../../api/rules/endpoint-slices.ts";
+import { matchesLabels } from "../../api/rules/label-matcher.ts";
+import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { endpointSlices, keyOf, nodes, services } from "../../client/resources.ts";
+import type { ControllerContext } from "../framework/context.ts";
+import { findPort, labels } from "./endpoints.ts";
+
+const NAMESPACE = "kube-system";
+/** Marks a simulated node, which has no proxy. */
+const SIMULATED = "kwok.x-k8s.io/node";
+export const DNS_SERVICE = "kube-system/kube-dns";
+
+/** What tells where components run. */
+export interface Hosts {
+  /** The slice of the Service default/kubernetes. */
+  apiServers: discoveryV1.EndpointSlice | undefined;
+  dnsSlices: readonly discoveryV1.EndpointSlice[];
+  nodes: readonly coreV1.Node[];
+}
+
+const addressesOf = (slice: discoveryV1.EndpointSlice | undefined): string[] =>
+  (slice?.endpoints ?? []).flatMap(({ addresses, conditions }) => (conditions?.ready === false ? [] : addresses));
+
+function proxyAddress({ metadata, status }: coreV1.Node): string[] {
+  const address = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
+  return address === undefined || metadata.annotations?.[SIMULATED] !== undefined ? [] : [address];
+}
+
+/** The labels are those of kubeadm's pods. */
+const table: Record<MonitoredComponent, { labels: Record<string, string>; addresses(hosts: Hosts): string[] }> = {
+  "kube-controller-manager": {
+    labels: { component: "kube-controller-manager", tier: "control-plane" },
+    addresses: (hosts) => addressesOf(hosts.apiServers),
+  },
+  "kube-scheduler": { labels: { component: "kube-scheduler", tier: "control-plane" }, addresses: (hosts) => addressesOf(hosts.apiServers) },
+  "kube-proxy": { labels: { "k8s-app": "kube-proxy" }, addresses: (hosts) => hosts.nodes.flatMap(proxyAddress) },
+  "kube-dns": { labels: { "k8s-app": "kube-dns" }, addresses: (hosts) => hosts.dnsSlices.flatMap(addressesOf) },
+};
+
+/** It has no name and no UID, because there is no such object for an endpoint to refer to. */
+const standIn = (component: MonitoredComponent, podIP: string): coreV1.Pod => ({
+  metadata: { namespace: NAMESPACE },
+  spec: { containers: [{ name: component, ports: [{ name: "metrics", containerPort: metricsPorts[component] }] }] },
+  status: { phase: "Running", podIP, conditions: [{ type: "Ready", status: "True" }] },
+});
+
+/** A Service that has other ports too is for real pods, such as those of another DNS server, and gets only them. */
+function selects({ metadata, spec }: coreV1.Service, component: MonitoredComponent): boolean {
+  if (metadata.namespace !== NAMESPACE || !spec?.ports?.length || !matchesLabels(spec.selector, table[component].labels)) return false;
+  return spec.ports.every((port) => findPort(standIn(component, ""), port) === metricsPorts[component]);
+}
+
+/** Pods that stand in for the components that a Service selects. */
+export function componentPods(service: coreV1.Service, components: readonly MonitoredComponent[], hosts: () => Hosts): coreV1.Pod[] {
+  return components
+    .filter((component) => selects(service, component))
+    .flatMap((component) => table[component].addresses(hosts()).map((address) => standIn(component, address)));
+}
+
+export interface Components {
+  podsOf(service: coreV1.Service): coreV1.Pod[];
+  /** The slices that `kubun up` writes for its DNS servers. */
+  dnsSlices(): discoveryV1.EndpointSlice[];
+}
+
+const isDnsSlice = (slice: discoveryV1.EndpointSlice): boolean =>
+  serviceOf(slice) === DNS_SERVICE && slice.metadata.labels?.[labels.managedBy] === "kubun.dev";
+
+/** Calls `wake` with the Services of kube-system when a component comes or goes. Undefined if there are no components. */
+export function followComponents(
+  { informers }: ControllerContext,
+  components: readonly MonitoredComponent[],
+  wake: (service: string) => void,
+): Components | undefined {
+  if (components.length === 0) return undefined;
+  const [allServices, allSlices, allNodes] = [informers.for(services), informers.for(endpointSlices), informers.for(nodes)];
+  const wakeAll = () => {
+    for (const service of allServices.lister.list(NAMESPACE)) wake(keyOf(service));
+  };
+  const sliceChanged = (slice: discoveryV1.EndpointSlice) => {
+    if (isDnsSlice(slice) || keyOf(slice) === "default/kubernetes") wakeAll();
+  };
+  allSlices.on({ add: sliceChanged, update: (_, slice) => sliceChanged(slice), delete: sliceChanged });
+  allNodes.on({
+    add: wakeAll,
+    update: (before, after) => {
+      if (!deepEqual(proxyAddress(before), proxyAddress(after))) wakeAll();
+    },
+    delete: wakeAll,
+  });
+  const dnsSlices = () => allSlices.lister.list(NAMESPACE).filter(isDnsSlice);
+  const hosts = (): Hosts => ({
+    apiServers: allSlices.lister.get("default/kubernetes"),
+    dnsSlices: dnsSlices(),
+    nodes: allNodes.lister.list(),
+  });
+  return { podsOf: (service) => componentPods(service, components, hosts), dnsSlices };
+}

@@ -1,0 +1,25 @@
+/** The configuration of a server without a Corefile, laid out like kubeadm's so that scripts that patch that one apply. */
+export const defaultCorefile = (domain: string): string => `.:53 {
+    errors
+    health
+    ready
+    kubernetes ${domain} in-addr.arpa ip6.arpa {
+       pods insecure
+       fallthrough in-addr.arpa ip6.arpa
+       ttl 5
+    }
+    prometheus :9153
+    forward . /etc/resolv.conf {
+       policy sequential
+       max_concurrent 1000
+    }
+    cache 30 {
+       success 10000 30 0
+       denial 10000 30 0
+       serve_stale 24h verify 1800ms
+    }
+    loop
+    reload
+    loadbalance
+}
+`;
