@@ -1,9 +1,12 @@
 // The pages of docs/components: what people wrote, and between marks the flags and
 // metrics that the sources declare. Run without arguments, it brings these up to date.
+
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { shownDefault } from "../src/cmd/model/help.ts";
 import { commands } from "../src/cmd/table.ts";
+import { allFlags, fields } from "../src/cmd/up/fields.ts";
+import { specSchema } from "../src/cmd/up/schema.ts";
 
 const root = join(import.meta.dirname, "..");
 const folder = join(root, "docs/components");
@@ -50,10 +53,36 @@ function metricsOf(rooms: string): string {
   return ["| Metric | Description |", "| --- | --- |", ...rows].join("\n");
 }
 
+const SCHEMA = "docs/cluster-spec.schema.json";
+
+/** The schema of a ClusterSpec, and the table of its fields in docs/configuration.md. */
+function specPages(): Page[] {
+  const rows = fields
+    .toSorted((a, b) => a.field.localeCompare(b.field))
+    .map(({ field, flag, reset }) => `| \`${field}\` | ${allFlags[flag]!.hidden ? "" : `\`--${flag}\``} | ${reset ? "default" : "kept"} |`);
+  const table = ["<!-- fields -->", "| Field | Flag | If the file leaves it out |", "| --- | --- | --- |", ...rows, "<!-- end -->"].join(
+    "\n",
+  );
+  const page = (name: string, update: (before: string) => string): Page => {
+    const before = readFileSync(join(root, name), "utf8");
+    return { file: join(root, name), before, after: update(before) };
+  };
+  return [
+    page(SCHEMA, () => `${JSON.stringify(specSchema(), null, 2)}\n`),
+    page("docs/configuration.md", (before) => before.replace(/<!-- fields -->[\s\S]*?<!-- end -->/, table)),
+  ];
+}
+
+interface Page {
+  file: string;
+  before: string;
+  after: string;
+}
+
 /** Each page with its parts as the sources have them now. */
-export async function upToDate(): Promise<{ file: string; before: string; after: string }[]> {
+export async function upToDate(): Promise<Page[]> {
   const names = readdirSync(folder).filter((name) => name.endsWith(".md"));
-  return Promise.all(
+  const pages = await Promise.all(
     names.sort().map(async (name) => {
       const file = join(folder, name);
       const before = readFileSync(file, "utf8");
@@ -65,6 +94,7 @@ export async function upToDate(): Promise<{ file: string; before: string; after:
       return { file, before, after };
     }),
   );
+  return [...pages, ...specPages()];
 }
 
 if (import.meta.main) for (const { file, after } of await upToDate()) writeFileSync(file, after);

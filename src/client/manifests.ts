@@ -26,7 +26,7 @@ function dedented(text: string): string {
 }
 
 /** The objects of manifests, with those of Lists by themselves. Throws a TypeError for what is no object of Kubernetes. */
-async function objectsOf(manifests: Manifests): Promise<KubeObject[]> {
+export async function objectsOf(manifests: Manifests): Promise<KubeObject[]> {
   if (typeof manifests !== "string") return objectsIn(manifests);
   // Objects alone need no parser.
   const { parseDocuments } = await import("../api/config/documents.ts");

@@ -1,9 +1,11 @@
 // The steps of `up`, in order: machine, control plane, nodes and add-ons.
+
 import { startFetch } from "../platform/runtime/start-fetch.ts";
 import type { UpOptions } from "./model/up-options.ts";
 import { endLeftovers } from "./processes/process-group.ts";
 import type { ClusterStatus } from "./processes/status-socket.ts";
 import type { Progress } from "./progress/progress.ts";
+import { rewriteSecrets } from "./spec/encryption.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
 import { admitPeers, startPlane } from "./steps/control-plane.ts";
@@ -39,6 +41,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
   await prepareNodes(start, machine, plane, addons.setup);
   const [node] = await Promise.all([startFirstNode(start, machine, plane), startAddons("withControlPlane", addons)]);
   const workers = await startWorkerNodes(start, machine, plane);
+  await addons.setup("secrets-encryption", () => rewriteSecrets(addons.api, start.dir));
   await startAddons("afterNodes", addons);
   if (start.cluster.pid !== undefined) await endLeftovers(start.dir);
   recordStart(start, { server: plane.server, runtimeEndpoint: runtimeEndpointOf(start), hostCidr: machine.hosts?.cidr });

@@ -1,47 +1,23 @@
 // `kubun apiserver`: kube-apiserver with upstream's flags.
 
-import { readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { settingsOf } from "../api/options/settings.ts";
 import { storageMediaType } from "../api/options/storage-media-type.ts";
 import type { ApiServerOptions } from "../apiserver/mod.ts";
 import { apiServerOptions } from "../apiserver/model/settings.ts";
 import { checkEndpoints, storeThere } from "../client/external-etcd.ts";
+import { apiServerFlags, openAccessControl, readFlagFile } from "../cluster/components/apiserver/flags.ts";
+import { unusedApiserverFlags } from "../cluster/components/upstream/apiserver.ts";
 import { explainers } from "../cluster/model/explainers.ts";
 import { serveConsole } from "../console/mod.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
-import { readTextFile } from "../platform/text-file.ts";
-import { admissionFlags, openAdmission } from "./admission-flags.ts";
-import { auditFlags, auditOptions } from "./audit-flags.ts";
-import { authenticationFlags, openAuthentication } from "./authentication-flags.ts";
-import { authorizationFlags, openAuthorization } from "./authorization-flags.ts";
+import { requestHeaderFlags, requestHeadersOf } from "./apiserver/request-header-flags.ts";
+import { openOverrides, serversOverrides } from "./apiserver/servers-overrides.ts";
 import { followAuthorities, followCertificateFiles } from "./certificate-files.ts";
 import { componentCommand } from "./component-command.ts";
-import { encryptionFlags, openEncryption } from "./encryption-flags.ts";
 import { certDir, servingCertificate } from "./health-server.ts";
-import { bool, type Flag, integer, list, optionalText, text, UsageError, verbosity } from "./model/flags.ts";
-import { requestHeaderFlags, requestHeadersOf } from "./request-header-flags.ts";
+import { integer, list, optionalText, text, UsageError, verbosity } from "./model/flags.ts";
 import { runComponent, untilSignal } from "./run-component.ts";
-import { openOverrides, serversOverrides } from "./servers-overrides.ts";
-import { unusedApiserverFlags } from "./upstream/apiserver.ts";
-
-/** Containers may always be privileged here. */
-const allowPrivileged: Flag<boolean> = {
-  ...bool(true, "allow privileged containers; false is not supported"),
-  parse: (s) => {
-    if (bool(true, "").parse(s) !== true)
-      throw new Error("false is not supported; use a ValidatingAdmissionPolicy to forbid privileged containers");
-    return true;
-  },
-};
-
-const storageBackend: Flag<string> = {
-  ...text("NAME", "", 'storage backend; only "etcd3", the default, is supported'),
-  parse: (s) => {
-    if (s !== "" && s !== "etcd3") throw new Error("allowed values: etcd3. If not specified, it will default to 'etcd3'");
-    return s;
-  },
-};
 
 export default componentCommand({
   name: "apiserver",
@@ -59,7 +35,6 @@ export default componentCommand({
     "etcd-keyfile": optionalText("FILE", "client private key file for etcd"),
     "etcd-prefix": text("PREFIX", "/registry", "prefix of all keys in etcd"),
     "etcd-servers-overrides": serversOverrides,
-    "storage-backend": storageBackend,
     "storage-media-type": storageMediaType,
     "bind-address": text("IP", "0.0.0.0", "IP address to serve the API on"),
     "secure-port": integer("N", 6443, "HTTPS port of the API; 0 picks a free port", [0, 65_535]),
@@ -71,10 +46,7 @@ export default componentCommand({
     "tls-private-key-file": text("FILE", "", "private key file for the API server's --tls-cert-file"),
     "cert-dir": certDir("apiserver"),
     "client-ca-file": optionalText("FILE", "CA file to authenticate client certificates"),
-    "service-account-key-file": list("FILES", [], "PEM files with the public keys that verify service account tokens"),
     "service-account-signing-key-file": optionalText("FILE", "private key file to sign service account tokens (required)"),
-    "service-account-issuer": list("URLS", [], "accepted issuers of service account tokens; new tokens use the first (required)"),
-    "api-audiences": list("NAMES", [], "audiences, one of which a token must have (default: the service account issuer)"),
     "service-cluster-ip-range": text(
       "CIDRS",
       "10.0.0.0/24",
@@ -86,14 +58,7 @@ export default componentCommand({
     "proxy-client-cert-file": optionalText("FILE", "client certificate file for connections to aggregated API servers"),
     "proxy-client-key-file": optionalText("FILE", "private key file for --proxy-client-cert-file"),
     ...requestHeaderFlags,
-    "token-auth-file": optionalText("FILE", 'CSV file of static bearer tokens, one per line: token,user,uid,"group1,group2"'),
-    "anonymous-auth": bool(true, "serve requests without credentials as system:anonymous"),
-    ...admissionFlags,
-    ...auditFlags,
-    ...encryptionFlags,
-    ...authenticationFlags,
-    ...authorizationFlags,
-    "allow-privileged": allowPrivileged,
+    ...apiServerFlags.flags,
     v: verbosity,
   },
   settings: apiServerOptions,
@@ -110,7 +75,7 @@ export default componentCommand({
     pair("kubelet-client-certificate", o["kubelet-client-certificate"], "kubelet-client-key", o["kubelet-client-key"]);
     const file = (flag: keyof typeof o & string): string | undefined => {
       const path = o[flag] as string | undefined;
-      return path ? read(flag, path) : undefined;
+      return path ? readFlagFile(flag, path) : undefined;
     };
     if (o["requestheader-client-ca-file"] && !o["client-ca-file"])
       logger("kube-apiserver").warn(
@@ -118,16 +83,15 @@ export default componentCommand({
       );
     const signingKeyPem = file("service-account-signing-key-file")!;
     const bind = o["bind-address"];
-    const [{ ApiServer, checkNetworks, parseTokenFile, publicKeyOf }, { EtcdClient }, tls] = await Promise.all([
+    const [{ ApiServer, checkNetworks, publicKeyOf }, { EtcdClient }, tls] = await Promise.all([
       import("../apiserver/mod.ts"),
       import("../client/etcd-grpc.ts"),
       servingCertificate(o, bind, "apiserver"),
     ]);
     const wrong = checkNetworks(o["service-cluster-ip-range"]);
     if (wrong) throw new UsageError(`--service-cluster-ip-range: ${wrong}`);
-    const { "enable-admission-plugins": enabled, "disable-admission-plugins": disabled } = o;
-    const configuredAdmission = await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig);
     const keyFiles = o["service-account-key-file"];
+    const warn = (text: string) => logger("kube-apiserver").warn(text);
     const etcdTls = { ca: file("etcd-cafile"), cert: file("etcd-certfile"), key: file("etcd-keyfile") };
     const store = new EtcdClient({ endpoints: o["etcd-servers"], tls: etcdTls });
     const overrides = openOverrides(o["etcd-servers-overrides"], (endpoints) => new EtcdClient({ endpoints, tls: etcdTls }));
@@ -143,7 +107,9 @@ export default componentCommand({
       serviceAccount: {
         issuer,
         signingKeyPem,
-        publicKeysPem: keyFiles.length ? keyFiles.map((path) => read("service-account-key-file", path)) : [publicKeyOf(signingKeyPem)],
+        publicKeysPem: keyFiles.length
+          ? keyFiles.map((path) => readFlagFile("service-account-key-file", path))
+          : [publicKeyOf(signingKeyPem)],
         apiAudiences: [...o["api-audiences"]],
       },
       serviceCidr: o["service-cluster-ip-range"],
@@ -154,22 +120,9 @@ export default componentCommand({
       },
       proxyClient: { cert: file("proxy-client-cert-file"), key: file("proxy-client-key-file") },
       requestHeaders: requestHeadersOf(o, file("requestheader-client-ca-file")),
-      tokens: parse(
-        "token-auth-file",
-        o["token-auth-file"] ? readConfig("token-auth-file", o["token-auth-file"]) : undefined,
-        parseTokenFile,
-      ),
-      anonymous: o["anonymous-auth"],
-      enabledAdmission: enabled,
-      disabledAdmission: disabled,
-      configuredAdmission,
-      encryption: await openEncryption(o),
-      authentication: await openAuthentication(o, o["service-account-issuer"], read, given.has("anonymous-auth")),
-      authorization: await openAuthorization(o, settingsOf(apiServerOptions, o).authorizationModes, given),
-      bootstrapTokens: o["enable-bootstrap-token-auth"],
+      ...(await openAccessControl(o, settingsOf(apiServerOptions, o).authorizationModes, given, warn)),
       explainers,
       console: serveConsole,
-      audit: await auditOptions(o, (text) => logger("kube-apiserver").warn(text)),
     };
     const end = new AbortController();
     try {
@@ -193,26 +146,6 @@ export default componentCommand({
     }
   },
 });
-
-function read(flag: string, path: string, load: (path: string) => string = (file) => readFileSync(file, "utf8")): string {
-  try {
-    return load(path);
-  } catch (error) {
-    throw new UsageError(`invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`);
-  }
-}
-
-/** For files that people edit, as opposed to keys and certificates. */
-const readConfig = (flag: string, path: string): string => read(flag, path, readTextFile);
-
-function parse<T>(flag: string, content: string | undefined, reader: (content: string) => T): T | undefined {
-  if (content === undefined) return undefined;
-  try {
-    return reader(content);
-  } catch (error) {
-    throw new UsageError(`--${flag}: ${(error as Error).message}`);
-  }
-}
 
 function pair(a: string, first: string | undefined, b: string, second: string | undefined): void {
   if (!first !== !second) throw new UsageError(`--${a} and --${b} must be set together`);

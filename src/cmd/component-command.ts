@@ -2,12 +2,12 @@
 // flags of the original, and those that have nothing to do here say so.
 import type { GivenGates } from "../api/features/option.ts";
 import { flagsByField } from "../api/options/settings.ts";
+import { type ConfigKind, configDirFlag, configFlag, readConfig } from "../cluster/components/model/component-config.ts";
+import { gateWarnings } from "../cluster/components/model/gate-warnings.ts";
+import { checkUnused, type UnusedFlags, unusedFlags } from "../cluster/components/model/unused-flags.ts";
 import { logger } from "../platform/log.ts";
-import { gateWarnings } from "./gate-warnings.ts";
-import { type ConfigKind, configDirFlag, configFlag, readConfig } from "./model/component-config.ts";
 import { overlay } from "./model/flag-file.ts";
 import { type AnyCommand, type Command, command, type FlagTable, parseFlags, withSettings } from "./model/flags.ts";
-import { checkUnused, type UnusedFlags, unusedFlags } from "./model/unused-flags.ts";
 import { printKubernetesVersion, versionFlag } from "./version-flag.ts";
 
 export interface ComponentCommand<F extends FlagTable> extends Command<F> {

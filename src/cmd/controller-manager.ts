@@ -7,16 +7,17 @@ import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { AccountTransports } from "../client/service-account.ts";
+import { checkControllers, managerFlags } from "../cluster/components/controller-manager.ts";
+import { unusedManagerFlags } from "../cluster/components/upstream/controller-manager.ts";
 import { managerOptions } from "../controllers/framework/settings.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
 import { secureFlags, serveHealth, servingCertificate } from "./health-server.ts";
 import { leaderFlags, runAsLeader } from "./lead.ts";
-import { bool, list, optionalText, UsageError, verbosity } from "./model/flags.ts";
+import { bool, optionalText, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
 import { authorityOf, signingFlags } from "./signing-flags.ts";
-import { unusedManagerFlags } from "./upstream/controller-manager.ts";
 
 export default componentCommand({
   name: "controller-manager",
@@ -29,17 +30,12 @@ export default componentCommand({
   ],
   flags: {
     ...clientFlags,
-    controllers: list(
-      "NAMES",
-      ["*"],
-      "controllers to run: '*' for all that are on by default, 'name' to enable one, '-name' to disable one",
-    ),
+    ...managerFlags.flags,
     ...leaderFlags("kube-controller-manager"),
     "allocate-node-cidrs": bool(false, "allocate a pod CIDR from --cluster-cidr to each node"),
     "root-ca-file": optionalText("FILE", "CA file published in each namespace as kube-root-ca.crt (default: the CA of the kubeconfig)"),
     "service-account-private-key-file": optionalText("FILE", "private key file to sign the tokens in service account Secrets"),
     ...signingFlags,
-    "use-service-account-credentials": bool(false, "run each controller with its own service account in kube-system"),
     ...secureFlags("kube-controller-manager", metricsPorts["kube-controller-manager"]),
     v: verbosity,
   },
@@ -52,15 +48,9 @@ export default componentCommand({
     const tokenKeyFlag = "service-account-private-key-file";
     const tokenKeyPem = readPem(tokenKeyFlag, o[tokenKeyFlag], /-----BEGIN .*PRIVATE KEY-----/, "private key");
     if (o["allocate-node-cidrs"] && !settings.clusterCidr) throw new UsageError("--allocate-node-cidrs needs --cluster-cidr");
-    const { enabled, missing } = await import("../controllers/table.ts");
     const gates = new FeatureGates(settings.featureGates);
     const { controllers } = o;
-    for (const warning of missing(controllers, gates)) logger("kube-controller-manager").warn(warning);
-    try {
-      enabled(controllers);
-    } catch (error) {
-      throw new UsageError(`invalid value for flag --controllers: ${(error as Error).message}`);
-    }
+    await checkControllers(controllers, gates, (warning) => logger("kube-controller-manager").warn(warning));
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
     const transport = new HttpTransport(config, { userAgent: "kube-controller-manager/v1.35.0", omitsManagers: true });
     const accounts = new AccountTransports(config, transport);

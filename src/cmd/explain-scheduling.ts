@@ -5,14 +5,14 @@ import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { parseConfig } from "../cluster/components/model/component-config.ts";
+import { loadPlugins, pluginFlag } from "../cluster/components/scheduler-plugins.ts";
+import { schedulerConfig } from "../cluster/components/upstream/scheduler.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import type { Explanation } from "../scheduler/explain.ts";
-import { parseConfig } from "./model/component-config.ts";
 import { command, optionalText, text, UsageError } from "./model/flags.ts";
 import { clusterConfig, output } from "./model/shared-flags.ts";
 import { columns } from "./model/text-table.ts";
-import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";
-import { schedulerConfig } from "./upstream/scheduler.ts";
 
 /** A pod as the apiserver would take it from a file: of the pod there, or of a workload's template. */
 async function fromFile(api: ApiTransport, file: string, given: string | undefined): Promise<coreV1.Pod> {

@@ -3,6 +3,7 @@
 import { existsSync, lstatSync, mkdirSync, readlinkSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { nearest } from "../api/options/nearest.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { fetchStatus } from "../cluster/processes/status-socket.ts";
@@ -19,7 +20,6 @@ import { clusterFolder, flagsIn, settingsText } from "./install/settings-file.ts
 import { displayName, shortName } from "./model/component-names.ts";
 import { withConfigFlag } from "./model/flag-file.ts";
 import { bool, command, UsageError } from "./model/flags.ts";
-import { nearest } from "./model/nearest.ts";
 import type { Service } from "./model/row.ts";
 import { initFlag, rootFlag } from "./model/shared-flags.ts";
 import { needsRoot } from "./model/sudo.ts";
@@ -61,7 +61,8 @@ type Undo = (() => void) | undefined;
 /** Writes what the service is told. Throws a UsageError for flags that the command would not take. */
 async function writeSettings(root: string, { service: { name, load }, argv }: Asked): Promise<Undo> {
   const found = withConfigFlag(await load());
-  const flags = await flagsIn(found, argv);
+  const written = await flagsIn(found, argv);
+  const flags = (await found.forService?.(written)) ?? written;
   if (flags.has("detach")) throw new UsageError("--detach cannot be used for a service, which systemd or OpenRC supervises");
   const file = at(root, settingsOf(name));
   const before = existsSync(file) ? readTextFile(file) : undefined;
@@ -127,8 +128,8 @@ async function untilReady(init: Init, name: string): Promise<void> {
   for (;;) {
     const cluster = dir.read();
     const status = isRunning(cluster) ? await fetchStatus(cluster.runDir).catch(() => undefined) : undefined;
-    // A worker is not ready while its control plane is down, which its service can't change.
-    if (status?.ready || (status && cluster?.worker && !status.starting)) return;
+    // Not `ready`: a node may wait for its control plane or for a pod network, which its service can't change.
+    if (status && !status.starting) return;
     if (!init.runs(unit)) throw new Error(init.why(unit));
     await delay(100);
   }

@@ -1,8 +1,7 @@
 // `kubun join`: this machine as a worker node of a cluster on another.
+
 import { rmSync } from "node:fs";
-import { isIPv4 } from "node:net";
 import { join } from "node:path";
-import { nodeNameOf } from "../api/rules/node-name.ts";
 import { SERVERS_FILE } from "../cluster/control-plane/machines/server-list.ts";
 import { discover, parseServer } from "../cluster/join/discovery.ts";
 import { checkSameCluster, enroll, enrollAgain, type WorkerChoices } from "../cluster/join/enroll.ts";
@@ -11,39 +10,24 @@ import { enableRuntimeFs } from "../cluster/machine/runtime-fs.ts";
 import type { ClusterSettings } from "../cluster/model/cluster-settings.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { checkNetwork } from "../cluster/model/network-choice.ts";
+import { type NodeFlags, nodeFlags } from "../cluster/model/node-flags.ts";
 import { isRoot, sudoUser } from "../cluster/model/owner.ts";
+import { checkChanges as checkSettingChanges, givenSettings } from "../cluster/model/setting-changes.ts";
+import { hasNodeArguments } from "../cluster/model/spec.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { type JoinToken, parseToken } from "../cluster/tokens/text.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
 import { preflight } from "./doctor/preflight.ts";
-import { bool, choice, command, type Flag, type FlagValues, integer, optionalText, UsageError, verbosity } from "./model/flags.ts";
+import { bool, choice, command, type FlagValues, integer, optionalText, UsageError, verbosity } from "./model/flags.ts";
 import { answers, detach, type MainProcess, runAsDetachedChild, runInForeground } from "./model/main-process.ts";
 import { needsRoot } from "./model/sudo.ts";
-
-const checked = (flag: Flag<string | undefined>, isValid: (text: string) => boolean, expected: string): Flag<string | undefined> => ({
-  ...flag,
-  parse(text) {
-    if (!isValid(text)) throw new Error(`must be ${expected}`);
-    return text;
-  },
-});
 
 const flags = {
   token: optionalText("TOKEN", "the token from 'kubun token create' (default: $KUBUN_TOKEN); not needed to start the node again"),
   server: optionalText("URL", "URL of the API server, instead of the argument"),
   "data-dir": optionalText("DIR", "directory for the node's certificates, images and volumes (default: /var/lib/kubun/join)"),
-  "node-name": checked(
-    optionalText("NAME", "name of the Node (default: the machine's hostname)"),
-    (text) => nodeNameOf(text) === text,
-    "a DNS name in lower case, of at most 63 characters",
-  ),
-  "node-ip": checked(
-    optionalText("IP", "address at which other machines reach this one (default: that of the route to the API server)"),
-    isIPv4,
-    "an IPv4 address",
-  ),
   mtu: integer("BYTES", 0, "MTU between machines, before any tunnel overhead; 0 uses that of the node's interface", [0, 65_535]),
   runtime: choice(["embedded", "containerd"], "embedded", "container runtime that kubun starts"),
   detach: bool(false, "run the node in the background, and return when it is ready"),
@@ -54,11 +38,24 @@ const flags = {
 
 type Values = FlagValues<typeof flags>;
 
-/** Only those that the user set, so that the others stay as they are. */
-function choicesOf(values: Values, given: ReadonlySet<string>): WorkerChoices {
+/** Checks the arguments, and reads the configuration files that they name: a restart does not need those. */
+async function withArguments(flags: NodeFlags): Promise<NodeFlags> {
+  if (!hasNodeArguments(flags)) return flags;
+  const { configureNode, expandNodeArguments } = await import("../cluster/components/node.ts");
+  const warn = (warning: string) => void process.stderr.write(`${warning}\n`);
+  const expanded = await expandNodeArguments(flags, process.cwd(), warn);
+  await configureNode([expanded], undefined, warn);
   return {
-    ...(given.has("node-name") ? { nodeName: values["node-name"] } : {}),
-    ...(given.has("node-ip") ? { nodeIp: values["node-ip"] } : {}),
+    ...flags,
+    ...(flags.kubeletArgs && { kubeletArgs: expanded.kubeletArgs }),
+    ...(flags.proxyArgs && { proxyArgs: expanded.proxyArgs }),
+  };
+}
+
+/** Only those that the user set, so that the others stay as they are. */
+async function choicesOf(values: Values, given: ReadonlySet<string>): Promise<WorkerChoices> {
+  return {
+    ...(await withArguments(givenSettings(nodeFlags, values, given))),
     ...(given.has("mtu") ? { mtu: values.mtu } : {}),
     ...(given.has("runtime") ? { runtime: values.runtime } : {}),
   };
@@ -99,6 +96,9 @@ async function joinFirstTime(dir: DataDir, server: string, token: JoinToken, cho
 function checkChanges(dir: DataDir, stored: WorkerFile, choices: WorkerChoices): void {
   if ((choices.nodeName ?? stored.nodeName) !== stored.nodeName)
     throw new UsageError(`--node-name ${choices.nodeName}: ${dir.path} holds the node ${stored.nodeName}: run 'kubun leave' first`);
+  const { nodeLabels, nodeTaints, kubeletArgs, proxyArgs } = choices;
+  const rows = Object.entries({ nodeLabels, nodeTaints, kubeletArgs, proxyArgs }).filter(([, value]) => value);
+  checkSettingChanges(nodeFlags, Object.fromEntries(rows), stored, stored.pid !== undefined, dir.path);
   const current: WorkerChoices = { ...stored, nodeIp: stored.worker.address, mtu: stored.mtu ?? 0 };
   const changed = (Object.keys(choices) as (keyof WorkerChoices)[]).find(
     (key) => JSON.stringify(choices[key]) !== JSON.stringify(current[key]),
@@ -136,6 +136,8 @@ export default command({
     ["kubun join --detach", "Start the node again after 'kubun down' or a reboot"],
   ],
   flags,
+  settings: nodeFlags,
+  forService: async (texts) => (await import("./up/service.ts")).withAbsoluteArguments(texts),
   async run(values, [url = values.server], given) {
     setVerbosity(values.v);
     const dir = new DataDir(values["data-dir"] ?? join(stateDir(), "join"));
@@ -149,7 +151,7 @@ export default command({
     if (!isRoot()) throw needsRoot("a node needs root for containers and their networks");
     if (values.v === 0) setLogWriter(() => {});
     const stored = dir.read();
-    const choices = choicesOf(values, given);
+    const choices = await choicesOf(values, given);
     // Without the token, which would stay visible in the list of processes.
     const run = (main: MainProcess) =>
       values.detach ? detach(main, ["join", `--data-dir=${dir.path}`, `--v=${values.v}`]) : runInForeground(main, values.v);

@@ -6,11 +6,11 @@ import { settingsOf } from "../api/options/settings.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
+import { credentialProvidersOf, kubeletFlags } from "../cluster/components/kubelet.ts";
+import { kubeletConfig, unusedKubeletFlags } from "../cluster/components/upstream/kubelet.ts";
 import { delegateCgroupRoot } from "../cluster/machine/cgroup-root.ts";
 import { ClientCertificate, type ClientCertificateOptions } from "../kubelet/certificates/client-certificate.ts";
 import { ServingCertificate } from "../kubelet/certificates/serving-certificate.ts";
-import { readProviders } from "../kubelet/images/provider-config.ts";
-import { CredentialProviders } from "../kubelet/images/providers.ts";
 import type { RemoveAllOptions } from "../kubelet/mod.ts";
 import { kubeletOptions } from "../kubelet/settings.ts";
 import { shareNewFiles } from "../platform/files.ts";
@@ -21,7 +21,6 @@ import { certDir, serveHealth, servingCertificate } from "./health-server.ts";
 import { bool, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
-import { kubeletConfig, unusedKubeletFlags } from "./upstream/kubelet.ts";
 
 /** As upstream, no flag changes it. */
 const CONTAINER_LOGS_DIR = "/var/log/containers";
@@ -79,15 +78,8 @@ export default componentCommand({
     "rotate-certificates": bool(false, "request a new client certificate before the current one expires"),
     "rotate-server-certificates": bool(false, "request the serving certificate from the cluster, and renew it before it expires"),
     "hostname-override": text("NAME", "", "name of the Node (default: the machine's hostname)"),
-    "image-credential-provider-config": text(
-      "PATH",
-      "",
-      "CredentialProviderConfig file, or a directory of them, for plugins that supply registry credentials",
-    ),
-    "image-credential-provider-bin-dir": text("DIR", "", "directory of the image credential provider plugins"),
-    "pod-logs-dir": text("DIR", "/var/log/pods", "directory for container logs"),
+    ...kubeletFlags.flags,
     address: text("IP", "0.0.0.0", "IP address to serve the kubelet API on"),
-    port: integer("N", 10250, "HTTPS port of the kubelet API", [1, 65535]),
     "tls-cert-file": text("FILE", "", "serving certificate file for the kubelet API (default: a generated self-signed certificate)"),
     "tls-private-key-file": text("FILE", "", "private key file for the kubelet's --tls-cert-file"),
     "cert-dir": certDir("kubelet"),
@@ -116,8 +108,7 @@ export default componentCommand({
     delegateCgroupRoot();
     if (o["rotate-server-certificates"] && o["tls-cert-file"])
       logger("kubelet").warn("Ignoring --rotate-server-certificates because --tls-cert-file is set");
-    const providerConfig = o["image-credential-provider-config"];
-    const providers = providerConfig ? readProviders(providerConfig, o["image-credential-provider-bin-dir"]) : [];
+    const credentialProviders = credentialProvidersOf(o);
     shareNewFiles();
     const [{ Kubelet }, tls] = await Promise.all([
       import("../kubelet/mod.ts"),
@@ -139,7 +130,7 @@ export default componentCommand({
       ...settings,
       transport,
       nodeName,
-      credentialProviders: new CredentialProviders(providers),
+      credentialProviders,
       podLogsDir: o["pod-logs-dir"],
       containerLogsDir: CONTAINER_LOGS_DIR,
       serving: {

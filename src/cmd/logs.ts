@@ -2,13 +2,13 @@
 import { createReadStream, readdirSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
+import { nearest } from "../api/options/nearest.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { alsoCalled, components } from "./logs/components.ts";
 import { type LogRecord, last, merged, records } from "./logs/records.ts";
 import { appended } from "./logs/tail.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, duration, integer, UsageError } from "./model/flags.ts";
-import { nearest } from "./model/nearest.ts";
 
 /** Names by which a component's parts log; undefined for all. Throws a UsageError for one that is not there. */
 function partsOf(name: string | undefined): readonly string[] | undefined {

@@ -5,26 +5,17 @@ import { formatNetwork, parseNetwork } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
+import { hostAndPort, proxyFlags } from "../cluster/components/proxy.ts";
+import { proxyConfig, unusedProxyFlags } from "../cluster/components/upstream/proxy.ts";
 import { restoreMachineOf, setSysctlFor } from "../cluster/machine/machine.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { proxyOptions } from "../proxy/settings.ts";
 import { componentCommand } from "./component-command.ts";
 import { serveHealth } from "./health-server.ts";
-import { bool, choice, type Flag, list, text, UsageError, verbosity } from "./model/flags.ts";
+import { bool, list, text, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags, hostnameOverride } from "./model/shared-flags.ts";
 import { needsRoot } from "./model/sudo.ts";
 import { runComponent } from "./run-component.ts";
-import { proxyConfig, unusedProxyFlags } from "./upstream/proxy.ts";
-
-/** "IP:PORT", or "" for none. */
-const address = (fallback: string, help: string): Flag<string> => ({
-  ...text("IP:PORT", fallback, help),
-  parse: (s) => {
-    if (s !== "" && !(Number(/^.*:(\d+)$/.exec(s)?.[1]) <= 65535)) throw new Error('must be an address such as "127.0.0.1:10249"');
-    return s;
-  },
-});
-const split = (s: string) => ({ host: s.slice(0, Math.max(0, s.lastIndexOf(":"))), port: Number(s.slice(s.lastIndexOf(":") + 1)) });
 
 export default componentCommand({
   name: "proxy",
@@ -40,11 +31,8 @@ export default componentCommand({
       [],
       "pod CIDR, or one IPv4 and one IPv6 CIDR for dual-stack; traffic that enters or leaves it is masqueraded",
     ),
-    "proxy-mode": choice(["nftables"], "nftables", "proxy mode; only nftables is supported"),
     "nftables-table": text("NAME", "kube-proxy", "name of kube-proxy's nftables tables, one per IP family"),
-    "localhost-nodeports": bool(true, "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet"),
-    "metrics-bind-address": address("127.0.0.1:10249", "IP address and port of /metrics"),
-    "healthz-bind-address": address("0.0.0.0:10256", "IP address and port of /healthz and /livez"),
+    ...proxyFlags.flags,
     cleanup: bool(false, "remove kube-proxy's nftables tables and exit"),
     v: verbosity,
   },
@@ -77,7 +65,7 @@ export default componentCommand({
       ...(o["localhost-nodeports"] ? { setSysctl: (key, value) => setSysctlFor(o["nftables-table"], key, value) } : {}),
     });
     const notReady = () => proxy.notReady();
-    const at = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...split(o[flag]) });
+    const at = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...hostAndPort(o[flag]) });
     const served = [
       serveHealth({ ...at("metrics-bind-address"), notReady, answer: (request) => answerStatus(proxy, request) }),
       serveHealth({ ...at("healthz-bind-address"), notReady, answer: (request) => answerHealth(proxy, request) }),

@@ -4,31 +4,18 @@ import { settingsOf } from "../api/options/settings.ts";
 import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
+import { configFlag } from "../cluster/components/model/component-config.ts";
+import { schedulerFactory } from "../cluster/components/scheduler.ts";
+import { pluginFlag } from "../cluster/components/scheduler-plugins.ts";
+import { schedulerConfig, unusedSchedulerFlags } from "../cluster/components/upstream/scheduler.ts";
 import { setVerbosity } from "../platform/log.ts";
-import type { Scheduler, SchedulerOptions } from "../scheduler/mod.ts";
 import { schedulerOptions } from "../scheduler/settings.ts";
 import { componentCommand } from "./component-command.ts";
 import { secureFlags, serveHealth, servingCertificate } from "./health-server.ts";
 import { leaderFlags, runAsLeader } from "./lead.ts";
-import { configFlag, parseConfig } from "./model/component-config.ts";
-import { UsageError, verbosity } from "./model/flags.ts";
+import { verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
-import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";
-import { schedulerConfig, unusedSchedulerFlags } from "./upstream/scheduler.ts";
-
-/** A scheduler as its file and plugins want it. Throws a UsageError for a configuration that can't be followed. */
-async function configured(options: SchedulerOptions, file: string | undefined, modules: readonly string[]): Promise<Scheduler> {
-  const fields = file ? await parseConfig(file, schedulerConfig) : {};
-  const configuration = Object.fromEntries(Object.entries(fields).filter(([name]) => schedulerConfig.own!.includes(name)));
-  const plugins = await loadPlugins(modules);
-  const { Scheduler } = await import("../scheduler/mod.ts");
-  try {
-    return new Scheduler({ ...options, configuration, plugins });
-  } catch (error) {
-    throw new UsageError(`${file ? `--config ${file}` : "--plugin"}: ${(error as Error).message}`);
-  }
-}
 
 export default componentCommand({
   name: "scheduler",
@@ -54,7 +41,8 @@ export default componentCommand({
       userAgent: "kube-scheduler/v1.35.0",
       omitsManagers: true,
     });
-    const scheduler = await configured({ transport, ...settingsOf(schedulerOptions, o) }, o.config, o.plugin);
+    const create = await schedulerFactory(o.config, o.plugin);
+    const scheduler = create({ transport, ...settingsOf(schedulerOptions, o) });
     const health = serveHealth({
       flag: "secure-port",
       host: o["bind-address"],

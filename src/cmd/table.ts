@@ -38,6 +38,11 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./status.ts")).default,
       },
       {
+        name: "config",
+        summary: "Prints a cluster's effective configuration as a ClusterSpec",
+        load: async () => (await import("./config.ts")).default,
+      },
+      {
         name: "console",
         needsBun: true,
         summary: "Opens the web console in a browser, signed in",

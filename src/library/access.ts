@@ -17,12 +17,12 @@ export interface Access {
 /** Opens a port of 127.0.0.1, and writes a kubeconfig by which an administrator gets there. */
 export async function openAccess(plane: ControlPlane): Promise<Access> {
   const times = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + DAY) };
-  const ca = await issue({ commonName: "kubun-library", authority: true, ...times });
+  const { ca } = plane;
   const [serving, admin] = await Promise.all([
     issue({ commonName: "kube-apiserver", usages: ["serverAuth"], hosts: ["localhost", "127.0.0.1"], ...times }, ca),
     issue({ commonName: "kubernetes-admin", organizations: ["system:masters"], usages: ["clientAuth"], ...times }, ca),
   ]);
-  const { address: server } = await plane.serve({ ...serving, clientCa: ca.cert });
+  const { address: server } = await plane.serve(serving);
   const base64 = (text: string) => Buffer.from(text).toString("base64");
   const name = "kubun";
   const config = {

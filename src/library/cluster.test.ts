@@ -30,7 +30,9 @@ test("many clusters run side by side, start quickly, and know nothing of each ot
   const clusters = await Promise.all(Array.from({ length: 5 }, () => Cluster.start()));
   await Promise.all(clusters.map((c, i) => c.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: `c${i}` } })));
   const names = await Promise.all(
-    clusters.map(async (c) => (await c.in("v1/ConfigMap", "default").list()).items.map((o) => o.metadata.name)),
+    clusters.map(async (c) =>
+      (await c.in("v1/ConfigMap", "default").list({ fieldSelector: "metadata.name!=kube-root-ca.crt" })).items.map((o) => o.metadata.name),
+    ),
   );
   expect(names).toEqual(["c0", "c1", "c2", "c3", "c4"].map((name) => [name]));
   await Promise.all(clusters.map((c) => c.stop()));

@@ -9,8 +9,9 @@ import type { Access } from "./access.ts";
 import { TurnableClock } from "./clock.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { type Fault, Faults } from "./faults.ts";
+import { type SpecOptions, specOf } from "./spec.ts";
 
-export interface ClusterOptions {
+export interface ClusterOptions extends SpecOptions {
   /** How many nodes there are: simulated-0, simulated-1 and so on; 0. */
   nodes?: number;
   /** Their containers are only said to run. Nodes that run containers come from `kubun up`. */
@@ -74,13 +75,13 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
-  static async start({ nodes: count = 0, simulated, stages }: ClusterOptions = {}): Promise<Cluster> {
+  static async start({ nodes: count = 0, simulated, stages, ...described }: ClusterOptions = {}): Promise<Cluster> {
     if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
     if (count > 0 && !simulated)
       throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
     if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
     const clock = new TurnableClock();
-    const plane = await startControlPlane(clock);
+    const plane = await startControlPlane(specOf(described), clock);
     const nodes = count > 0 ? simulationOf(plane, clock, count, stages) : undefined;
     const cluster = new Cluster(plane, nodes, clock);
     try {

@@ -1,65 +1,51 @@
-// A control plane within this process, without files and other processes, and
-// without sockets until somebody asks for one.
-import { ApiServer, type ApiServerOptions } from "../apiserver/mod.ts";
+// The control plane of `kubun up` within this process: without files and other
+// processes, and without sockets until somebody asks for one.
 import type { Clock } from "../client/clock.ts";
-import type { ApiTransport } from "../client/transport.ts";
-import { explainers } from "../cluster/model/explainers.ts";
-import { serveConsole } from "../console/mod.ts";
+import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
+import { controlPlane, createApiServer, type Placement, type RunningPlane } from "../cluster/control-plane/control-plane.ts";
+import type { ClusterSpec } from "../cluster/model/spec.ts";
+// Imported here, so that they load with the library and not at each test's first start.
+import "../apiserver/mod.ts";
 import "../controllers/all.ts";
-import { ControllerManager } from "../controllers/mod.ts";
-import { newKeys, privatePem, publicPem } from "../platform/crypto/certificate.ts";
-import { Scheduler } from "../scheduler/mod.ts";
+import "../controllers/mod.ts";
+import "../scheduler/mod.ts";
+import { ComponentGroup } from "../platform/component-group.ts";
+import { issue, type KeyPair, newKeys, privatePem, publicPem } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 
-export interface ControlPlane {
-  /** The API as a user sees it. */
-  transport(name: string, ...groups: string[]): ApiTransport;
-  /** Another apiserver on the same store, which others can reach at `address`. It ends with the rest. */
-  serve(tls: ApiServerOptions["tls"]): Promise<{ address: string }>;
+const DAY = 86_400_000;
+
+export interface ControlPlane extends Pick<RunningPlane, "transport"> {
+  readonly ca: KeyPair;
+  /** Another API server on the same store, which others can reach at `address`. It stops with the rest. */
+  serve(certificate: KeyPair): Promise<{ address: string }>;
   stop(): Promise<void>;
 }
 
-export async function startControlPlane(clock: Clock): Promise<ControlPlane> {
-  const store = new MemoryStore();
+function newPki(): PlanePki {
   const keys = newKeys();
-  const signingKeyPem = privatePem(keys.privateKey);
-  const common = {
-    serviceAccount: { issuer: "https://kubernetes.default.svc", signingKeyPem, publicKeysPem: [publicPem(keys.publicKey)] },
-    serviceCidr: "10.96.0.0/16",
-    now: () => clock.now(),
-    explainers,
-    console: serveConsole,
-  };
-  const api = new ApiServer({ ...common, store: store.client(), listen: [], tls: { cert: "", key: "", clientCa: "" } });
-  const apis = [api];
-  const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, "system:authenticated"] });
-  const controllers = new ControllerManager({
-    transport: transport("system:kube-controller-manager"),
-    transportAs: (account) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts"),
-    tokenKeyPem: signingKeyPem,
-    clock,
-  });
-  const scheduler = new Scheduler({ transport: transport("system:kube-scheduler"), clock });
-  const stop = async () => {
-    await Promise.all([scheduler.stop(), controllers.stop()]);
-    await Promise.all(apis.map((server) => server.stop()));
-    store.stop();
-  };
-  try {
-    await api.start();
-    await Promise.all([controllers.start(), scheduler.start()]);
-  } catch (error) {
-    await stop();
-    throw error;
-  }
+  const validity = { notBefore: new Date(Date.now() - DAY), notAfter: new Date(Date.now() + 3650 * DAY) };
   return {
+    ca: issue({ commonName: "kubun-library", authority: true, ...validity }),
+    serviceAccountKeys: { privateKey: privatePem(keys.privateKey), publicKey: publicPem(keys.publicKey) },
+  };
+}
+
+export async function startControlPlane(spec: ClusterSpec, clock: Clock): Promise<ControlPlane> {
+  const store = new MemoryStore();
+  const pki = newPki();
+  const group = new ComponentGroup();
+  group.adopt({ name: "etcd", start: async () => {}, notReady: () => undefined, stop: async () => store.stop() });
+  const place: Placement = { group, listen: [], clock, issuer: "https://kubernetes.default.svc", usesAccounts: true };
+  const { transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), place));
+  return {
+    ca: pki.ca,
     transport,
-    stop,
-    async serve(tls) {
-      const other = new ApiServer({ ...common, store: store.client(), listen: [{ host: "127.0.0.1", port: 0 }], tls });
-      apis.push(other);
-      await other.start();
-      return { address: other.address! };
+    stop: () => group.stop(),
+    async serve(current) {
+      const serving = { current, onRenewed() {} };
+      const api = await createApiServer(spec, { ...pki, serving }, store.client(), { ...place, listen: [{ host: "127.0.0.1", port: 0 }] });
+      return { address: (await group.start(api)).address! };
     },
   };
 }

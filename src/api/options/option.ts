@@ -120,3 +120,7 @@ export const duration = (fallback: number, help: string): Option<number> => ({
     return parseDuration(s) / MS;
   },
 });
+
+/** Whether a flag's value is a boolean, or a map of them. */
+export const takesBooleans = (name: string, flag: Option<unknown>): boolean =>
+  flag.boolean === true || name === "feature-gates" || name === "runtime-config";

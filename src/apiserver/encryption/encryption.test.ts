@@ -102,6 +102,20 @@ test("secrets lie encrypted, are read with an old key, and written again with th
   expect((await s.call("GET", `${SECRETS}/new`)).body.data).toEqual({ a: "bmV3" });
 });
 
+test("with identity as the first provider, encrypted secrets are read and written again in plain text", async () => {
+  const store = new MemoryStore();
+  const f = file();
+  const providers = [{ aesgcm: keys("one") }, { identity: {} }];
+  f.write([{ resources: ["secrets"], providers }]);
+  await (await serve(store, f.path)).call("POST", SECRETS, { metadata: { name: "a" }, data: { a: "YQ==" } });
+  f.write([{ resources: ["secrets"], providers: providers.toReversed() }]);
+  const s = await serve(store, f.path);
+  const { body } = await s.call("GET", `${SECRETS}/a`);
+  expect(body.data).toEqual({ a: "YQ==" });
+  await s.call("PUT", `${SECRETS}/a`, body);
+  expect(await stored(store, "secrets/default/a")).toStartWith("{");
+});
+
 test("quotas are charged where all is encrypted, many at once", async () => {
   const f = file();
   f.write([{ resources: ["*.*"], providers: [{ aesgcm: keys("one") }] }]);

@@ -25,10 +25,7 @@ const identity: Sealing = {
   prefix: "",
   cipher: {
     seal: (_, plain) => plain,
-    open(_, value) {
-      if (isEncrypted(value)) throw new Error("identity transformer tried to read encrypted data");
-      return value;
-    },
+    open: (_, value) => value,
   },
 };
 
@@ -41,7 +38,8 @@ export class Sealings {
   }
 
   #of(value: Bytes): Sealing | undefined {
-    return this.#list.find(({ prefix }) => text(value, prefix.length) === prefix);
+    // Identity comes first while values are being decrypted, and must not take those of the providers after it.
+    return this.#list.find(({ prefix }) => (prefix ? text(value, prefix.length) === prefix : !isEncrypted(value)));
   }
 
   seal(key: Bytes, plain: Bytes): Bytes {

@@ -49,6 +49,10 @@ export const addons: Readonly<Record<string, Addon>> = {
     afterNodes: async (context) =>
       (context.options.simulatedNodes || context.cluster.simulatedNodes) && (await import("./simulation.ts")).startSimulation(context),
   },
+  manifests: {
+    afterNodes: async (context) =>
+      context.cluster.manifests && (await import("./manifests.ts")).startManifests(context, context.cluster.manifests),
+  },
   // These two are parts of the controller manager and of the API server, where `controlPlane` leaves them out.
   "load-balancers": {},
   console: {},

@@ -7,29 +7,32 @@ import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { serveConsole } from "../../console/mod.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
+import { logger } from "../../platform/log.ts";
 import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
+import type { Files } from "../components/plane.ts";
 import { describeHosts } from "../model/bind-address.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { explainers } from "../model/explainers.ts";
-import { type ClusterSpec, isEnabled } from "../model/spec.ts";
-import { storageOptions } from "../model/store-choice.ts";
+import { type ClusterSpec, isEnabled, storageOptions } from "../model/spec.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { type Measured, Monitoring, monitoredComponents } from "./monitoring.ts";
 
 /** Where and how one instance of the control plane runs. */
-export interface Placement {
+export interface Placement extends Files {
   /** Gets the components. The caller stops it, also after a failed start. */
   group: ComponentGroup;
   /** Empty for no sockets. */
   listen: ApiServerOptions["listen"];
   advertiseAddress?: string | undefined;
-  /** What relative paths in the spec start from. */
-  dataDir?: string;
   /** This replica's unique identity in leader elections. Without it, the controllers and the scheduler run unconditionally. */
   candidate?: string;
   clock?: Clock;
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
   monitored?: boolean;
+  /** The issuer of service account tokens, where it is not the name of the Service `kubernetes`. */
+  issuer?: string;
+  /** Whether each controller writes as its own service account, unless the spec says otherwise. */
+  usesAccounts?: boolean;
   /** Runs once the API server serves, before the controllers start. */
   serving?(api: ApiServer): Promise<void>;
 }
@@ -41,6 +44,11 @@ export interface RunningPlane {
   /** For a control plane that started alone: from then on, the controllers and the scheduler run only while they hold their leases. */
   standForElection(identity: string): Promise<void>;
 }
+
+/** Loaded only for a spec with arguments. */
+const configuration = () => import("../components/plane.ts");
+
+const warnAs = (component: string) => (warning: string) => logger(component).warn(warning);
 
 /** Resolves when the API server serves, and the controllers and the scheduler run or stand for election. */
 export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: StoreClient, place: Placement): Promise<RunningPlane> {
@@ -70,7 +78,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
   const { ApiServer, proxiedHeaders } = await import("../../apiserver/mod.ts");
   const { serving, kubeletClient, frontProxy, serviceAccountKeys: keys } = pki;
   const { listen, advertiseAddress, clock } = place;
-  const api = new ApiServer({
+  const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
     featureGates: spec.featureGates,
@@ -81,7 +89,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     proxyClient: frontProxy?.client.current,
     requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
     serviceAccount: {
-      issuer: `https://kubernetes.default.svc.${spec.clusterDomain}`,
+      issuer: place.issuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,
       signingKeyPem: keys.privateKey,
       publicKeysPem: [keys.publicKey],
     },
@@ -91,7 +99,10 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     explainers,
     console: isEnabled(spec, "console") ? serveConsole : undefined,
     now: clock && (() => clock.now()),
-  });
+  };
+  const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;
+  const own = hasArguments ? await (await configuration()).apiServerOptionsOf(spec, base, place, warnAs("kube-apiserver")) : {};
+  const api = new ApiServer({ ...base, ...own });
   serving?.onRenewed((pair) => api.useCertificate(pair));
   kubeletClient?.onRenewed((pair) => api.useClientCertificate("kubelet", pair));
   frontProxy?.client.onRenewed((pair) => api.useClientCertificate("proxy", pair));
@@ -102,6 +113,10 @@ type Transports = RunningPlane["transport"];
 
 async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transports, place: Placement): Promise<() => Measured> {
   const { ControllerManager } = await import("../../controllers/mod.ts");
+  const own = spec.controllerManagerArgs?.length
+    ? await (await configuration()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
+    : undefined;
+  const asAccount = (account: string) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
   return () =>
     new ControllerManager({
       transport: transport("system:kube-controller-manager"),
@@ -114,10 +129,15 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       components: monitoredComponents(spec, place),
       featureGates: spec.featureGates,
       clock: place.clock,
+      transportAs: (own?.usesAccounts ?? place.usesAccounts) ? asAccount : undefined,
+      ...own,
     });
 }
 
-async function schedulerOf(spec: ClusterSpec, transport: Transports, { clock }: Placement): Promise<() => Measured> {
+async function schedulerOf(spec: ClusterSpec, transport: Transports, place: Placement): Promise<() => Measured> {
   const { Scheduler } = await import("../../scheduler/mod.ts");
-  return () => new Scheduler({ transport: transport("system:kube-scheduler"), featureGates: spec.featureGates, clock });
+  const hasArguments = spec.schedulerArgs?.length || spec.schedulerConfig;
+  const create = hasArguments ? await (await configuration()).schedulerFactoryOf(spec, place, warnAs("kube-scheduler")) : undefined;
+  const options = { transport: transport("system:kube-scheduler"), featureGates: spec.featureGates, clock: place.clock };
+  return () => create?.(options) ?? new Scheduler(options);
 }

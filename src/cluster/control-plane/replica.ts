@@ -136,6 +136,7 @@ export async function startPlane(
     await controlPlane({ ...cluster, featureGates: plane.featureGates }, pki, client, {
       group,
       dataDir: dir.path,
+      logSuffix: `-${name}`,
       listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,
       monitored: true,

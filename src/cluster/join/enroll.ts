@@ -1,4 +1,5 @@
 // The part of `kubun join` that needs the token: it ends with a data directory from which the node starts.
+
 import { mkdirSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { overlaps, parseNetwork } from "../../api/rules/ip.ts";
@@ -11,6 +12,7 @@ import { uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import type { NodeFlags } from "../model/node-flags.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { orStored } from "../model/offline.ts";
 import { createNode } from "../node/registration.ts";
@@ -19,7 +21,7 @@ import { type Discovered, discover } from "./discovery.ts";
 import { chooseAddress, nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
 /** What the user chose for this machine. */
-export type WorkerChoices = Pick<ClusterFile, "nodeName" | "nodeIp" | "owner" | "runtime" | "runtimeEndpoint" | "mtu">;
+export type WorkerChoices = NodeFlags & Pick<ClusterFile, "owner" | "runtime" | "runtimeEndpoint" | "mtu">;
 
 /** Why this machine can't have the cluster's networks. A wider route, such as a VPN's to 10.0.0.0/8, does no harm. */
 export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims: readonly Claim[]): string | undefined {

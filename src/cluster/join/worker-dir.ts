@@ -1,4 +1,5 @@
 // The data directory of a worker machine. It has no CA key, no store and no kubeconfig.
+
 import { lookup } from "node:dns/promises";
 import { SERVERS_FILE, ServerList } from "../control-plane/machines/server-list.ts";
 import { nodeAddress } from "../machine/address.ts";
@@ -6,6 +7,7 @@ import { uplinkTo, uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile, Worker } from "../model/cluster-file.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { labelsAndTaints } from "../model/node-flags.ts";
 import { nodeHome, nodeName } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { ClusterConnection } from "./connection.ts";
@@ -21,10 +23,13 @@ export function withSettings(cluster: WorkerFile, settings: ClusterSettings): Wo
   return { ...cluster, podCidr, serviceCidr, ipv6, clusterDomain, network, worker: { ...cluster.worker, settings } };
 }
 
-export const nodeSettingsOf = ({ worker, runtime = "embedded", runtimeEndpoint = "" }: WorkerFile): NodeSettings => ({
+export const nodeSettingsOf = ({ worker, runtime = "embedded", runtimeEndpoint = "", ...own }: WorkerFile): NodeSettings => ({
   cluster: worker.settings,
   runtime,
   runtimeEndpoint,
+  ...labelsAndTaints(own),
+  kubeletArgs: own.kubeletArgs,
+  proxyArgs: own.proxyArgs,
 });
 
 /** The address of before while the machine has it, else that of the route to the API server, else that of the default route. */

@@ -1,4 +1,5 @@
 // The bridge of a machine's pods, which has an address of the node that stays.
+
 import { existsSync, readFileSync } from "node:fs";
 import { addressIn } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
@@ -18,7 +19,7 @@ async function withoutRules(ip: IpRoute, clusterId: string): Promise<string[]> {
   return rules!.rows.filter((r) => r.table === table).map(() => `rule del lookup ${table}`);
 }
 
-type Cluster = Pick<ClusterFile, "id" | "serviceCidr" | "ipv6">;
+type Cluster = Pick<ClusterFile, "id" | "serviceCidr" | "ipv6" | "network">;
 
 export interface BridgedNode {
   /** The node's own. The first node's is on the bridge, where it stays whatever network the machine is in. */
@@ -27,10 +28,15 @@ export interface BridgedNode {
   podCidrs: readonly string[];
 }
 
-const gatewayOf = (podCidr: string): string => `${addressIn(podCidr, 1)}/${podCidr.split("/")[1]}`;
+/** Without a prefix where the user's CNI plugin routes the pod CIDR to a link of its own. */
+const gatewayOf = (podCidr: string, network: Cluster["network"]): string =>
+  network?.name === "none" ? addressIn(podCidr, 1) : `${addressIn(podCidr, 1)}/${podCidr.split("/")[1]}`;
 
 /** Makes the bridge of the machine's pods. Services are reached through it where there is no default route. Idempotent. */
-export async function makeBridge({ id: clusterId, serviceCidr, ipv6 }: Cluster, { address, podCidrs }: BridgedNode): Promise<void> {
+export async function makeBridge(
+  { id: clusterId, serviceCidr, ipv6, network }: Cluster,
+  { address, podCidrs }: BridgedNode,
+): Promise<void> {
   const ip = new IpRoute();
   const bridge = bridgeName(clusterId);
   const table = tableOf(clusterId);
@@ -38,7 +44,7 @@ export async function makeBridge({ id: clusterId, serviceCidr, ipv6 }: Cluster, 
   const mac = ["02", "ff", ...clusterId.match(/../g)!].join(":");
   await ip.must("ip", [
     ...(existsSync(procFile(`net/ipv4/conf/${bridge}`)) ? [] : [`link add ${bridge} address ${mac} type bridge`]),
-    ...podCidrs.map((cidr) => `addr replace ${gatewayOf(cidr)} dev ${bridge}${cidr.includes(":") ? " nodad" : ""}`),
+    ...podCidrs.map((cidr) => `addr replace ${gatewayOf(cidr, network)} dev ${bridge}${cidr.includes(":") ? " nodad" : ""}`),
     `link set ${bridge} up`,
     `route replace ${serviceCidr} dev ${bridge} src ${address} table ${table}`,
     ...(await withoutRules(ip, clusterId)),

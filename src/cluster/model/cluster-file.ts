@@ -27,8 +27,6 @@ export interface ClusterConfig extends ClusterSpec {
   joinedControlPlane?: true;
   /** Set on a machine that joined the cluster as a worker. The spec then has only what `down` needs. */
   worker?: Worker;
-  /** From `join --node-ip`. */
-  nodeIp?: string;
   createdAt: string;
 }
 

@@ -3,7 +3,10 @@ import type { ClusterSpec } from "./spec.ts";
 
 /** The same on every node. The control plane publishes them in the cluster. */
 export interface ClusterSettings
-  extends Pick<ClusterSpec, "podCidr" | "serviceCidr" | "ipv6" | "clusterDomain" | "network" | "featureGates" | "disable"> {
+  extends Pick<
+    ClusterSpec,
+    "podCidr" | "serviceCidr" | "ipv6" | "clusterDomain" | "network" | "featureGates" | "disable" | "kubeletArgs" | "proxyArgs"
+  > {
   /** The ID of the data directory in which the cluster was created. */
   clusterId: string;
   /** The node of that machine, which forwards to the network namespaces in `hostCidr`. */

@@ -30,14 +30,17 @@ import { addToIndex, removeFromIndex, StateSubdir, SYSTEM_STATE_DIR } from "./st
 import { openStored } from "./store-choice.ts";
 
 /** Raised when what is stored can't be read by the version before. */
-const FORMAT = 1;
+const FORMAT = 2;
+
+/** Versions that read only format 1 would start without the encryption key, the audit log or the admission plugins. */
+const formatOf = ({ encryptionKey, apiServerArgs }: Partial<ClusterFile>): number => (encryptionKey || apiServerArgs?.length ? FORMAT : 1);
 
 /** Bytes of a data directory's path. The kernel takes 4095 of a whole one. */
 const MAX_PATH = 3072;
 
 /** What a cluster keeps in its data directory; all else there is the user's. */
 const OWN =
-  /^(cluster\.json|admin\.kubeconfig(\.lock)?|growing|runtime-fs(\.img)?|pki|etcd(\.recovering|\.before-recovery)?|membership\.json|servers\.json|log|node\d*|control-plane\d+)(\.\d+\.\d+\.tmp)?$/;
+  /^(cluster\.json|admin\.kubeconfig(\.lock)?|growing|spec-files|runtime-fs(\.img)?|pki|etcd(\.recovering|\.before-recovery)?|membership\.json|servers\.json|log|node\d*|control-plane\d+)(\.\d+\.\d+\.tmp)?$/;
 
 /** Begins the name of a directory in which `up` or `doctor` tests the file system for a moment. */
 export const PROBE_PREFIX = ".kubun-probe-";
@@ -181,14 +184,14 @@ export class DataDir {
       ...(controlPlanes && controlPlanes > 1 ? { controlPlanes } : {}),
       ...wanted.settings,
     };
-    const cluster: ClusterFile = { format: FORMAT, id, ...made, createdAt: new Date().toISOString(), runDir: runDirOf(id) };
+    const cluster: ClusterFile = { format: formatOf(made), id, ...made, createdAt: new Date().toISOString(), runDir: runDirOf(id) };
     this.write(cluster);
     return cluster;
   }
 
   write(cluster: ClusterFile): void {
     const file = this.file("cluster.json");
-    const text = `${JSON.stringify({ ...cluster, path: this.path }, null, 2)}\n`;
+    const text = `${JSON.stringify({ ...cluster, format: formatOf(cluster), path: this.path }, null, 2)}\n`;
     const prepare = (fd: number) => {
       // A user's own cluster stays the user's after `sudo kubun down`.
       const before = statSync(file, { throwIfNoEntry: false });

@@ -4,10 +4,11 @@
 import { choice } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
+import type { NetworkChoice } from "./spec.ts";
 
 const backends = ["vxlan", "host-gw", "udp"] as const;
 
-export type NetworkChoice = { name: "bridge" } | { name: "calico" } | { name: "flannel"; backend: (typeof backends)[number] };
+export type { NetworkChoice };
 
 /** Of clusters whose file does not name one. */
 const bridge: NetworkChoice = { name: "bridge" };
@@ -15,9 +16,9 @@ const bridge: NetworkChoice = { name: "bridge" };
 /** Of `up`; k3s has the second one, too. */
 export const networkFlags = {
   network: choice(
-    ["bridge", "flannel", "calico"],
+    ["bridge", "flannel", "calico", "none"],
     "bridge",
-    "pod network: static routes between the nodes' bridges, Flannel, or Calico with BGP",
+    "pod network: static routes between the nodes' bridges, Flannel, Calico with BGP, or none to install a CNI plugin yourself",
   ),
   "flannel-backend": choice(backends, "vxlan", "backend that Flannel uses for traffic between nodes, with --network flannel"),
 };
@@ -57,13 +58,14 @@ const flagsOf = (network: NetworkChoice) =>
 /** The network of a cluster; flannel's code is loaded where it has that. */
 export async function podNetwork({ network = bridge }: { network?: NetworkChoice }): Promise<PodNetwork> {
   if (network.name === "bridge") return (await import("../../network/bridge.ts")).bridge;
-  if (network.name === "calico") return (await import("../../calico/pod-network.ts")).calicoNetwork;
+  if (network.name === "none") return (await import("../../network/none.ts")).none;
+  if (network.name !== "flannel") return (await import("../../calico/pod-network.ts")).calicoNetwork;
   return (await import("../../flannel/pod-network.ts")).flannelNetwork(network.backend);
 }
 
 /** Throws a UsageError where this machine's kernel can't do what the network needs, or the runtime connects pods another way. */
 export async function checkNetwork(network: NetworkChoice, endpoint: string): Promise<void> {
-  if (endpoint !== "" && network.name !== "bridge")
+  if (endpoint !== "" && network.name !== "bridge" && network.name !== "none")
     throw new UsageError(`${flagsOf(network)}: ${endpoint} connects pods as its own CNI configuration says: leave one of them out`);
   const lacking = await (await podNetwork({ network })).lacking();
   if (lacking) throw new UsageError(`${flagsOf(network)}: ${lacking}, or choose another`);

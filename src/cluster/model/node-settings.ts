@@ -4,7 +4,8 @@ import type { ClusterFile, RunState } from "./cluster-file.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import { nodeName } from "./node-layout.ts";
 
-export interface NodeSettings {
+/** Its own arguments take precedence over those of the cluster. Neither name a configuration file: see `expandNodeArguments`. */
+export interface NodeSettings extends Pick<ClusterFile, "kubeletArgs" | "proxyArgs"> {
   cluster: ClusterSettings;
   runtime: RunState["runtime"];
   /** The CRI socket of an external runtime. */
@@ -16,7 +17,7 @@ export interface NodeSettings {
 
 /** @param hostCidr the network of its hosts in network namespaces, if it has any now */
 export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefined, nodes: number): ClusterSettings {
-  const { id, podCidr, serviceCidr, ipv6, clusterDomain, network, featureGates, disable } = cluster;
+  const { id, podCidr, serviceCidr, ipv6, clusterDomain, network, featureGates, disable, kubeletArgs, proxyArgs } = cluster;
   return {
     clusterId: id,
     firstNode: nodeName(cluster, 0),
@@ -27,6 +28,8 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     network,
     featureGates,
     disable,
+    kubeletArgs,
+    proxyArgs,
     hostCidr,
     hasNamespaces: nodes > 1 || (cluster.controlPlanes ?? 1) > 1,
   };

@@ -12,11 +12,13 @@ export interface Setting<T> extends Option<T> {
   readonly change: "never" | "restart" | "explicit";
   /** JSON Schema of the field, where the type of the default does not imply it. */
   readonly schema?: Readonly<Record<string, unknown>>;
+  /** The value as a ClusterSpec file has it, where that differs from the stored one. */
+  write?(value: T): unknown;
   /** The value is a path, which is stored relative to the data directory if it is inside, and otherwise absolute. */
   readonly isPath?: true;
 }
 
-/** @param option its values are stored as JSON, and written to a ClusterSpec file as they are */
+/** @param option its values are stored as JSON */
 export const setting = <T>(field: string, change: Setting<T>["change"], option: Option<T> & Partial<Setting<T>>): Setting<T> => ({
   ...option,
   field,

@@ -2,14 +2,14 @@
 // library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
 
 import type { GivenGates } from "../../api/features/option.ts";
-import { list } from "../../api/options/option.ts";
+import { bool, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
 import { bindAddress } from "./bind-address.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
-import type { NetworkChoice } from "./network-choice.ts";
+import { nodeFlags } from "./node-flags.ts";
 import { setting } from "./setting.ts";
-import { checkedList, hostName } from "./setting-values.ts";
+import { argumentsOf, checkedList, configurationOf, hostName } from "./setting-values.ts";
 
 /** One row for each setting. The flag is the dashed key, unless the row names one. */
 export const specSettings = {
@@ -18,10 +18,32 @@ export const specSettings = {
     ...checkedList(list("NAME", [], "additional DNS name or IP address in the API server's certificate; may be repeated"), hostName),
     flag: "tls-san",
   }),
+  secretsEncryption: setting(
+    "apiServer.secretsEncryption",
+    "explicit",
+    bool(false, "encrypt Secrets in etcd with a key in DATA-DIR/pki; existing Secrets are rewritten"),
+  ),
+  apiServerArgs: setting("apiServer.args", "restart", argumentsOf("apiserver", "the API server", "audit-log-path=audit.log")),
+  controllerManagerArgs: setting(
+    "controllerManager.args",
+    "restart",
+    argumentsOf("controller-manager", "the controller manager", "node-monitor-grace-period=20s"),
+  ),
+  schedulerArgs: setting("scheduler.args", "restart", argumentsOf("scheduler", "the scheduler", "config=scheduler.yaml")),
+  schedulerConfig: setting("scheduler.config", "restart", configurationOf("KubeSchedulerConfiguration")),
+  ...nodeFlags,
+  kubeletConfig: setting("kubelet.config", "restart", configurationOf("KubeletConfiguration")),
+  proxyConfig: setting("proxy.config", "restart", configurationOf("KubeProxyConfiguration")),
+  manifests: setting("addons.manifests", "restart", {
+    ...optionalText("DIR", "directory of YAML and JSON manifests that are applied at the start and whenever they change"),
+    isPath: true,
+  }),
 };
 
 /** An absent setting has its default, which `withDefaults(specSettings, spec)` fills in. */
 export type SpecSettings = Partial<Settings<typeof specSettings>>;
+
+export type NetworkChoice = { name: "bridge" | "calico" | "none" } | { name: "flannel"; backend: "vxlan" | "host-gw" | "udp" };
 
 /** An etcd that somebody else runs. Files are absolute paths. */
 export interface EtcdSettings {
@@ -53,6 +75,8 @@ export interface ClusterSpec extends SpecSettings {
   storageMediaType?: StorageMediaType;
   /** Features that are on or off against their default. */
   featureGates?: GivenGates;
+  /** The name of the key in ENCRYPTION_FILE, from the first start with `secretsEncryption` on. */
+  encryptionKey?: string;
   /** Names of add-ons that do not run. */
   disable?: readonly string[];
 }
@@ -60,3 +84,23 @@ export interface ClusterSpec extends SpecSettings {
 /** Whether the add-on runs in this cluster. */
 export const isEnabled = ({ disable = [], loadBalancers }: Pick<ClusterSpec, "disable" | "loadBalancers">, addon: string): boolean =>
   !disable.includes(addon) && !(addon === "load-balancers" && loadBalancers === false);
+
+/** The EncryptionConfiguration of `secretsEncryption`, in the data directory. */
+export const ENCRYPTION_FILE = "pki/encryption.json";
+
+/** How an apiserver of the cluster uses its store. */
+export function storageOptions({ etcd, storageMediaType }: Pick<ClusterSpec, "etcd" | "storageMediaType">): {
+  storePrefix?: string;
+  storageMediaType: StorageMediaType;
+} {
+  const form = storageMediaType ?? (etcd ? "application/vnd.kubernetes.protobuf" : "application/json");
+  return { storageMediaType: form, ...(etcd ? { storePrefix: etcd.prefix } : {}) };
+}
+
+/** The flag tables of the components are loaded only where these are true. */
+export const hasNodeArguments = (spec: SpecSettings): boolean =>
+  Boolean(spec.kubeletArgs?.length || spec.proxyArgs?.length || spec.kubeletConfig || spec.proxyConfig);
+
+export const hasArguments = (spec: SpecSettings): boolean =>
+  hasNodeArguments(spec) ||
+  Boolean(spec.apiServerArgs?.length || spec.controllerManagerArgs?.length || spec.schedulerArgs?.length || spec.schedulerConfig);

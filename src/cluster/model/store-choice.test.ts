@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DataDir } from "./data-dir.ts";
-import { storageOptions } from "./store-choice.ts";
+import { storageOptions } from "./spec.ts";
 
 const wanted = { podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/12", clusterDomain: "cluster.local", controlPlanes: 1 };
 const etcd = { servers: ["http://127.0.0.1:2379"], prefix: "/registry" };

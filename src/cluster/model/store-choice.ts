@@ -8,7 +8,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { ClusterFile } from "./cluster-file.ts";
-import type { ClusterSpec, EtcdSettings } from "./spec.ts";
+import type { EtcdSettings } from "./spec.ts";
 
 /** Without it an etcd gets upstream's own form, since upstream's apiserver may use the same etcd one day. */
 const mediaType: Option<StorageMediaType | undefined> = {
@@ -70,15 +70,6 @@ export function etcdTls(etcd: EtcdSettings): TlsClientOptions {
     }
   };
   return { ca: read("etcd-cafile", etcd.caFile), cert: read("etcd-certfile", etcd.certFile), key: read("etcd-keyfile", etcd.keyFile) };
-}
-
-/** How an apiserver of the cluster uses its store. */
-export function storageOptions({ etcd, storageMediaType }: Pick<ClusterSpec, "etcd" | "storageMediaType">): {
-  storePrefix?: string;
-  storageMediaType: StorageMediaType;
-} {
-  const form = storageMediaType ?? (etcd ? "application/vnd.kubernetes.protobuf" : "application/json");
-  return { storageMediaType: form, ...(etcd ? { storePrefix: etcd.prefix } : {}) };
 }
 
 /**

@@ -10,7 +10,7 @@ import { procFile, setSysctl } from "../machine/sysctls.ts";
 import { type MachineUplink, uplinkTo, uplinkWith } from "../machine/uplink.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { firstNodeIp, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
+import { firstNodeAddress, firstPodCidrs, type NodeHome, nodeHome } from "../model/node-layout.ts";
 
 /** What a host is prepared for. */
 export interface HostedNode {
@@ -53,7 +53,7 @@ export const hostBase = (dir: DataDir, cluster: ClusterFile, index: number) => (
 export function firstHost(dir: DataDir, cluster: ClusterFile, hostNetworks: readonly string[]): Host {
   return {
     ...hostBase(dir, cluster, 0),
-    address: firstNodeIp(cluster.podCidr),
+    address: firstNodeAddress(cluster),
     uplink: { link: uplinkOf(cluster.id, 0) },
     uplinkTo: (address) => (cluster.nodeIp ? uplinkWith(cluster.nodeIp) : uplinkTo(address)),
     podCidrs: firstPodCidrs(cluster),

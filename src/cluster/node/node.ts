@@ -10,7 +10,9 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { shareNewFiles } from "../../platform/files.ts";
 import { makePrivateDirectory } from "../../platform/linux/private-directory.ts";
+import { logger } from "../../platform/log.ts";
 import { realPath } from "../../platform/real-path.ts";
+import type { ProxyOptions } from "../../proxy/mod.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { claimsWithin } from "../machine/claims.ts";
 import { forwarding, forwardingV6 } from "../machine/sysctls.ts";
@@ -19,7 +21,7 @@ import { podNetwork } from "../model/network-choice.ts";
 import { cniConfDirOf, policyTable, proxyTable } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, share } from "../model/owner.ts";
-import { isEnabled } from "../model/spec.ts";
+import { hasNodeArguments, isEnabled } from "../model/spec.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
@@ -90,7 +92,10 @@ async function startComponents(
     : network.programs;
   const cniConfDir = cniConfDirOf(host);
   const connectPods = () => writeCniConfig(cniConfDir, [...network.plugins(), ...(ports ? [ports.hostPortPlugin] : [])]);
-  if (!network.daemon) connectPods();
+  // Without a pod network of ours, the user's plugin writes the CNI configuration and enforces policies.
+  const isOurs = cluster.network?.name !== "none";
+  if (isOurs && !network.daemon) connectPods();
+  const own = await argumentsOf(settings);
   const [{ Kubelet }, { Proxy: KubeProxy }, { Felix }, addons, runtime] = await Promise.all([
     import("../../kubelet/mod.ts"),
     import("../../proxy/mod.ts"),
@@ -116,15 +121,14 @@ async function startComponents(
     transport: credentials.kubelet,
     nodeName,
     // The pods' bridge has one of IPv6 from the start; what other networks make comes later, or has none.
-    nodeIP: podCidrV6 && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
+    nodeIP: podCidrV6 && isOurs && !network.daemon ? `${host.address},${addressIn(podCidrV6, 1)}` : host.address,
     podCIDR: podCidrs.join(),
-    nodeLabels: { ...settings.labels },
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
     ...kubeletPaths(host, runtime.netnsDir),
     serving: {
       host: host.address,
-      port: 10250,
+      port: own?.kubelet.port ?? 10250,
       tls: { ...serving.current, clientCa: ca },
       fallbackToFreePort: true,
       listening: (_, listener) => serving.onRenewed((pair) => listener.useCertificate(pair)),
@@ -136,10 +140,12 @@ async function startComponents(
     // The disk is the user's, who may keep it as full as they like: no pod and no image of theirs goes for that.
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
-    connected: (pod, addresses) => felix.admit(pod, addresses),
+    connected: isOurs ? (pod, addresses) => felix.admit(pod, addresses) : undefined,
+    ...own?.kubelet.options,
+    nodeLabels: { ...own?.kubelet.options.nodeLabels, ...settings.labels },
   });
   const metricsHosts = ["127.0.0.1", ...(isEnabled(cluster, "metrics-endpoints") ? [host.address] : [])];
-  const proxy = new KubeProxy({
+  const proxyOptions: ProxyOptions = {
     transport: agent,
     nodeName,
     tableName: proxyTable(host.id),
@@ -156,7 +162,8 @@ async function startComponents(
       health: [host.address, "127.0.0.1"].map((host) => ({ host, port: 10256 })),
       status: metricsHosts.map((host) => ({ host, port: metricsPorts["kube-proxy"] })),
     },
-  });
+  };
+  const proxy = new KubeProxy(own?.proxy(proxyOptions) ?? proxyOptions);
   const startRuntime = async (): Promise<void> => {
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
@@ -166,9 +173,17 @@ async function startComponents(
   };
   await Promise.all([
     startRuntime().then(() => group.start(kubelet)),
-    ...[...keepers, proxy, felix, ...addons].map((component) => group.start(component)),
+    ...[...keepers, proxy, ...(isOurs ? [felix] : []), ...addons].map((component) => group.start(component)),
     // It waits for the node that the kubelet registers.
     network.daemon && group.start(network.daemon).then(connectPods),
   ]);
   return runtime.endpoint;
+}
+
+/** What --kubelet-arg and --proxy-arg say, of the cluster and of this machine. */
+async function argumentsOf(settings: NodeSettings) {
+  const layers = [settings.cluster, settings];
+  if (!layers.some(hasNodeArguments)) return undefined;
+  const { configureNode } = await import("../components/node.ts");
+  return configureNode(layers, settings.cluster.featureGates, (warning) => logger("kubelet").warn(warning));
 }

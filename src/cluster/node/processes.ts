@@ -8,7 +8,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { firstNodeIp, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
+import { firstNodeAddress, firstPodCidrs, nodeHome, nodeName } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { MAIN_LOG } from "../processes/launch.ts";
 import { endGroup, ProcessGroup } from "../processes/process-group.ts";
@@ -108,7 +108,7 @@ export class NodeProcesses implements Component {
   #file(index: number): NodeProcessFile {
     const { settings, server } = this.#options;
     const { hostCidr } = settings.cluster;
-    if (index === 0) return { ip: firstNodeIp(this.#cluster.podCidr), server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
+    if (index === 0) return { ip: firstNodeAddress(this.#cluster), server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
     const { address, gateway } = hostNetwork(hostCidr!);
     return { ip: address(index), server: `https://${gateway}:${new URL(server).port}`, settings, token: this.#tokens.get(index) };
   }

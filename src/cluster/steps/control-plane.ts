@@ -11,7 +11,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   // Replicas are hosts that have to reach each other.
   if (several) await firewall;
   // The first is the one that pods are given, and stays.
-  const ips = [nodeIp, boundAddress(cluster), nodeAddress(), hosts?.gateway].filter((ip) => ip !== undefined);
+  const ips = [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
   const listen = listenHosts(cluster, runtime !== "none", links);
   const address = boundAddress(cluster) ?? nodeAddress() ?? "127.0.0.1";

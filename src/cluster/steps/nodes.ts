@@ -1,8 +1,10 @@
 // Starts the nodes of this machine.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
-import { nodeHome, nodeName } from "../model/node-layout.ts";
+import { labelsAndTaints } from "../model/node-flags.ts";
+import { firstNodeAddress, nodeHome, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { NodeProcesses } from "../node/processes.ts";
@@ -13,11 +15,12 @@ import type { Setup } from "./setup-step.ts";
 import type { Start } from "./start.ts";
 
 /** Writes what the API must have, and deletes what it must not have, before nodes start. */
-export async function prepareNodes({ options, cluster }: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
+export async function prepareNodes(start: Start, machine: Machine, plane: ControlPlane, setup: Setup): Promise<void> {
+  const { cluster } = start;
   const { network, removed, firewall } = machine;
   const api = plane.transport("system:kubun", "system:masters");
   if (removed.length > 0) await setup("node-removal", async () => (await import("../node/removal.ts")).forgetNodes(api, cluster, removed));
-  const settings = clusterSettings(cluster, machine.hosts?.cidr, options.nodes);
+  const settings = nodeSettingsOf(start, machine).cluster;
   await Promise.all([firewall, setup("node-settings", () => publishSettings(api, settings, plane.pki.stored("apiserver").cert))]);
   await setup("network-objects", async () =>
     network?.install?.(api, {
@@ -28,8 +31,9 @@ export async function prepareNodes({ options, cluster }: Start, machine: Machine
   );
 }
 
-const nodeSettingsOf = ({ options, cluster, runtime }: Start, { hosts }: Machine): NodeSettings => ({
-  cluster: clusterSettings(cluster, hosts?.cidr, options.nodes),
+const nodeSettingsOf = ({ options, cluster, runtime, nodeArguments }: Start, { hosts }: Machine): NodeSettings => ({
+  cluster: clusterSettings({ ...cluster, ...nodeArguments }, hosts?.cidr, options.nodes),
+  ...labelsAndTaints(cluster),
   runtime,
   runtimeEndpoint: options.containerRuntimeEndpoint,
 });
@@ -52,10 +56,10 @@ export async function startFirstNode(start: Start, machine: Machine, plane: Cont
   const { cluster, renewal, progress } = start;
   if (machine.nodeIp === undefined) return undefined;
   const name = nodeName(cluster, 0);
-  for (const spec of Object.values(certificateSpecs(name, machine.nodeIp))) renewal.issue(plane.pki, spec);
+  for (const spec of Object.values(certificateSpecs(name, firstNodeAddress(cluster)))) renewal.issue(plane.pki, spec);
   const node = nodeProcesses(start, machine, plane, [0]);
   await progress.interruptible(node.start(progress));
-  await progress.run(`node ${name}`, () => nodeReady(plane, name));
+  await progress.run(`node ${name}`, () => nodeReady(start, plane, name));
   return node;
 }
 
@@ -75,12 +79,12 @@ export async function startWorkerNodes(start: Start, machine: Machine, plane: Co
   start.shown.push(workers);
   await progress.run("worker nodes", () => workers.start());
   const names = indexes.map((index) => nodeName(cluster, index));
-  await Promise.all(names.map((name) => progress.run(`node ${name}`, () => nodeReady(plane, name))));
+  await Promise.all(names.map((name) => progress.run(`node ${name}`, () => nodeReady(start, plane, name))));
   return workers;
 }
 
-/** Resolves when the apiserver says that the node is Ready. */
-async function nodeReady(plane: ControlPlane, name: string): Promise<void> {
+/** Resolves when the apiserver says that the node is Ready, or only that it exists if it has no pod network yet. */
+async function nodeReady({ cluster }: Start, plane: ControlPlane, name: string): Promise<void> {
   const target = { group: "", version: "v1", resource: "nodes" };
   const end = new AbortController();
   const api = plane.transport("system:kubun", "system:masters");
@@ -89,7 +93,7 @@ async function nodeReady(plane: ControlPlane, name: string): Promise<void> {
     { fieldSelector: `metadata.name=${name}`, sendInitialEvents: true, allowWatchBookmarks: true, resourceVersionMatch: "NotOlderThan" },
     end.signal,
   )) {
-    if (event.type !== "BOOKMARK" && isReady(event.object)) break;
+    if (event.type !== "BOOKMARK" && (cluster.network?.name === "none" || isReady(event.object))) break;
   }
   end.abort();
 }

@@ -1,7 +1,9 @@
 // What the steps of one start share, and what is recorded before the first and after the last.
+
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { Renewal } from "../certificates/renewal.ts";
+import type { NodeArguments } from "../components/node.ts";
 import { noteKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { withMtu } from "../machine/mtu.ts";
 import { tellNeighbours } from "../machine/neighbours.ts";
@@ -13,12 +15,15 @@ import type { UpOptions } from "../model/up-options.ts";
 import { type GroupCommand, MAIN_LOG, preload } from "../processes/launch.ts";
 import { processesOf } from "../processes/process-group.ts";
 import type { Progress } from "../progress/progress.ts";
+import { nodeArgumentsOf, prepareSpec } from "./spec.ts";
 
 export interface Start {
   options: UpOptions;
   dir: DataDir;
   cluster: ClusterFile;
   runtime: RunState["runtime"];
+  /** As nodes get them: see `expandNodeArguments`. */
+  nodeArguments: NodeArguments;
   progress: Progress;
   renewal: Renewal;
   /** Everything that has to be stopped. */
@@ -32,7 +37,8 @@ const thisProcess = () => ({ pid: process.pid, startTime: processStartTime(proce
 export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, progress: Progress): Promise<Start> {
   const dir = new DataDir(wanted.dataDir);
   const before = dir.read()?.controlPlanes ?? 1;
-  const cluster = await withMtu(dir, noteKubeconfig(dir.open(wanted, given), wanted.kubeconfig), wanted, given);
+  const opened = await prepareSpec(noteKubeconfig(dir.open(wanted, given), wanted.kubeconfig), dir);
+  const cluster = await withMtu(dir, opened, wanted, given);
   const nodes = given.has("nodes") ? wanted.nodes : (cluster.nodes ?? wanted.nodes);
   const options = { ...wanted, nodes, controlPlanes: cluster.controlPlanes ?? 1 };
   if (options.controlPlanes > before && !cluster.etcd) {
@@ -46,7 +52,18 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
   dir.write({ ...cluster, ...thisProcess() });
   const runtime = options.controlPlaneOnly ? "none" : chooseRuntime(options);
   if (runtime !== "none") preloadProcesses(dir, cluster, options.verbosity);
-  return { options, dir, cluster, runtime, progress, renewal: new Renewal(), group: new ComponentGroup(progress), shown: [] };
+  const nodeArguments = await nodeArgumentsOf(cluster, dir);
+  return {
+    options,
+    dir,
+    cluster,
+    runtime,
+    nodeArguments,
+    progress,
+    renewal: new Renewal(),
+    group: new ComponentGroup(progress),
+    shown: [],
+  };
 }
 
 /** Not those that a crash has left running, which are likely to be adopted. */

@@ -1,22 +1,20 @@
 // `--config FILE`, which every command takes: a line a flag, such as "nodes: 3".
+
+import { nearest } from "../../api/options/nearest.ts";
+import { takesBooleans } from "../../api/options/option.ts";
 import { dashed } from "../../api/options/settings.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type AnyCommand, type Flag, type FlagTable, optionalText, type Parsed, UsageError } from "./flags.ts";
-import { nearest } from "./nearest.ts";
 
 const configFlag = optionalText("FILE", 'YAML file with one flag per line, such as "v: 2"; command-line flags take precedence');
 
 /** The command with --config, where it has none of its own. */
 export const withConfigFlag = (c: AnyCommand): AnyCommand => (c.flags.config ? c : { ...c, flags: { ...c.flags, config: configFlag } });
 
-/** Whether a flag's value is a boolean, or a map of them. */
-export const takesBooleans = (name: string, flag: Flag<unknown>): boolean =>
-  flag.boolean === true || name === "feature-gates" || name === "runtime-config";
-
 /** YAML 1.1 has more words for booleans than the command line. */
 const spellBoolean = (text: string): string => text.replace(/(?<=^|=)(y|yes|on)$/i, "true").replace(/(?<=^|=)(n|no|off)$/i, "false");
 
-interface Said {
+export interface Said {
   readonly values: Record<string, unknown>;
   readonly given: ReadonlySet<string>;
 }
@@ -49,7 +47,7 @@ export async function withFile(c: AnyCommand, parsed: Parsed): Promise<Parsed> {
   }
   const isOwn = c.flags.config !== configFlag;
   // In JSON, too, or in a file of several documents.
-  if (isOwn && /\bkind["']?\s*:/.test(text)) return parsed;
+  if (isOwn && /(^|[{,])\s*["']?kind["']?\s*:/m.test(text.replace(/(^|\s)#.*/g, ""))) return parsed;
   const file = await readFlags(c, path, text);
   // The file may name one that the command reads itself.
   const line = { values: { ...parsed.values, config: undefined }, given: new Set([...parsed.given].filter((name) => name !== "config")) };
@@ -77,16 +75,21 @@ async function readFlags(c: AnyCommand, path: string, text: string): Promise<Sai
     const name = key.replace(/^--/, "").replaceAll("_", "-");
     const flag = c.flags[name];
     if (!flag || flag === configFlag) throw fault(at, unknown(c, name));
-    const all = takesBooleans(name, flag) ? texts(value).map(spellBoolean) : texts(value);
     try {
-      const [first, ...more] = (flag.merge ? all : [all.join(",")]).map((text) => flag.parse(text));
-      said.values[name] = more.reduce((before, next) => flag.merge!(before, next), first ?? flag.fallback);
+      said.values[name] = parseValue(name, flag, value);
     } catch (cause) {
-      throw fault(at, `invalid value ${JSON.stringify(all.join(","))} for ${name}: ${(cause as Error).message}`);
+      throw fault(at, `invalid value ${JSON.stringify(texts(value).join(","))} for ${name}: ${(cause as Error).message}`);
     }
     said.given.add(name);
   }
   return said;
+}
+
+/** @param value of a file whose scalars are strings */
+export function parseValue(name: string, flag: Flag<unknown>, value: unknown): unknown {
+  const all = takesBooleans(name, flag) ? texts(value).map(spellBoolean) : texts(value);
+  const [first, ...more] = (flag.merge ? all : [all.join(",")]).map((text) => flag.parse(text));
+  return more.reduce((before, next) => flag.merge!(before, next), first ?? flag.fallback);
 }
 
 function unknown(c: AnyCommand, name: string): string {

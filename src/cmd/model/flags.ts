@@ -2,11 +2,11 @@
 // --name=value, --bool, --bool=false, -v 2, -v=2, -v2, and `--` before arguments;
 // and, as Kubernetes' components do, underscores for dashes in names.
 
+import { nearest } from "../../api/options/nearest.ts";
 import { integer, type Option } from "../../api/options/option.ts";
 import { flagsOf, type Options } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { displayName } from "./component-names.ts";
-import { nearest } from "./nearest.ts";
 
 export { bool, choice, duration, integer, list, optionalText, text } from "../../api/options/option.ts";
 export { UsageError };
@@ -15,6 +15,9 @@ export type Flag<T> = Option<T>;
 
 export type FlagTable = Record<string, Flag<unknown>>;
 export type FlagValues<F extends FlagTable> = { [K in keyof F]: F[K] extends Flag<infer T> ? T : never };
+
+/** What was written for each flag, once for each time that it was given. */
+export type FlagTexts = ReadonlyMap<string, readonly string[]>;
 
 /** `--v` and `-v`: how much is logged, as in every Kubernetes component. */
 export const verbosity: Flag<number> = {
@@ -44,6 +47,8 @@ export interface Command<F extends FlagTable> {
   readonly examples?: readonly (readonly [call: string, what: string])[];
   /** Flags of other tools, with the flag to suggest for each: { "--agents": "--nodes" }. They are not accepted. */
   readonly suggestions?: Readonly<Record<string, string>>;
+  /** Checks the flags that `kubun install` is about to save, and returns them as a service in another directory needs them. */
+  forService?(texts: FlagTexts): Promise<FlagTexts>;
   run(values: FlagValues<F>, args: string[], given: ReadonlySet<keyof F>): Promise<number | void>;
 }
 

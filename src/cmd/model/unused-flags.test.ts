@@ -2,9 +2,9 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { checkUnused, each, refuses, refusesOn, toggles, tunes } from "../../cluster/components/model/unused-flags.ts";
 import { commands } from "../table.ts";
 import { parseFlags } from "./flags.ts";
-import { checkUnused, each, refuses, refusesOn, toggles, tunes } from "./unused-flags.ts";
 
 const upstream = readFileSync(join(import.meta.dir, "testdata/upstream-flags.txt"), "utf8");
 

@@ -1,5 +1,6 @@
 // The flags of `kubun store`: etcd's names and defaults.
 import { flagsOf } from "../../api/options/settings.ts";
+import { unusedFlags } from "../../cluster/components/model/unused-flags.ts";
 import { DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";
 import { storeOptions } from "../../store/member/settings.ts";
 import {
@@ -15,7 +16,6 @@ import {
   text,
   verbosity,
 } from "../model/flags.ts";
-import { unusedFlags } from "../model/unused-flags.ts";
 import { unused } from "./unused.ts";
 
 /** etcd's --auto-compaction-retention: a number of hours or a duration, or of revisions. */

@@ -1,9 +1,10 @@
 // Where the values of the flags come from: the command line, ETCD_… variables,
 // or a file, with etcd's rules of which counts.
+
+import { checkUnused } from "../../cluster/components/model/unused-flags.ts";
 import { logger } from "../../platform/log.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { type FlagTable, UsageError } from "../model/flags.ts";
-import { checkUnused } from "../model/unused-flags.ts";
 import { renamedFlags, table, type Values } from "./flags.ts";
 import { unused } from "./unused.ts";
 

@@ -1,5 +1,5 @@
 // Flags of etcd that have nothing to do here.
-import { refuses, refusesOn, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
+import { refuses, refusesOn, toggles, tunes, type UnusedFlags } from "../../cluster/components/model/unused-flags.ts";
 
 const NO_BBOLT = "data is kept in memory and in the WAL, not in bbolt";
 const RELEASED = "files that a newer snapshot covers are removed immediately";

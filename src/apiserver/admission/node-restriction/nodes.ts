@@ -1,40 +1,19 @@
 // What a kubelet may say of its own Node: nothing that would bring pods there
 // which are not meant for it.
+
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { departedConfigMap } from "../../../api/rules/node-join.ts";
-import { REGION_LABEL, ZONE_LABEL } from "../../../api/rules/well-known.ts";
+import { isReservedNodeLabel } from "../../../api/rules/node-labels.ts";
 import { type FromNode, refusal } from "./asked.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
-/** Of Kubernetes' own labels, those that kubelets set (k8s.io/kubelet/pkg/apis). */
-const kubeletLabels: ReadonlySet<string> = new Set([
-  "kubernetes.io/hostname",
-  "kubernetes.io/os",
-  "kubernetes.io/arch",
-  "beta.kubernetes.io/os",
-  "beta.kubernetes.io/arch",
-  "node.kubernetes.io/instance-type",
-  "beta.kubernetes.io/instance-type",
-  ZONE_LABEL,
-  REGION_LABEL,
-  "failure-domain.beta.kubernetes.io/zone",
-  "failure-domain.beta.kubernetes.io/region",
-]);
-
-const isWithin = (domain: string, ...parents: string[]) => parents.some((parent) => domain === parent || domain.endsWith(`.${parent}`));
-
-function isForbidden(label: string): boolean {
-  const domain = label.includes("/") ? label.slice(0, label.indexOf("/")) : "";
-  if (isWithin(domain, "node-restriction.kubernetes.io")) return true;
-  if (!isWithin(domain, "kubernetes.io", "k8s.io")) return false;
-  return !kubeletLabels.has(label) && !isWithin(domain, "kubelet.kubernetes.io", "node.kubernetes.io");
-}
-
 /** The labels that are added, changed or removed and that a kubelet may not touch, sorted. */
 export const forbiddenLabels = (now: Labels = {}, before: Labels = {}): string[] =>
-  [...new Set([...Object.keys(now), ...Object.keys(before)])].filter((label) => now[label] !== before[label] && isForbidden(label)).sort();
+  [...new Set([...Object.keys(now), ...Object.keys(before)])]
+    .filter((label) => now[label] !== before[label] && isReservedNodeLabel(label))
+    .sort();
 
 const same = (a: readonly unknown[] = [], b: readonly unknown[] = []) => deepEqual(a, b);
 

@@ -1,7 +1,10 @@
 // The apiserver's flags for users that others know: issuers of OpenID Connect
 // and webhooks, and for the tokens that nodes join with.
-import type { Authentication } from "../apiserver/auth/tokens/mod.ts";
-import { bool, choice, duration, type FlagValues, list, optionalText, text, UsageError } from "./model/flags.ts";
+
+import { bool, choice, duration, list, optionalText, text } from "../../../api/options/option.ts";
+import type { Settings } from "../../../api/options/settings.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { Authentication } from "../../../apiserver/auth/tokens/mod.ts";
 
 export const authenticationFlags = {
   "authentication-config": optionalText("FILE", "AuthenticationConfiguration file: JWT issuers and the paths that allow anonymous access"),
@@ -29,7 +32,7 @@ export const authenticationFlags = {
 
 const signingAlgorithms = ["ES256", "ES384", "ES512", "PS256", "PS384", "PS512", "RS256", "RS384", "RS512"];
 
-type Values = FlagValues<typeof authenticationFlags>;
+type Values = Settings<typeof authenticationFlags>;
 
 /** The same as the file would say it. */
 function issuerOf(o: Values, certificateAuthority: string | undefined) {
@@ -70,9 +73,9 @@ export async function openAuthentication(
   if (path && issuer) throw new UsageError("authentication-config file and oidc-* flags are mutually exclusive");
   if (!path && !issuer && !webhook) return undefined;
   const [{ Authentication }, { TokenWebhook }, { ReviewClient }] = await Promise.all([
-    import("../apiserver/auth/tokens/mod.ts"),
-    import("../apiserver/auth/tokens/webhook.ts"),
-    import("../apiserver/auth/webhooks/review-client.ts"),
+    import("../../../apiserver/auth/tokens/mod.ts"),
+    import("../../../apiserver/auth/tokens/webhook.ts"),
+    import("../../../apiserver/auth/webhooks/review-client.ts"),
   ]);
   const named = (flag: string) => (error: Error) => {
     throw new UsageError(`--${flag}: ${error.message}`);

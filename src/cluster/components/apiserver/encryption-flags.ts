@@ -1,6 +1,9 @@
 // The apiserver's flags for encryption at rest.
-import type { Encryption } from "../apiserver/encryption/mod.ts";
-import { bool, type FlagValues, optionalText, UsageError } from "./model/flags.ts";
+
+import { bool, optionalText } from "../../../api/options/option.ts";
+import type { Settings } from "../../../api/options/settings.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { Encryption } from "../../../apiserver/encryption/mod.ts";
 
 export const encryptionFlags = {
   "encryption-provider-config": optionalText(
@@ -11,13 +14,13 @@ export const encryptionFlags = {
 };
 
 /** Undefined where nothing is encrypted. Throws a UsageError for a file that can't be used. */
-export async function openEncryption(o: FlagValues<typeof encryptionFlags>): Promise<Encryption | undefined> {
+export async function openEncryption(o: Settings<typeof encryptionFlags>): Promise<Encryption | undefined> {
   const { "encryption-provider-config": path, "encryption-provider-config-automatic-reload": reload } = o;
   if (!path) {
     if (reload) throw new UsageError("--encryption-provider-config-automatic-reload must be set with --encryption-provider-config");
     return undefined;
   }
-  const { Encryption } = await import("../apiserver/encryption/mod.ts");
+  const { Encryption } = await import("../../../apiserver/encryption/mod.ts");
   try {
     return await Encryption.open({ path, reload });
   } catch (error) {

@@ -2,8 +2,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseFlags } from "../../../cmd/model/flags.ts";
 import { auditFlags, auditOptions } from "./audit-flags.ts";
-import { parseFlags } from "./model/flags.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kubun-audit-flags-"));
 afterAll(() => rmSync(folder, { recursive: true }));

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { UsageError } from "../../../cmd/model/flags.ts";
 import { gateWarnings } from "./gate-warnings.ts";
-import { UsageError } from "./model/flags.ts";
 
 test("a gate that can't be so ends the command, in upstream's words", async () => {
   await expect(gateWarnings(["proxy"], { Nope: true })).rejects.toThrow(new UsageError("--feature-gates: unrecognized feature gate: Nope"));

@@ -1,7 +1,7 @@
 // --etcd-servers-overrides: single resources in stores of their own.
-import type { StoreClient } from "../client/etcd.ts";
-import { checkEndpoints } from "../client/external-etcd.ts";
-import type { Flag } from "./model/flags.ts";
+import type { StoreClient } from "../../client/etcd.ts";
+import { checkEndpoints } from "../../client/external-etcd.ts";
+import type { Flag } from "../model/flags.ts";
 
 /** Servers by "group/resource". */
 export type ServersOverrides = ReadonlyMap<string, readonly string[]>;

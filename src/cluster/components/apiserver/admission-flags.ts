@@ -1,6 +1,8 @@
 // --enable-admission-plugins and --disable-admission-plugins.
-import type { PluginConfigurations } from "../apiserver/admission/model/configuration.ts";
-import { type Flag, list, optionalText, UsageError } from "./model/flags.ts";
+
+import { list, type Option, optionalText } from "../../../api/options/option.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { PluginConfigurations } from "../../../apiserver/admission/model/configuration.ts";
 
 /** All that 1.35 knows. Two do nothing, here as there, as their features are off: those of trust bundles and of declared features. */
 export const pluginNames: ReadonlySet<string> = new Set(
@@ -15,7 +17,7 @@ export const pluginNames: ReadonlySet<string> = new Set(
   ).split(" "),
 );
 
-const plugins = (flag: string, help: string): Flag<readonly string[]> => ({
+const plugins = (flag: string, help: string): Option<readonly string[]> => ({
   ...list("NAMES", [], help),
   parse: (s) => {
     const names = s.split(",").filter((name) => name !== "");
@@ -45,7 +47,7 @@ export async function openAdmission(
   const flag = "admission-control-config-file";
   let found: PluginConfigurations = {};
   if (path) {
-    const { readAdmissionConfig } = await import("../apiserver/admission/configuration.ts");
+    const { readAdmissionConfig } = await import("../../../apiserver/admission/configuration.ts");
     found = await readAdmissionConfig(path, (file) => read(flag, file)).catch((error: Error) => {
       throw error instanceof UsageError ? error : new UsageError(`--${flag}: ${error.message}`);
     });

@@ -1,10 +1,11 @@
 // `--plugin FILE`: modules with plugins for the scheduler.
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { PluginFactory } from "../scheduler/mod.ts";
-import { type Flag, UsageError } from "./model/flags.ts";
+import type { Option } from "../../api/options/option.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { PluginFactory } from "../../scheduler/mod.ts";
 
-export const pluginFlag: Flag<readonly string[]> = {
+export const pluginFlag: Option<readonly string[]> = {
   placeholder: "FILE",
   fallback: [],
   help: "module that exports a custom scheduler plugin, which --config enables; may be repeated",

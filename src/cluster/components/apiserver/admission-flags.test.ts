@@ -1,10 +1,10 @@
 import { expect, test } from "bun:test";
-import { withDefaults } from "../api/options/settings.ts";
-import { Admission } from "../apiserver/admission/mod.ts";
-import type { AdmissionSource } from "../apiserver/admission/model/admission.ts";
-import { admissionPlugins } from "../apiserver/mod.ts";
-import { apiServerOptions } from "../apiserver/model/settings.ts";
-import type { AdmissionRequest } from "../apiserver/registry/registry.ts";
+import { withDefaults } from "../../../api/options/settings.ts";
+import { Admission } from "../../../apiserver/admission/mod.ts";
+import type { AdmissionSource } from "../../../apiserver/admission/model/admission.ts";
+import { admissionPlugins } from "../../../apiserver/mod.ts";
+import { apiServerOptions } from "../../../apiserver/model/settings.ts";
+import type { AdmissionRequest } from "../../../apiserver/registry/registry.ts";
 import { admissionFlags, openAdmission, pluginNames } from "./admission-flags.ts";
 
 test("a plugin that is switched off changes and refuses nothing", async () => {

@@ -1,7 +1,10 @@
 // The apiserver's flags for its audit log, and what they say together.
-import type { AuditOptions } from "../apiserver/audit/mod.ts";
-import { readTextFile } from "../platform/text-file.ts";
-import { bool, choice, duration, type FlagValues, integer, optionalText, UsageError } from "./model/flags.ts";
+
+import { bool, choice, duration, integer, optionalText } from "../../../api/options/option.ts";
+import type { Settings } from "../../../api/options/settings.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { AuditOptions } from "../../../apiserver/audit/mod.ts";
+import { readTextFile } from "../../../platform/text-file.ts";
 
 const MOST = 2 ** 31 - 1;
 const DAY = 86_400_000;
@@ -59,11 +62,11 @@ export const auditFlags = {
 };
 
 /** Undefined where nothing is to be kept. Throws a UsageError for a policy that is none. */
-export async function auditOptions(o: FlagValues<typeof auditFlags>, warn: (text: string) => void): Promise<AuditOptions | undefined> {
+export async function auditOptions(o: Settings<typeof auditFlags>, warn: (text: string) => void): Promise<AuditOptions | undefined> {
   const { "audit-policy-file": file, "audit-log-path": path } = o;
   let policy: AuditOptions["policy"] | undefined;
   if (file) {
-    const { parsePolicy } = await import("../apiserver/audit/mod.ts");
+    const { parsePolicy } = await import("../../../apiserver/audit/mod.ts");
     try {
       policy = parsePolicy(readTextFile(file), (text) => warn(`--audit-policy-file=${file}: ${text}`));
     } catch (error) {
@@ -93,8 +96,8 @@ export async function auditOptions(o: FlagValues<typeof auditFlags>, warn: (text
   };
 }
 
-async function webhookOptions(o: FlagValues<typeof auditFlags>, path: string): Promise<AuditOptions["webhook"]> {
-  const { ReviewClient } = await import("../apiserver/auth/webhooks/review-client.ts");
+async function webhookOptions(o: Settings<typeof auditFlags>, path: string): Promise<AuditOptions["webhook"]> {
+  const { ReviewClient } = await import("../../../apiserver/auth/webhooks/review-client.ts");
   const client = await ReviewClient.open(path).catch((error: Error) => {
     throw new UsageError(`--audit-webhook-config-file: ${error.message}`);
   });

@@ -1,8 +1,10 @@
 // The apiserver's flags for who decides what users may do, where a file or a webhook does.
 
-import type { Authorization } from "../apiserver/auth/webhooks/mod.ts";
-import type { AuthorizationMode } from "../apiserver/model/settings.ts";
-import { choice, duration, type FlagValues, optionalText, UsageError } from "./model/flags.ts";
+import { choice, duration, optionalText } from "../../../api/options/option.ts";
+import type { Settings } from "../../../api/options/settings.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { Authorization } from "../../../apiserver/auth/webhooks/mod.ts";
+import type { AuthorizationMode } from "../../../apiserver/model/settings.ts";
 
 export const authorizationFlags = {
   "authorization-config": optionalText("FILE", "AuthorizationConfiguration file that defines the chain of authorizers"),
@@ -22,7 +24,7 @@ export const authorizationFlags = {
   ),
 };
 
-type Values = FlagValues<typeof authorizationFlags>;
+type Values = Settings<typeof authorizationFlags>;
 
 /** Undefined where --authorization-mode says all. Throws a UsageError for what can't be used. */
 export async function openAuthorization(
@@ -40,9 +42,9 @@ export async function openAuthorization(
   else if (webhook && !isAsked) throw new UsageError("cannot specify --authorization-webhook-config-file without mode Webhook");
   else if (!webhook) return undefined;
   const [{ Authorization }, { AuthorizationWebhook }, { ReviewClient }] = await Promise.all([
-    import("../apiserver/auth/webhooks/mod.ts"),
-    import("../apiserver/auth/webhooks/webhook.ts"),
-    import("../apiserver/auth/webhooks/review-client.ts"),
+    import("../../../apiserver/auth/webhooks/mod.ts"),
+    import("../../../apiserver/auth/webhooks/webhook.ts"),
+    import("../../../apiserver/auth/webhooks/review-client.ts"),
   ]);
   const named = (flag: string) => (error: Error) => {
     throw new UsageError(`--${flag}: ${error.message}`);

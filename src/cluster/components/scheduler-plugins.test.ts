@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { clusterWith, node, pod } from "../scheduler/testing.ts";
+import { clusterWith, node, pod } from "../../scheduler/testing.ts";
 import { parseConfig } from "./model/component-config.ts";
 import { loadPlugins } from "./scheduler-plugins.ts";
 import { schedulerConfig } from "./upstream/scheduler.ts";
 
-const example = (file: string) => join(import.meta.dirname, "../../examples/scheduler", file);
+const example = (file: string) => join(import.meta.dirname, "../../../examples/scheduler", file);
 
 test("the example's pods go where it costs least, if they can pay it", async () => {
   const configuration = await parseConfig(example("config.yaml"), schedulerConfig);

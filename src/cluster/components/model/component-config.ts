@@ -2,10 +2,10 @@
 // fields stand for.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { dashed } from "../../api/options/settings.ts";
-import { readTextFile } from "../../platform/text-file.ts";
-import { takesBooleans } from "./flag-file.ts";
-import { type FlagTable, optionalText, UsageError } from "./flags.ts";
+import { optionalText, takesBooleans } from "../../../api/options/option.ts";
+import { dashed, type Options } from "../../../api/options/settings.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { readTextFile } from "../../../platform/text-file.ts";
 
 export interface ConfigKind {
   kind: string;
@@ -79,7 +79,7 @@ export async function parseConfig(
   const wrong = (why: string) => new UsageError(`--${flag} ${file}: ${why}`);
   let config: Record<string, unknown>;
   try {
-    config = (await import("../../api/config/documents.ts")).parseDocument(readTextFile(file)) as Record<string, unknown>;
+    config = (await import("../../../api/config/documents.ts")).parseDocument(readTextFile(file)) as Record<string, unknown>;
   } catch (error) {
     throw wrong((error as Error).message);
   }
@@ -101,15 +101,19 @@ function dropInsOf(dir: string): string[] {
  * @param dir of files that are merged into it, each as a JSON merge patch
  * @throws UsageError for a file that is of another kind, or asks for what can't be
  */
-export async function readConfig(file: string | undefined, of: ConfigKind, flags: FlagTable, dir?: string): Promise<Read> {
+export async function readConfig(file: string | undefined, of: ConfigKind, flags: Options, dir?: string): Promise<Read> {
   let rest = file ? await parseConfig(file, of) : {};
   for (const dropIn of dir ? dropInsOf(dir) : []) {
-    const { applyMergePatch } = await import("../../api/patch/merge.ts");
+    const { applyMergePatch } = await import("../../../api/patch/merge.ts");
     rest = applyMergePatch(rest, await parseConfig(dropIn, of, "config-dir")) as typeof rest;
   }
-  for (const name of of.own ?? []) delete rest[name];
+  return flagsOfConfig(rest, of, flags, [file, dir].filter(Boolean).join(" or "));
+}
+
+/** @param source names the configuration in messages */
+export function flagsOfConfig(config: object, of: ConfigKind, flags: Options, source: string): Read {
+  const rest = Object.fromEntries(Object.entries(config).filter(([name]) => !of.own?.includes(name)));
   const flagOf = (path: string) => of.flags[path] ?? dashed(path.replaceAll(".", "-"));
-  const source = [file, dir].filter(Boolean).join(" or ");
   const values = new Map<string, string>();
   const warnings: string[] = [];
   for (const [path, value] of fields(rest, (p) => flagOf(p) in flags)) {

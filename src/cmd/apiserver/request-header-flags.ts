@@ -1,6 +1,6 @@
 // The flags that say how a front proxy tells who asks.
-import type { ApiServerOptions } from "../apiserver/mod.ts";
-import { list, optionalText, UsageError } from "./model/flags.ts";
+import type { ApiServerOptions } from "../../apiserver/mod.ts";
+import { list, optionalText, UsageError } from "../model/flags.ts";
 
 export const requestHeaderFlags = {
   "requestheader-client-ca-file": optionalText(

@@ -1,7 +1,8 @@
 // Flags of the originals that have nothing to do here. One that only tunes what
 // is not there is passed over with a line in the log; one that somebody relies
 // on, for safety or to find a cluster, is refused.
-import { type Flag, UsageError } from "./flags.ts";
+import type { Option } from "../../../api/options/option.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
 
 export interface Unused {
   /** Of these, and of its default, nothing is said. */
@@ -23,7 +24,7 @@ export const refusesOn = (why: string): Unused => ({ silent: ["false"], boolean:
 export const each = (names: string, unused: Unused): UnusedFlags => Object.fromEntries(names.split(" ").map((name) => [name, unused]));
 
 /** Takes whatever is given; `checkUnused` says what comes of it. */
-export const unusedFlags = (unused: UnusedFlags): Record<string, Flag<string | undefined>> =>
+export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string | undefined>> =>
   Object.fromEntries(
     Object.entries(unused).map(([name, { why, boolean }]) => [
       name,

@@ -1,0 +1,156 @@
+// --manifests: keeps applying the files of a directory with server-side apply.
+// Removing a file, or an object from a file, deletes nothing.
+import { readdir, readFile, stat } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import type { KubeObject } from "../../api/object.ts";
+import { type Clock, realClock, wait } from "../../client/clock.ts";
+import { applyManifests, objectsOf } from "../../client/manifests.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+import { decodeText } from "../../platform/text-file.ts";
+import type { PlaneContext } from "./addon.ts";
+
+const log = logger("manifests");
+
+const FIELD_MANAGER = "kubun-manifests";
+/** Milliseconds between scans. Unlike inotify, a scan also follows links and a directory that is replaced. */
+const SCAN_INTERVAL = 1000;
+/** Scans between attempts to apply an object that was refused. */
+const RETRY_SCANS = 3;
+/** Milliseconds that the cluster's start waits for the first pass, which a webhook can hold up. */
+const START_TIMEOUT = 10_000;
+
+/** What others need comes first. Webhooks come last, because their pods may be among the objects. */
+const ranks: Readonly<Record<string, number>> = {
+  CustomResourceDefinition: -2,
+  Namespace: -2,
+  ServiceAccount: -1,
+  PriorityClass: -1,
+  RuntimeClass: -1,
+  MutatingWebhookConfiguration: 1,
+  ValidatingWebhookConfiguration: 1,
+};
+
+interface ManifestFile {
+  /** Changes with the content. */
+  version: string;
+  /** Objects that are not applied yet, with the reason if they were refused. */
+  pending: Map<KubeObject, string | undefined>;
+  /** Why the file can't be read. */
+  problem?: string;
+}
+
+const isManifest = (name: string): boolean => /\.(ya?ml|json)$/.test(name) && !/(^|\/)\./.test(name);
+
+export class Manifests implements Component {
+  readonly name = "manifests";
+  readonly #dir: string;
+  readonly #api: ApiTransport;
+  readonly #clock: Clock;
+  readonly #stopped = new AbortController();
+  #files = new Map<string, ManifestFile>();
+  #dirProblem: string | undefined;
+  #logged = new Set<string>();
+
+  constructor(dir: string, api: ApiTransport, clock: Clock = realClock) {
+    this.#dir = dir;
+    this.#api = api;
+    this.#clock = clock;
+  }
+
+  /** Resolves after the first pass, also if it had errors. */
+  async start(): Promise<void> {
+    const first = this.sync(true);
+    void first.then(() => this.#follow());
+    const waited = new AbortController();
+    await Promise.race([first, wait(this.#clock, START_TIMEOUT, waited.signal)]);
+    waited.abort();
+  }
+
+  notReady(): string | undefined {
+    const [first, ...more] = this.#problems();
+    return more.length === 0 ? first : `${first} (and ${more.length} more in 'kubun logs')`;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+  }
+
+  /** Applies the files that have changed and, with `retries`, the objects that were refused. Never rejects. */
+  async sync(retries: boolean): Promise<void> {
+    await this.#scan();
+    const due = [...this.#files.values()].flatMap(({ pending }) =>
+      [...pending].filter(([, refusal]) => retries || refusal === undefined).map(([object]) => ({ object, pending })),
+    );
+    for (const { object, pending } of due.sort((a, b) => (ranks[a.object.kind!] ?? 0) - (ranks[b.object.kind!] ?? 0))) {
+      if (this.#stopped.signal.aborted) return;
+      try {
+        await applyManifests(this.#api, object, { fieldManager: FIELD_MANAGER });
+        pending.delete(object);
+      } catch (error) {
+        pending.set(object, `${object.kind} ${object.metadata.name}: ${(error as Error).message}`);
+      }
+    }
+    const problems = this.#problems();
+    for (const problem of problems) if (!this.#logged.has(problem)) log.warn("Failed to apply a manifest; retrying", { err: problem });
+    this.#logged = new Set(problems);
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#stopped;
+    for (let scan = 1; ; scan++) {
+      await wait(this.#clock, SCAN_INTERVAL, signal);
+      if (signal.aborted) return;
+      await this.sync(scan % RETRY_SCANS === 1);
+    }
+  }
+
+  async #scan(): Promise<void> {
+    this.#dirProblem = undefined;
+    const names = await readdir(this.#dir, { recursive: true }).catch((error: Error) => {
+      this.#dirProblem = error.message;
+      return [];
+    });
+    const files = new Map<string, ManifestFile>();
+    for (const path of names
+      .filter(isManifest)
+      .sort()
+      .map((name) => join(this.#dir, name)))
+      files.set(path, await this.#read(path));
+    this.#files = files;
+  }
+
+  async #read(path: string): Promise<ManifestFile> {
+    let version = "";
+    try {
+      const stats = await stat(path, { bigint: true });
+      version = `${stats.ino} ${stats.size} ${stats.ctimeNs}`;
+      const known = this.#files.get(path);
+      if (known?.version === version) return known;
+      const objects = stats.isFile() ? await objectsOf(decodeText(await readFile(path))) : [];
+      log.info("Applying a manifest", { file: path, objects: objects.length });
+      return { version, pending: new Map(objects.map((object) => [object, undefined])) };
+    } catch (error) {
+      return { version, pending: new Map(), problem: (error as Error).message };
+    }
+  }
+
+  #problems(): string[] {
+    if (this.#dirProblem) return [this.#dirProblem];
+    return [...this.#files].flatMap(([path, { problem, pending }]) =>
+      [problem, ...pending.values()].filter((text) => text !== undefined).map((text) => `${path}: ${text}`),
+    );
+  }
+}
+
+export async function startManifests({ dir, api, progress, adopt }: PlaneContext, path: string): Promise<void> {
+  const manifests = new Manifests(resolve(dir.path, path), api);
+  const { name } = manifests;
+  const started = performance.now();
+  adopt(manifests);
+  progress.step({ name, state: "starting", note: "", took: 0 });
+  await manifests.start();
+  const problem = manifests.notReady();
+  progress.step({ name, state: problem ? "failed" : "ready", note: problem ?? "", took: performance.now() - started });
+}

@@ -1,0 +1,31 @@
+// An API server's options from --apiserver-arg, on top of those that the cluster gives it.
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { ApiServerOptions } from "../../../apiserver/mod.ts";
+import { naming, resolveArguments, type Warn } from "../model/arguments.ts";
+import { apiServerFlags, openAccessControl, readFlagFile } from "./flags.ts";
+
+/** What the cluster decides, and arguments can add to or override. */
+export type ApiServerBase = Pick<ApiServerOptions, "featureGates" | "serviceAccount" | "enabledAdmission" | "bootstrapTokens">;
+
+/** The API server closes what this opens. Throws a UsageError that names the argument. */
+export function configureApiServer(base: ApiServerBase, args: readonly string[], warn: Warn): Promise<Partial<ApiServerOptions>> {
+  return naming(apiServerFlags, async () => {
+    const { values, given, settings } = await resolveArguments(apiServerFlags, args, base.featureGates, warn);
+    const modes = settings.authorizationModes ?? apiServerFlags.settings.authorizationModes.fallback;
+    if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))
+      throw new UsageError(`--authorization-mode=${modes.join()}: the cluster's components need both Node and RBAC, or AlwaysAllow`);
+    if (values["audit-log-path"] === "-") throw new UsageError("--audit-log-path=-: standard output belongs to 'kubun up'; name a file");
+    const { serviceAccount, enabledAdmission = [] } = base;
+    const { "service-account-issuer": issuers, "service-account-key-file": keyFiles, "api-audiences": audiences } = values;
+    const issuer = issuers[0] ?? serviceAccount.issuer;
+    const publicKeysPem = [...serviceAccount.publicKeysPem, ...keyFiles.map((path) => readFlagFile("service-account-key-file", path))];
+    const access = await openAccessControl({ ...values, "service-account-issuer": [issuer, ...issuers.slice(1)] }, modes, given, warn);
+    return {
+      ...settings,
+      ...access,
+      enabledAdmission: [...enabledAdmission.filter((name) => !access.disabledAdmission.includes(name)), ...access.enabledAdmission],
+      bootstrapTokens: given.has("enable-bootstrap-token-auth") ? access.bootstrapTokens : base.bootstrapTokens,
+      serviceAccount: { ...serviceAccount, issuer, publicKeysPem, apiAudiences: [...audiences] },
+    };
+  });
+}

@@ -1,0 +1,124 @@
+// The API server's flags that work both in its own command and inside a cluster.
+import { readFileSync } from "node:fs";
+import { bool, list, type Option, optionalText, text } from "../../../api/options/option.ts";
+import type { Settings } from "../../../api/options/settings.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import type { ApiServerOptions } from "../../../apiserver/mod.ts";
+import { type AuthorizationMode, apiServerOptions } from "../../../apiserver/model/settings.ts";
+import { readTextFile } from "../../../platform/text-file.ts";
+import { type ComponentFlags, managed, verbosityIsShared, type Warn } from "../model/arguments.ts";
+import { each } from "../model/unused-flags.ts";
+import { unusedApiserverFlags } from "../upstream/apiserver.ts";
+import { admissionFlags, openAdmission } from "./admission-flags.ts";
+import { auditFlags, auditOptions } from "./audit-flags.ts";
+import { authenticationFlags, openAuthentication } from "./authentication-flags.ts";
+import { authorizationFlags, openAuthorization } from "./authorization-flags.ts";
+import { encryptionFlags, openEncryption } from "./encryption-flags.ts";
+
+/** Containers may always be privileged here. */
+const allowPrivileged: Option<boolean> = {
+  ...bool(true, "allow privileged containers; false is not supported"),
+  parse: (s) => {
+    if (bool(true, "").parse(s) !== true)
+      throw new Error("false is not supported; use a ValidatingAdmissionPolicy to forbid privileged containers");
+    return true;
+  },
+};
+
+const storageBackend: Option<string> = {
+  ...text("NAME", "", 'storage backend; only "etcd3", the default, is supported'),
+  parse: (s) => {
+    if (s !== "" && s !== "etcd3") throw new Error("allowed values: etcd3. If not specified, it will default to 'etcd3'");
+    return s;
+  },
+};
+
+const flags = {
+  "service-account-key-file": list("FILES", [], "PEM files with the public keys that verify service account tokens"),
+  "service-account-issuer": list("URLS", [], "accepted issuers of service account tokens; new tokens use the first (required)"),
+  "api-audiences": list("NAMES", [], "audiences, one of which a token must have (default: the service account issuer)"),
+  "token-auth-file": optionalText("FILE", 'CSV file of static bearer tokens, one per line: token,user,uid,"group1,group2"'),
+  "anonymous-auth": bool(true, "serve requests without credentials as system:anonymous"),
+  ...admissionFlags,
+  ...auditFlags,
+  ...encryptionFlags,
+  ...authenticationFlags,
+  ...authorizationFlags,
+  "allow-privileged": allowPrivileged,
+  "storage-backend": storageBackend,
+};
+
+const ownFlag = (flag: string) => managed(`use --${flag} of 'kubun up'`);
+
+export const apiServerFlags = {
+  name: "apiserver",
+  flags,
+  settings: apiServerOptions,
+  unused: unusedApiserverFlags,
+  managed: {
+    ...verbosityIsShared,
+    ...Object.fromEntries(
+      "etcd-servers etcd-cafile etcd-certfile etcd-keyfile etcd-prefix storage-media-type bind-address"
+        .split(" ")
+        .map((flag) => [flag, ownFlag(flag)]),
+    ),
+    "etcd-servers-overrides": managed("all objects are in one etcd, which backups rely on"),
+    "secure-port": ownFlag("port"),
+    "advertise-address": ownFlag("node-ip"),
+    "service-cluster-ip-range": ownFlag("service-cidr"),
+    ...each("tls-cert-file tls-private-key-file cert-dir", ownFlag("tls-san")),
+    ...each(
+      "client-ca-file service-account-signing-key-file kubelet-certificate-authority kubelet-client-certificate kubelet-client-key " +
+        "proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file",
+      managed("its keys and certificates are in DATA-DIR/pki"),
+    ),
+    ...each(
+      "requestheader-allowed-names requestheader-username-headers requestheader-uid-headers requestheader-group-headers " +
+        "requestheader-extra-headers-prefix",
+      managed("extension API servers depend on these headers"),
+    ),
+  },
+} satisfies ComponentFlags;
+
+/** Opens the files of authentication, authorization, admission, audit and encryption. Throws a UsageError for one that can't be used. */
+export async function openAccessControl(
+  o: Settings<typeof flags>,
+  modes: readonly AuthorizationMode[],
+  given: ReadonlySet<string>,
+  warn: Warn,
+) {
+  const { "enable-admission-plugins": enabled, "disable-admission-plugins": disabled, "token-auth-file": tokenFile } = o;
+  return {
+    tokens: tokenFile ? await readTokens(tokenFile) : undefined,
+    anonymous: o["anonymous-auth"],
+    enabledAdmission: enabled,
+    disabledAdmission: disabled,
+    configuredAdmission: await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig),
+    encryption: await openEncryption(o),
+    authentication: await openAuthentication(o, o["service-account-issuer"], readFlagFile, given.has("anonymous-auth")),
+    authorization: await openAuthorization(o, modes, given),
+    bootstrapTokens: o["enable-bootstrap-token-auth"],
+    audit: await auditOptions(o, warn),
+  } satisfies Partial<ApiServerOptions>;
+}
+
+export function readFlagFile(flag: string, path: string, load: (path: string) => string = (file) => readFileSync(file, "utf8")): string {
+  try {
+    return load(path);
+  } catch (error) {
+    throw new UsageError(`invalid value ${JSON.stringify(path)} for flag --${flag}: ${(error as Error).message}`);
+  }
+}
+
+/** For files that people edit, as opposed to keys and certificates. */
+const readConfig = (flag: string, path: string): string => readFlagFile(flag, path, readTextFile);
+
+async function readTokens(path: string): Promise<ApiServerOptions["tokens"]> {
+  const content = readConfig("token-auth-file", path);
+  const { parseTokenFile } = await import("../../../apiserver/auth/authenticator.ts");
+  try {
+    return parseTokenFile(content);
+  } catch (error) {
+    throw new UsageError(`--token-auth-file: ${(error as Error).message}`);
+  }
+}

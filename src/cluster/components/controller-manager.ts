@@ -1,0 +1,60 @@
+// The controller manager's flags that work both in its own command and inside a cluster.
+import { FeatureGates } from "../../api/features/gates.ts";
+import type { GivenGates } from "../../api/features/option.ts";
+import { bool, list } from "../../api/options/option.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { managerOptions } from "../../controllers/framework/settings.ts";
+import { type ComponentFlags, managed, naming, resolveArguments, type Warn } from "./model/arguments.ts";
+import { ofOwnProcess } from "./model/shared-process.ts";
+import { each } from "./model/unused-flags.ts";
+import { unusedManagerFlags } from "./upstream/controller-manager.ts";
+
+const signingFiles = ["", "kubelet-serving-", "kubelet-client-", "kube-apiserver-client-", "legacy-unknown-"].map(
+  (signer) => `cluster-signing-${signer}cert-file cluster-signing-${signer}key-file`,
+);
+
+export const managerFlags = {
+  name: "controller-manager",
+  flags: {
+    controllers: list(
+      "NAMES",
+      ["*"],
+      "controllers to run: '*' for all that are on by default, 'name' to enable one, '-name' to disable one",
+    ),
+    "use-service-account-credentials": bool(false, "run each controller with its own service account in kube-system"),
+  },
+  settings: managerOptions,
+  unused: unusedManagerFlags,
+  managed: {
+    ...ofOwnProcess,
+    "allocate-node-cidrs": managed("nodes always get their pod CIDRs from --pod-cidr", "true"),
+    "cluster-cidr": managed("use --pod-cidr of 'kubun up'"),
+    "service-cluster-ip-range": managed("use --service-cidr of 'kubun up'"),
+    "node-cidr-mask-size": managed("each node gets a /24", "0", "24"),
+    ...each(
+      `root-ca-file service-account-private-key-file ${signingFiles.join(" ")}`,
+      managed("its keys and certificates are in DATA-DIR/pki"),
+    ),
+  },
+} satisfies ComponentFlags;
+
+/** Throws a UsageError for a name that no controller has. */
+export async function checkControllers(controllers: readonly string[], gates: FeatureGates, warn: Warn): Promise<void> {
+  const { enabled, missing } = await import("../../controllers/table.ts");
+  missing(controllers, gates).forEach(warn);
+  try {
+    enabled(controllers);
+  } catch (error) {
+    throw new UsageError(`invalid value for flag --controllers: ${(error as Error).message}`);
+  }
+}
+
+/** The options that --controller-manager-arg stands for. Throws a UsageError that names the argument. */
+export function configureControllers(args: readonly string[], clusterGates: GivenGates | undefined, warn: Warn) {
+  return naming(managerFlags, async () => {
+    const { values, given, settings } = await resolveArguments(managerFlags, args, clusterGates, warn);
+    await checkControllers(values.controllers, new FeatureGates(settings.featureGates), warn);
+    const flag = "use-service-account-credentials";
+    return { ...settings, controllers: values.controllers, usesAccounts: given.has(flag) ? values[flag] : undefined };
+  });
+}

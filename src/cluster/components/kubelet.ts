@@ -1,0 +1,72 @@
+// The kubelet's flags that work both in its own command and inside a cluster.
+import type { GivenGates } from "../../api/features/option.ts";
+import { integer, text } from "../../api/options/option.ts";
+import type { Settings } from "../../api/options/settings.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { readProviders } from "../../kubelet/images/provider-config.ts";
+import { CredentialProviders } from "../../kubelet/images/providers.ts";
+import { kubeletOptions } from "../../kubelet/settings.ts";
+import { checkNodeLabel } from "../model/node-flags.ts";
+import { type ComponentFlags, managed, naming, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
+import { each } from "./model/unused-flags.ts";
+import { kubeletConfig, unusedKubeletFlags } from "./upstream/kubelet.ts";
+
+const flags = {
+  "image-credential-provider-config": text(
+    "PATH",
+    "",
+    "CredentialProviderConfig file, or a directory of them, for plugins that supply registry credentials",
+  ),
+  "image-credential-provider-bin-dir": text("DIR", "", "directory of the image credential provider plugins"),
+  "pod-logs-dir": text("DIR", "/var/log/pods", "directory for container logs"),
+  port: integer("N", 10250, "HTTPS port of the kubelet API", [1, 65535]),
+};
+
+export const kubeletFlags = {
+  name: "kubelet",
+  flags,
+  settings: kubeletOptions,
+  unused: unusedKubeletFlags,
+  config: kubeletConfig,
+  managed: {
+    ...verbosityIsShared,
+    ...each(
+      "kubeconfig bootstrap-kubeconfig tls-cert-file tls-private-key-file cert-dir client-ca-file",
+      managed("each node gets its certificates from the cluster's CA"),
+    ),
+    ...each("rotate-certificates rotate-server-certificates", managed("a node's certificates are always renewed", "true")),
+    "hostname-override": managed("use --node-name"),
+    ...each("node-ip address", managed("use --node-ip")),
+    ...each("healthz-bind-address healthz-port", managed("'kubun status' shows the kubelet's health")),
+    ...each("cleanup purge", managed("use 'kubun down'", "false")),
+    "register-with-taints": managed("use --node-taint"),
+    "register-node": managed("every node registers itself", "true"),
+    "container-runtime-endpoint": managed("use --container-runtime-endpoint of 'kubun up'"),
+    "root-dir": managed("use --data-dir"),
+    "cluster-domain": managed("use --cluster-domain of 'kubun up'"),
+    "pod-cidr": managed("use --pod-cidr of 'kubun up'"),
+    "cgroup-root": managed("each node has a cgroup of its own, by which 'kubun down' finds its pods"),
+  },
+} satisfies ComponentFlags;
+
+export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProviders {
+  const config = o["image-credential-provider-config"];
+  return new CredentialProviders(config ? readProviders(config, o["image-credential-provider-bin-dir"]) : []);
+}
+
+/**
+ * The options that --kubelet-arg stands for. Throws a UsageError that names the argument.
+ * @param args without `config`, as `expandConfig` returns them
+ */
+export function configureKubelet(args: readonly string[], clusterGates: GivenGates | undefined, warn: Warn) {
+  return naming(kubeletFlags, async () => {
+    const { values, given, settings } = await resolveArguments(kubeletFlags, args, clusterGates, warn);
+    try {
+      for (const label of Object.entries(settings.nodeLabels ?? {})) checkNodeLabel(label.join("="));
+    } catch (error) {
+      throw new UsageError(`--node-labels: ${(error as Error).message}`);
+    }
+    const podLogs = given.has("pod-logs-dir") ? { podLogsDir: values["pod-logs-dir"] } : {};
+    return { options: { ...settings, ...podLogs, credentialProviders: credentialProvidersOf(values) }, port: values.port };
+  });
+}

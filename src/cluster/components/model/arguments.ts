@@ -1,0 +1,122 @@
+// The flags of a component that runs inside a cluster, given as NAME=VALUE by --apiserver-arg and its
+// like. They are parsed and validated by the tables that the component's own command uses.
+
+import type { GivenGates } from "../../../api/features/option.ts";
+import { nearest } from "../../../api/options/nearest.ts";
+import { flagsByField, flagsOf, type Options, type Settings, settingsOf } from "../../../api/options/settings.ts";
+import { UsageError } from "../../../api/options/usage-error.ts";
+import { splitPair } from "../../model/setting-values.ts";
+import { type ConfigKind, configDirFlag, configFlag, flagsOfConfig, readConfig } from "./component-config.ts";
+import { gateWarnings } from "./gate-warnings.ts";
+import { checkUnused, refuses, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
+
+export interface ComponentFlags<F extends Options = Options, S extends Options = Options> {
+  /** Of its command, and of `--NAME-arg`. */
+  readonly name: string;
+  /** Those flags of its command that also work inside a cluster. */
+  readonly flags: F;
+  readonly settings: S;
+  /** Upstream's flags that kubun has no use for. */
+  readonly unused: UnusedFlags;
+  /** Flags of its command whose values the cluster decides. */
+  readonly managed: UnusedFlags;
+  readonly config?: ConfigKind;
+}
+
+/** A flag that the cluster decides; `instead` says what to do. The `silent` values are what the cluster does anyway. */
+export const managed = (instead: string, ...silent: string[]): Unused => refuses(`the cluster sets it; ${instead}`, ...silent);
+
+export const verbosityIsShared: UnusedFlags = { v: managed("use -v of 'kubun up'") };
+
+/** "name=value" or "name", also with dashes in front, as a name and a value. */
+export const splitArgument = (argument: string): [name: string, value: string | undefined] => splitPair(argument.replace(/^--?/, ""));
+
+/** Every flag that an argument can name. */
+export function tableOf({ flags, settings, unused, managed, config }: ComponentFlags): Options {
+  return {
+    ...unusedFlags(unused),
+    ...flagsOf(settings),
+    ...flags,
+    ...unusedFlags(managed),
+    ...(config ? { config: configFlag(config.kind) } : {}),
+    ...(config?.dropIns ? { "config-dir": configDirFlag } : {}),
+  };
+}
+
+/** Runs `work`, and puts the flag of `up` in front of what is wrong. */
+export async function naming<T>({ name }: Pick<ComponentFlags, "name">, work: () => Promise<T> | T): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    throw error instanceof UsageError ? new UsageError(`--${name}-arg: ${error.message}`) : error;
+  }
+}
+
+function parse(c: ComponentFlags, args: readonly string[]): { values: Record<string, unknown>; given: Set<string> } {
+  const table = tableOf(c);
+  const values = Object.fromEntries(Object.entries(table).map(([name, { fallback }]) => [name, fallback]));
+  const given = new Set<string>();
+  for (const [name, written] of args.map(splitArgument)) {
+    if (!Object.hasOwn(table, name)) {
+      const meant = nearest(name, Object.keys(table));
+      throw new UsageError(`unknown flag ${JSON.stringify(name)} (${meant ? `did you mean ${meant}?` : `see 'kubun ${c.name} --help'`})`);
+    }
+    const flag = table[name]!;
+    const text = written ?? (flag.boolean || name in c.managed ? "true" : undefined);
+    if (text === undefined) throw new UsageError(`${name} needs a value, as in ${name}=${flag.placeholder}`);
+    try {
+      values[name] = flag.merge && given.has(name) ? flag.merge(values[name], flag.parse(text)) : flag.parse(text);
+    } catch (error) {
+      throw new UsageError(`invalid value ${JSON.stringify(text)} for flag --${name}: ${(error as Error).message}`);
+    }
+    given.add(name);
+  }
+  return { values, given };
+}
+
+export type Warn = (warning: string) => void;
+
+/**
+ * The arguments with a configuration's fields in place of `config` and `config-dir`. Arguments take precedence.
+ * @param inline the fields of a configuration that the ClusterSpec holds itself
+ */
+export async function expandConfig(c: ComponentFlags, args: readonly string[], inline: object | undefined, warn: Warn): Promise<string[]> {
+  if (!c.config) return [...args];
+  const { values, given } = parse(c, args);
+  const [file, dir] = [values.config, values["config-dir"]] as (string | undefined)[];
+  if (inline && (file || dir)) throw new UsageError(`the ClusterSpec has ${c.name}.config already: use either that or a file`);
+  const table = tableOf(c);
+  const kind = { ...c.config, flags: { ...c.config.flags, ...flagsByField(c.settings) } };
+  const read = inline ? flagsOfConfig(inline, kind, table, `${c.name}.config`) : await readConfig(file, kind, table, dir);
+  read.warnings.forEach(warn);
+  const fields = [...read.values].filter(([name]) => !given.has(name) || table[name]!.addsUp);
+  return [...fields.map((field) => field.join("=")), ...args.filter((arg) => !/^config(-dir)?$/.test(splitArgument(arg)[0]))];
+}
+
+export interface Resolved<F extends Options, S extends Options> {
+  values: Settings<F>;
+  given: ReadonlySet<string>;
+  /** Those that were given, and the feature gates. */
+  settings: Partial<Settings<S>>;
+}
+
+/**
+ * @param clusterGates those of all components, which the component's own override
+ * @throws UsageError for a flag that is unknown, invalid, or not supported inside a cluster
+ */
+export async function resolveArguments<F extends Options, S extends Options>(
+  c: ComponentFlags<F, S>,
+  args: readonly string[],
+  clusterGates: GivenGates | undefined,
+  warn: Warn,
+): Promise<Resolved<F, S>> {
+  const { values, given } = parse(c, args);
+  const own = { ...c.flags, ...flagsOf(c.settings) };
+  const unused = Object.fromEntries(Object.entries(c.unused).filter(([name]) => !(name in own)));
+  checkUnused({ ...unused, ...c.managed }, (name) => values[name]).forEach(warn);
+  const featureGates = { ...clusterGates, ...(values["feature-gates"] as GivenGates) };
+  if (given.has("feature-gates")) (await gateWarnings([c.name], featureGates)).forEach(warn);
+  const set = Object.fromEntries([...given].filter((name) => !(name in c.managed)).map((name) => [name, values[name]]));
+  const settings = Object.entries(settingsOf(c.settings, set)).filter(([, value]) => value !== undefined);
+  return { values: values as Settings<F>, given, settings: { ...Object.fromEntries(settings), featureGates } as Partial<Settings<S>> };
+}

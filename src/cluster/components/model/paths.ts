@@ -1,0 +1,40 @@
+// The files that a component's arguments name. `up` keeps a copy of each in the data directory, so
+// that a backup, or a control plane on another machine, can start without the original.
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { type ComponentFlags, splitArgument, tableOf } from "./arguments.ts";
+
+export const COPIES = "spec-files";
+
+/** "input" is read by the control plane, "output" written by it, and "node" is on each node's own machine. */
+export type PathUse = "input" | "output" | "node";
+
+function useOf({ name }: ComponentFlags, flag: string): PathUse {
+  if (flag === "audit-log-path") return "output";
+  return (name === "kubelet" || name === "proxy") && !flag.startsWith("config") ? "node" : "input";
+}
+
+/** The arguments with each path replaced. */
+export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (path: string, use: PathUse) => string): string[] {
+  const table = tableOf(c);
+  return args.map((argument) => {
+    const [name, value] = splitArgument(argument);
+    const placeholder = table[name]?.placeholder ?? "";
+    if (!value || value === "-" || !/^(FILES?|DIR|PATH|KUBECONFIG)$/.test(placeholder)) return argument;
+    const paths = placeholder === "FILES" ? value.split(",") : [value];
+    return `${name}=${paths.map((path) => replace(path, useOf(c, name))).join()}`;
+  });
+}
+
+/** Below the data directory. */
+export const copyOf = (path: string): string =>
+  join(COPIES, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
+
+/** Stored arguments as this machine can use them: paths are absolute, and a missing input is replaced by its copy. */
+export function locatePaths(c: ComponentFlags, args: readonly string[], dataDir: string): string[] {
+  return mapPaths(c, args, (path, use) => {
+    const [original, copy] = [resolve(dataDir, path), join(dataDir, copyOf(path))];
+    return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;
+  });
+}

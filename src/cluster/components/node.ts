@@ -1,0 +1,28 @@
+// The options that a ClusterSpec's arguments give the kubelet and kube-proxy.
+import type { ClusterSpec } from "../model/spec.ts";
+import { configureKubelet, kubeletFlags } from "./kubelet.ts";
+import { type ComponentFlags, expandConfig, naming, type Warn } from "./model/arguments.ts";
+import { locatePaths } from "./model/paths.ts";
+import { configureProxy, proxyFlags } from "./proxy.ts";
+
+export type NodeArguments = Pick<ClusterSpec, "kubeletArgs" | "proxyArgs">;
+
+/** The arguments with the fields of configuration files in place of their names, which other machines could not read. */
+export async function expandNodeArguments(
+  spec: NodeArguments & Pick<ClusterSpec, "kubeletConfig" | "proxyConfig">,
+  dataDir: string,
+  warn: Warn,
+): Promise<NodeArguments> {
+  const expand = (c: ComponentFlags, args: readonly string[] | undefined, inline: object | undefined) =>
+    naming(c, () => expandConfig(c, locatePaths(c, args ?? [], dataDir), inline, warn));
+  return {
+    kubeletArgs: await expand(kubeletFlags, spec.kubeletArgs, spec.kubeletConfig),
+    proxyArgs: await expand(proxyFlags, spec.proxyArgs, spec.proxyConfig),
+  };
+}
+
+/** @param layers expanded arguments; those of a later layer take precedence */
+export async function configureNode(layers: readonly NodeArguments[], gates: ClusterSpec["featureGates"], warn: Warn) {
+  const all = (key: keyof NodeArguments) => layers.flatMap((layer) => layer[key] ?? []);
+  return { kubelet: await configureKubelet(all("kubeletArgs"), gates, warn), proxy: await configureProxy(all("proxyArgs"), gates, warn) };
+}

@@ -1,0 +1,36 @@
+// The options that a ClusterSpec's arguments give the components of a control plane.
+import { extname } from "node:path";
+import type { ApiServerOptions } from "../../apiserver/mod.ts";
+import { type ClusterSpec, ENCRYPTION_FILE } from "../model/spec.ts";
+import { type ApiServerBase, configureApiServer } from "./apiserver/configure.ts";
+import { apiServerFlags } from "./apiserver/flags.ts";
+import { configureControllers } from "./controller-manager.ts";
+import type { Warn } from "./model/arguments.ts";
+import { locatePaths, mapPaths } from "./model/paths.ts";
+import { configureScheduler, type SchedulerFactory, schedulerFlags } from "./scheduler.ts";
+
+export interface Files {
+  /** What relative paths start from; the working directory without it. */
+  dataDir?: string | undefined;
+  /** Added to the name of the audit log, which replicas on one machine can't share. */
+  logSuffix?: string | undefined;
+}
+
+export function apiServerOptionsOf(spec: ClusterSpec, base: ApiServerBase, files: Files, warn: Warn): Promise<Partial<ApiServerOptions>> {
+  const { dataDir = ".", logSuffix = "" } = files;
+  const args = [...(spec.apiServerArgs ?? []), ...(spec.encryptionKey ? [`encryption-provider-config=${ENCRYPTION_FILE}`] : [])];
+  const withSuffix = (path: string) => path.slice(0, path.length - extname(path).length) + logSuffix + extname(path);
+  const located = locatePaths(apiServerFlags, args, dataDir);
+  return configureApiServer(
+    base,
+    mapPaths(apiServerFlags, located, (path, use) => (use === "output" ? withSuffix(path) : path)),
+    warn,
+  );
+}
+
+export const controllerOptionsOf = (spec: ClusterSpec, warn: Warn) =>
+  configureControllers(spec.controllerManagerArgs ?? [], spec.featureGates, warn);
+
+export function schedulerFactoryOf(spec: ClusterSpec, { dataDir = "." }: Files, warn: Warn): Promise<SchedulerFactory> {
+  return configureScheduler(locatePaths(schedulerFlags, spec.schedulerArgs ?? [], dataDir), spec.schedulerConfig, spec.featureGates, warn);
+}

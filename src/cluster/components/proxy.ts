@@ -1,0 +1,66 @@
+// kube-proxy's flags that work both in its own command and inside a cluster.
+import type { GivenGates } from "../../api/features/option.ts";
+import { bool, choice, type Option, text } from "../../api/options/option.ts";
+import type { ProxyOptions } from "../../proxy/mod.ts";
+import { proxyOptions } from "../../proxy/settings.ts";
+import { type ComponentFlags, managed, naming, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
+import { each } from "./model/unused-flags.ts";
+import { proxyConfig, unusedProxyFlags } from "./upstream/proxy.ts";
+
+/** "IP:PORT", or "" for none. */
+const address = (fallback: string, help: string): Option<string> => ({
+  ...text("IP:PORT", fallback, help),
+  parse: (s) => {
+    if (s !== "" && !(Number(/^.*:(\d+)$/.exec(s)?.[1]) <= 65535)) throw new Error('must be an address such as "127.0.0.1:10249"');
+    return s;
+  },
+});
+export const hostAndPort = (s: string) => ({
+  host: s.slice(0, Math.max(0, s.lastIndexOf(":"))),
+  port: Number(s.slice(s.lastIndexOf(":") + 1)),
+});
+
+export const proxyFlags = {
+  name: "proxy",
+  flags: {
+    "proxy-mode": choice(["nftables"], "nftables", "proxy mode; only nftables is supported"),
+    "localhost-nodeports": bool(true, "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet"),
+    "metrics-bind-address": address("127.0.0.1:10249", "IP address and port of /metrics"),
+    "healthz-bind-address": address("0.0.0.0:10256", "IP address and port of /healthz and /livez"),
+  },
+  settings: proxyOptions,
+  unused: unusedProxyFlags,
+  config: proxyConfig,
+  managed: {
+    ...verbosityIsShared,
+    ...each("kubeconfig master", managed("kube-proxy uses its node's credentials")),
+    "hostname-override": managed("use --node-name"),
+    "cluster-cidr": managed("use --pod-cidr of 'kubun up'"),
+    "nftables-table": managed("the tables are named after the cluster's ID"),
+    cleanup: managed("use 'kubun down'", "false"),
+  },
+} satisfies ComponentFlags;
+
+/** Changes the options that the cluster gives kube-proxy. */
+export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
+
+/**
+ * What --proxy-arg stands for. Throws a UsageError that names the argument.
+ * @param args without `config`, as `expandConfig` returns them
+ */
+export function configureProxy(args: readonly string[], clusterGates: GivenGates | undefined, warn: Warn): Promise<ProxyOverrides> {
+  return naming(proxyFlags, async () => {
+    const { values, given, settings } = await resolveArguments(proxyFlags, args, clusterGates, warn);
+    const addresses = (flag: "metrics-bind-address" | "healthz-bind-address") =>
+      given.has(flag) ? (values[flag] ? [hostAndPort(values[flag])] : []) : undefined;
+    return (base) => ({
+      ...base,
+      ...settings,
+      setSysctl: values["localhost-nodeports"] ? base.setSysctl : undefined,
+      status: {
+        health: addresses("healthz-bind-address") ?? base.status?.health ?? [],
+        status: addresses("metrics-bind-address") ?? base.status?.status ?? [],
+      },
+    });
+  });
+}

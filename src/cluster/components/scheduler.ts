@@ -1,0 +1,54 @@
+// The scheduler's flags that work both in its own command and inside a cluster.
+import type { GivenGates } from "../../api/features/option.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
+import { schedulerOptions } from "../../scheduler/settings.ts";
+import { type ComponentFlags, expandConfig, naming, resolveArguments, splitArgument, type Warn } from "./model/arguments.ts";
+import { parseConfig } from "./model/component-config.ts";
+import { ofOwnProcess } from "./model/shared-process.ts";
+import { loadPlugins, pluginFlag } from "./scheduler-plugins.ts";
+import { schedulerConfig, unusedSchedulerFlags } from "./upstream/scheduler.ts";
+
+export const schedulerFlags = {
+  name: "scheduler",
+  flags: { plugin: pluginFlag },
+  settings: schedulerOptions,
+  unused: unusedSchedulerFlags,
+  managed: ofOwnProcess,
+  config: schedulerConfig,
+} satisfies ComponentFlags;
+
+/** Throws a UsageError for a configuration that can't be followed. */
+export type SchedulerFactory = (options: SchedulerOptions) => Scheduler;
+
+/** @param config a KubeSchedulerConfiguration's file, or its fields */
+export async function schedulerFactory(config: string | object | undefined, modules: readonly string[]): Promise<SchedulerFactory> {
+  const fields = config && typeof config === "string" ? await parseConfig(config, schedulerConfig) : config || {};
+  const configuration = Object.fromEntries(Object.entries(fields).filter(([name]) => schedulerConfig.own!.includes(name)));
+  const plugins = await loadPlugins(modules);
+  const { Scheduler } = await import("../../scheduler/mod.ts");
+  const source = !config ? "--plugin" : typeof config === "string" ? `--config ${config}` : "scheduler.config";
+  return (options) => {
+    try {
+      return new Scheduler({ ...options, configuration, plugins });
+    } catch (error) {
+      throw new UsageError(`${source}: ${(error as Error).message}`);
+    }
+  };
+}
+
+/** Schedulers as --scheduler-arg and the spec's `scheduler.config` want them. Throws a UsageError that names the argument. */
+export function configureScheduler(
+  args: readonly string[],
+  inline: object | undefined,
+  clusterGates: GivenGates | undefined,
+  warn: Warn,
+): Promise<SchedulerFactory> {
+  return naming(schedulerFlags, async () => {
+    const expanded = await expandConfig(schedulerFlags, args, inline, warn);
+    const { values, settings } = await resolveArguments(schedulerFlags, expanded, clusterGates, warn);
+    const file = args.map(splitArgument).findLast(([name]) => name === "config")?.[1];
+    const create = await schedulerFactory(inline ?? file, values.plugin);
+    return (options) => create({ ...options, ...settings });
+  });
+}

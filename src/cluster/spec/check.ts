@@ -1,0 +1,36 @@
+// Checks the arguments of all components before anything starts, by building what they describe.
+import { statSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { naming } from "../components/model/arguments.ts";
+import { type ClusterSpec, hasNodeArguments } from "../model/spec.ts";
+import { missingInputs } from "./files.ts";
+
+/** Returns warnings. Throws a UsageError that names the argument. */
+export async function checkArguments(spec: ClusterSpec, dataDir: string): Promise<string[]> {
+  const warnings = await missingInputs(spec, dataDir);
+  const warnOf = (component: string) => (warning: string) => void warnings.push(`${component}: ${warning}`);
+  const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import("../components/plane.ts");
+  if (spec.apiServerArgs?.length) {
+    const base = { featureGates: spec.featureGates, serviceAccount: { issuer: "", publicKeysPem: [] } };
+    const opened = await apiServerOptionsOf(spec, base, { dataDir }, warnOf("kube-apiserver"));
+    for (const part of [opened.encryption, opened.authentication, opened.authorization]) part?.close();
+    checkAuditLog(opened.audit?.path);
+  }
+  if (spec.controllerManagerArgs?.length) await controllerOptionsOf(spec, warnOf("kube-controller-manager"));
+  if (spec.schedulerArgs?.length || spec.schedulerConfig) {
+    const create = await schedulerFactoryOf(spec, { dataDir }, warnOf("kube-scheduler"));
+    // It checks its profiles when it is constructed, and calls the API only once it is started.
+    await naming({ name: "scheduler" }, () => create({ transport: {} as ApiTransport }));
+  }
+  if (hasNodeArguments(spec)) {
+    const { configureNode, expandNodeArguments } = await import("../components/node.ts");
+    await configureNode([await expandNodeArguments(spec, dataDir, warnOf("node"))], spec.featureGates, warnOf("node"));
+  }
+  return warnings;
+}
+
+function checkAuditLog(path: string | undefined): void {
+  if (path && statSync(path, { throwIfNoEntry: false })?.isDirectory())
+    throw new UsageError(`--apiserver-arg: --audit-log-path=${path} is a directory: name a file in it`);
+}

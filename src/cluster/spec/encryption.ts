@@ -1,0 +1,86 @@
+// --secrets-encryption. The key is made once and never deleted: with encryption off, it only reads.
+import { randomBytes } from "node:crypto";
+import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { isConflict, isNotFound } from "../../api/status.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { readJson, writeDurable } from "../../platform/files.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { type ClusterSpec, ENCRYPTION_FILE } from "../model/spec.ts";
+
+/** Exists while Secrets may still be stored the way they were before the last change. */
+const PENDING = "pki/encryption.pending";
+
+const OWN_CONFIG = "encryption-provider-config";
+
+interface Key {
+  name: string;
+  secret: string;
+}
+
+interface Configuration {
+  resources?: { providers?: { secretbox?: { keys: Key[] } }[] }[];
+}
+
+function readConfiguration(dir: DataDir): { key: Key | undefined; encrypts: boolean } {
+  const providers = readJson<Configuration>(dir.file(ENCRYPTION_FILE))?.resources?.[0]?.providers ?? [];
+  return { key: providers.flatMap(({ secretbox }) => secretbox?.keys ?? [])[0], encrypts: providers[0]?.secretbox !== undefined };
+}
+
+/** The user's own EncryptionConfiguration; "" where it is switched off in so many words. */
+const ownConfigOf = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
+  spec?.apiServerArgs?.findLast((argument) => argument.startsWith(`${OWN_CONFIG}=`))?.slice(OWN_CONFIG.length + 1);
+
+/** Throws a UsageError for a start after which stored Secrets could not be read. */
+export function checkEncryption(spec: Partial<ClusterSpec>, stored: ClusterSpec | undefined, dir: DataDir): void {
+  if (ownConfigOf(spec) && (spec.secretsEncryption || spec.encryptionKey))
+    throw new UsageError(
+      `--apiserver-arg: ${OWN_CONFIG} can't be used in a cluster that has, or has had, --secrets-encryption, whose key is in ${dir.file(ENCRYPTION_FILE)}`,
+    );
+  if (ownConfigOf(stored) && ownConfigOf(spec) === undefined)
+    throw new UsageError(
+      `--apiserver-arg: the cluster encrypts with ${OWN_CONFIG}=${ownConfigOf(stored)}, and can't read those objects without it: repeat that argument, or give ${OWN_CONFIG}= once they are all decrypted`,
+    );
+  if (spec.encryptionKey && readConfiguration(dir).key?.name !== spec.encryptionKey)
+    throw new UsageError(
+      `${dir.file(ENCRYPTION_FILE)} is missing or damaged, and Secrets can't be read without its key ${spec.encryptionKey}: restore the file from a backup`,
+    );
+  if (spec.secretsEncryption && !spec.encryptionKey && stored && existsSync(dir.file("membership.json")))
+    throw new UsageError("--secrets-encryption: the other control plane machines would not have the key: switch it on before they join");
+}
+
+/** Writes the EncryptionConfiguration, before anything is encrypted with it. Returns the name of its key, if there is one. */
+export function prepareEncryption({ secretsEncryption = false, encryptionKey }: ClusterSpec, dir: DataDir): string | undefined {
+  if (!secretsEncryption && !encryptionKey) return undefined;
+  const current = readConfiguration(dir);
+  const key = current.key ?? { name: `key-${randomBytes(4).toString("hex")}`, secret: randomBytes(32).toString("base64") };
+  if (current.key && current.encrypts === secretsEncryption) return key.name;
+  // The first provider writes; all of them read.
+  const providers = [{ secretbox: { keys: [key] } }, { identity: {} }];
+  const resources = [{ resources: ["secrets"], providers: secretsEncryption ? providers : providers.toReversed() }];
+  const configuration = { apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources };
+  mkdirSync(dir.file("pki"), { recursive: true, mode: 0o700 });
+  writeDurable(dir.file(PENDING), "");
+  writeDurable(dir.file(ENCRYPTION_FILE), `${JSON.stringify(configuration, null, 2)}\n`, 0o600);
+  return key.name;
+}
+
+/** Secrets that are rewritten at the same time. */
+const BATCH = 64;
+
+/** After encryption was switched on or off, stores every Secret the new way. An update without a change does that. */
+export async function rewriteSecrets(api: ApiTransport, dir: DataDir): Promise<void> {
+  if (!existsSync(dir.file(PENDING))) return;
+  const secrets = { group: "", version: "v1", resource: "secrets" };
+  const { items } = await api.list(secrets);
+  for (let i = 0; i < items.length; i += BATCH) {
+    const updates = items.slice(i, i + BATCH).map((secret) =>
+      api.update({ ...secrets, namespace: secret.metadata.namespace, name: secret.metadata.name! }, secret).catch((error: unknown) => {
+        // Somebody else has written it meanwhile.
+        if (!isConflict(error) && !isNotFound(error)) throw error;
+      }),
+    );
+    await Promise.all(updates);
+  }
+  rmSync(dir.file(PENDING));
+}

@@ -1,0 +1,65 @@
+// The paths in a ClusterSpec, and the copies of the files that they name.
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
+import { writeDurable } from "../../platform/files.ts";
+import type { ComponentFlags } from "../components/model/arguments.ts";
+import { COPIES, copyOf, mapPaths, type PathUse } from "../components/model/paths.ts";
+import type { SettingTable } from "../model/setting-changes.ts";
+import type { ClusterSpec } from "../model/spec.ts";
+import { settingRows } from "./table.ts";
+
+const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
+  apiServerArgs: async () => (await import("../components/apiserver/flags.ts")).apiServerFlags,
+  schedulerArgs: async () => (await import("../components/scheduler.ts")).schedulerFlags,
+  kubeletArgs: async () => (await import("../components/kubelet.ts")).kubeletFlags,
+  proxyArgs: async () => (await import("../components/proxy.ts")).proxyFlags,
+};
+
+/** The settings with each path replaced. A row's own path counts as an "output": it is not copied. */
+export async function mapSpecPaths<S extends Partial<ClusterSpec>>(spec: S, replace: (path: string, use: PathUse) => string): Promise<S> {
+  const entries = Object.entries(spec).map(async ([key, value]: [string, unknown]) => {
+    if ((settingRows as SettingTable)[key]?.isPath && value) return [key, replace(value as string, "output")];
+    const load = components[key];
+    return [key, load && Array.isArray(value) && value.length > 0 ? mapPaths(await load(), value, replace) : value];
+  });
+  return Object.fromEntries(await Promise.all(entries)) as S;
+}
+
+async function inputsOf(spec: ClusterSpec): Promise<string[]> {
+  const inputs: string[] = [];
+  await mapSpecPaths(spec, (path, use) => {
+    if (use === "input") inputs.push(path);
+    return path;
+  });
+  return inputs;
+}
+
+/** A line for each input that is missing, and whose copy is used. */
+export async function missingInputs(spec: ClusterSpec, dataDir: string): Promise<string[]> {
+  return (await inputsOf(spec))
+    .map((path) => [resolve(dataDir, path), join(dataDir, copyOf(path))] as const)
+    .filter(([original, copy]) => !existsSync(original) && existsSync(copy))
+    .map(([original, copy]) => `${original} is missing; using the copy from an earlier start, ${copy}`);
+}
+
+/** Brings the copies up to date, and deletes those that the spec no longer names. */
+export async function copyInputs(spec: ClusterSpec, dataDir: string): Promise<void> {
+  const inputs = await inputsOf(spec);
+  const dir = join(dataDir, COPIES);
+  if (inputs.length === 0) return rmSync(dir, { recursive: true, force: true });
+  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  for (const path of inputs) copy(resolve(dataDir, path), join(dataDir, copyOf(path)));
+  const wanted = new Set(inputs.map((path) => basename(copyOf(path))));
+  for (const name of readdirSync(dir)) if (!wanted.has(name)) rmSync(join(dir, name), { recursive: true });
+}
+
+function copy(from: string, to: string): void {
+  const source = statSync(from, { throwIfNoEntry: false });
+  if (source?.isDirectory()) {
+    rmSync(to, { recursive: true, force: true });
+    cpSync(from, to, { recursive: true, dereference: true });
+  } else if (source?.isFile()) {
+    const content = readFileSync(from);
+    if (!existsSync(to) || !content.equals(readFileSync(to))) writeDurable(to, content, 0o600);
+  }
+}

@@ -1,0 +1,47 @@
+// `kubun config`: a cluster's settings as a ClusterSpec that `kubun up --config` takes.
+import { resolve } from "node:path";
+import { encodeYaml } from "../api/codec/yaml.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
+import { mapSpecPaths } from "../cluster/spec/files.ts";
+import { clusterFlags, findCluster } from "./model/find-cluster.ts";
+import { bool, choice, command } from "./model/flags.ts";
+import { API_VERSION, fields, KIND, nested } from "./up/fields.ts";
+import { specSchema } from "./up/schema.ts";
+
+const isEmpty = (value: unknown): boolean =>
+  value === undefined || value === "" || (typeof value === "object" && Object.keys(value!).length === 0);
+
+/** With absolute paths. */
+export async function specFileOf(cluster: ClusterFile, dataDir: string): Promise<object> {
+  const located = await mapSpecPaths(cluster, (path) => resolve(dataDir, path));
+  const values = fields.map(({ field, of }) => [field, of(located)] as const).filter(([, value]) => !isEmpty(value));
+  return { apiVersion: API_VERSION, kind: KIND, ...nested(values) };
+}
+
+const json = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
+
+/** `encodeYaml` sorts keys, and the kind belongs on top. */
+const yaml = (value: object): string =>
+  Object.entries(value)
+    .map(([key, section]) => encodeYaml({ [key]: section }))
+    .join("");
+
+export default command({
+  name: "config",
+  summary: "Prints a cluster's effective configuration as a ClusterSpec",
+  examples: [
+    ["kubun config > cluster.yaml", "Save the configuration, for 'kubun up --config cluster.yaml'"],
+    ["kubun config --schema", "Print the JSON Schema of a ClusterSpec, for editors"],
+  ],
+  flags: {
+    ...clusterFlags,
+    output: { ...choice(["yaml", "json"], "yaml", "format of the ClusterSpec"), short: "o" },
+    schema: bool(false, "print the JSON Schema of a ClusterSpec instead"),
+  },
+  async run(values) {
+    if (values.schema) return void process.stdout.write(json(specSchema()));
+    const { dir, cluster } = await findCluster(values);
+    const spec = await specFileOf(cluster, dir.path);
+    process.stdout.write(values.output === "json" ? json(spec) : yaml(spec));
+  },
+});

@@ -1,0 +1,49 @@
+// The rows of `settingRows` on their way from the flags of `up` to cluster.json.
+import { statSync } from "node:fs";
+import { networkInterfaces } from "node:os";
+import { resolve } from "node:path";
+import { boundAddress } from "../../cluster/model/bind-address.ts";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
+import { droppedArguments, givenSettings } from "../../cluster/model/setting-changes.ts";
+import { type ClusterSpec, hasArguments, isEnabled } from "../../cluster/model/spec.ts";
+import { absolutePath, storedPath } from "../../cluster/model/stored-path.ts";
+import type { UpOptions } from "../../cluster/model/up-options.ts";
+import { settingRows } from "../../cluster/spec/table.ts";
+import { UsageError } from "../model/flags.ts";
+
+type Settings = { -readonly [K in keyof ClusterSpec]?: ClusterSpec[K] };
+
+/** The settings that were given, with their paths as they are stored. */
+export async function settingsToStore(
+  values: Readonly<Record<string, unknown>>,
+  given: ReadonlySet<string>,
+  dir: DataDir,
+): Promise<Settings> {
+  const settings: Settings = givenSettings(settingRows, values, given);
+  if (Object.keys(settings).length === 0) return settings;
+  const { mapSpecPaths } = await import("../../cluster/spec/files.ts");
+  return mapSpecPaths(settings, (path, use) => (use === "node" ? absolutePath(".", path) : storedPath(absolutePath(".", path), dir.path)));
+}
+
+function checkAddress(flag: string, ip: string | undefined, otherwise: string): void {
+  if (ip === undefined || ip.startsWith("127.")) return;
+  const own = Object.values(networkInterfaces()).flatMap((addresses = []) => addresses.map(({ address }) => address));
+  if (!own.includes(ip))
+    throw new UsageError(`--${flag} ${ip}: this machine has no such address: choose one of ${own.join(", ")}, or ${otherwise}`);
+}
+
+/** Checks the cluster as it would start, before anything is changed. Returns warnings; throws a UsageError. */
+export async function checkSettings(options: UpOptions, stored: ClusterFile | undefined, dir: DataDir): Promise<string[]> {
+  const { podCidr, serviceCidr, clusterDomain, featureGates = stored?.featureGates, settings = {} } = options;
+  const spec: ClusterSpec = { ...stored, podCidr, serviceCidr, clusterDomain, featureGates, ...settings };
+  checkAddress("bind-address", boundAddress(spec), "local");
+  checkAddress("node-ip", spec.nodeIp, '"" for the default');
+  if (options.simulatedNodes > 0 && !isEnabled(spec, "simulation"))
+    throw new UsageError(`--disable simulation: the cluster has ${options.simulatedNodes} simulated nodes: add --simulated-nodes 0`);
+  const manifests = settings.manifests && settings.manifests !== stored?.manifests ? resolve(dir.path, settings.manifests) : undefined;
+  if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
+    throw new UsageError(`--manifests ${manifests}: no such directory: create it, or choose another`);
+  const warnings = hasArguments(spec) ? await (await import("../../cluster/spec/check.ts")).checkArguments(spec, dir.path) : [];
+  return [...droppedArguments(settingRows, settings, stored ?? {}), ...warnings];
+}

@@ -1,0 +1,151 @@
+// Reads a ClusterSpec file as the flags that its fields stand for.
+import { dirname } from "node:path";
+import { parseDocument } from "../../api/config/documents.ts";
+import { type Document, isMap, parseTree } from "../../api/config/syntax-tree.ts";
+import { nearest } from "../../api/options/nearest.ts";
+import { dashed } from "../../api/options/settings.ts";
+import { givenSettings, type SettingTable } from "../../cluster/model/setting-changes.ts";
+import { absolutePath } from "../../cluster/model/stored-path.ts";
+import { mapSpecPaths } from "../../cluster/spec/files.ts";
+import { settingRows } from "../../cluster/spec/table.ts";
+import { readTextFile } from "../../platform/text-file.ts";
+import { overlay, parseValue, type Said } from "../model/flag-file.ts";
+import { UsageError } from "../model/flags.ts";
+import { API_VERSION, allFlags, type Field, fields, KIND } from "./fields.ts";
+import { schemaOf } from "./schema.ts";
+
+export interface SpecFile extends Said {
+  /** "cluster.yaml:7: nodes.count", by flag. */
+  readonly places: ReadonlyMap<string, string>;
+}
+
+const isObject = (value: unknown): value is Record<string, unknown> => typeof value === "object" && value !== null && !Array.isArray(value);
+const isNull = (value: unknown): boolean => value === null || value === "" || value === "null" || value === "~";
+
+/** A file's values twice: each scalar as it was written, for flags to parse, and typed, for components' configurations. */
+class Source {
+  readonly #path: string;
+  readonly #document: Document;
+  readonly #lineAt: (offset: number) => number;
+  readonly written: Record<string, unknown>;
+  readonly typed: unknown;
+
+  constructor(path: string) {
+    this.#path = path;
+    const text = this.#naming(() => readTextFile(path));
+    const { document, error, lineAt } = parseTree(text, "strings");
+    if (error) throw new UsageError(`${path}:${error.line}: ${error.message}`);
+    this.#document = document;
+    this.#lineAt = lineAt;
+    this.written = isMap(document.contents) ? this.#naming(() => document.toJS()) : {};
+    this.typed = this.#naming(() => parseDocument(text));
+  }
+
+  /** The line is that of the key, or of the nearest parent where the key comes from an alias. */
+  placeOf(field: string): string {
+    let [node, offset]: [unknown, number] = [this.#document.contents, 0];
+    for (const name of field.split(".")) {
+      const pair = isMap(node) ? node.items.find(({ key }) => String(key) === name) : undefined;
+      offset = (pair?.key as { range?: number[] } | undefined)?.range?.[0] ?? offset;
+      node = pair?.value;
+    }
+    return `${this.#path}:${this.#lineAt(offset)}: ${field}`;
+  }
+
+  #naming<T>(read: () => T): T {
+    try {
+      return read();
+    } catch (error) {
+      throw new UsageError(`--config ${this.#path}: ${(error as Error).message}`);
+    }
+  }
+}
+
+function checkKind(source: Source): void {
+  const { apiVersion, kind } = source.written;
+  const remedy = "'kubun config' prints an example";
+  if (kind !== KIND) throw new UsageError(`${source.placeOf("kind")}: must be ${KIND}, not ${JSON.stringify(kind)}; ${remedy}`);
+  if (apiVersion !== API_VERSION)
+    throw new UsageError(`${source.placeOf("apiVersion")}: this version of kubun reads ${API_VERSION}, not ${JSON.stringify(apiVersion)}`);
+}
+
+function unknownField(path: string, prefix: string): string {
+  const name = path.slice(prefix.length);
+  const siblings = [
+    ...new Set(fields.flatMap(({ field }) => (field.startsWith(prefix) ? [field.slice(prefix.length).split(".")[0]!] : []))),
+  ];
+  const elsewhere = fields.find(({ flag, field }) => flag === dashed(name) || field.toLowerCase().endsWith(`.${name.toLowerCase()}`));
+  const sibling = nearest(name, siblings);
+  const meant = elsewhere?.field ?? (sibling && prefix + sibling);
+  if (!meant && dashed(name) in allFlags) return `is not part of a ${KIND}: give --${dashed(name)} on the command line`;
+  return `unknown field; ${meant ? `did you mean ${meant}?` : `there are ${siblings.join(", ")}`}`;
+}
+
+/** The fields that the file sets. */
+function* walk(source: Source, section: Record<string, unknown>, prefix: string): Generator<[Field, unknown]> {
+  for (const [name, value] of Object.entries(section)) {
+    const path = prefix + name;
+    const known = fields.find(({ field }) => field === path);
+    if (!known && !fields.some(({ field }) => field.startsWith(`${path}.`)))
+      throw new UsageError(`${source.placeOf(path)}: ${unknownField(path, prefix)}`);
+    if (isNull(value)) continue;
+    if (known) yield [known, value];
+    else if (isObject(value)) yield* walk(source, value, `${path}.`);
+    else throw new UsageError(`${source.placeOf(path)}: must be a mapping of fields; 'kubun config --schema' lists them`);
+  }
+}
+
+/** FLAG: VALUE, where a list repeats the flag and a mapping is its KEY=VALUE pairs. */
+const argumentsIn = (mapping: Record<string, unknown>): string[] =>
+  Object.entries(mapping).flatMap(([name, value]) =>
+    [value].flat().map((item) => `${name}=${isObject(item) ? Object.entries(item).map((pair) => pair.join("=")) : item}`),
+  );
+
+function parseField(source: Source, field: Field, written: unknown): unknown {
+  const flag = allFlags[field.flag]!;
+  if (flag.placeholder === "JSON") {
+    const typed = field.field.split(".").reduce((section, name) => (section as Record<string, unknown>)[name], source.typed);
+    return flag.parse(JSON.stringify(typed));
+  }
+  if (flag.placeholder === "FLAG=VALUE") return parseValue(field.flag, flag, isObject(written) ? argumentsIn(written) : written);
+  const { type } = schemaOf(field);
+  if (typeof written === "object" && type !== "object" && (type !== "array" || isObject(written)))
+    throw new Error(type === "array" ? "must be a list" : "must be a single value");
+  return parseValue(field.flag, flag, written);
+}
+
+/** Paths are relative to the file. Throws a UsageError that names the file, the line and the field. */
+export async function readSpecFile(path: string): Promise<SpecFile> {
+  const source = new Source(path);
+  checkKind(source);
+  const { apiVersion: _, kind: __, ...rest } = source.written;
+  const values: Record<string, unknown> = {};
+  const places = new Map<string, string>();
+  const absolute = (file: string) => absolutePath(dirname(path), file);
+  for (const [field, written] of walk(source, rest, "")) {
+    const place = source.placeOf(field.field);
+    places.set(field.flag, place);
+    try {
+      const value = parseField(source, field, written);
+      values[field.flag] = allFlags[field.flag]!.placeholder === "FILE" ? absolute(value as string) : value;
+    } catch (error) {
+      throw new UsageError(`${place}: invalid value ${JSON.stringify(written)}: ${(error as Error).message}`);
+    }
+  }
+  const rows = await mapSpecPaths(givenSettings(settingRows, values, new Set(places.keys())), absolute);
+  for (const [key, value] of Object.entries(rows)) values[(settingRows as SettingTable)[key]!.flag ?? dashed(key)] = value;
+  for (const { flag, reset } of fields) if (reset && !places.has(flag)) values[flag] = reset.value;
+  return { values, given: new Set(Object.keys(values)), places };
+}
+
+/** Runs `work` with the file's flags below those of the command line. An error about one of the file's flags names its field. */
+export async function withSpecFile<T>(path: string, line: Said, work: (all: Said) => Promise<T>): Promise<T> {
+  const file = await readSpecFile(path);
+  try {
+    return await work(overlay(allFlags, line, file));
+  } catch (error) {
+    const [prefix, flag = ""] = (error instanceof UsageError && /^--([\w-]+):? /.exec(error.message)) || [];
+    const place = line.given.has(flag) ? undefined : file.places.get(flag);
+    throw prefix && place ? new UsageError(`${place}: ${(error as Error).message.slice(prefix.length)}`) : error;
+  }
+}

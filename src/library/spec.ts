@@ -1,0 +1,37 @@
+// The options of `Cluster.start` that describe the cluster as `kubun up` would.
+import { FeatureGates } from "../api/features/gates.ts";
+import { checkPair } from "../cluster/model/cidr.ts";
+import { readPair } from "../cluster/model/dual-stack.ts";
+import type { ClusterSpec } from "../cluster/model/spec.ts";
+
+const addons = ["load-balancers", "console"] as const;
+
+export interface SpecOptions {
+  /** As `--pod-cidr`; "10.244.0.0/16". Each of the first 256 nodes gets a /24 of that one. */
+  podCidr?: string;
+  /** As `--service-cidr`; "10.96.0.0/16". */
+  serviceCidr?: string;
+  /** For all components: `{ MutatingAdmissionPolicy: true }`. */
+  featureGates?: Readonly<Record<string, boolean>>;
+  /** As `--apiserver-arg`: `["enable-admission-plugins=AlwaysPullImages"]`. */
+  apiServerArgs?: readonly string[];
+  /** As `--controller-manager-arg`: `["controllers=*,-ttl-after-finished"]`. */
+  controllerManagerArgs?: readonly string[];
+  /** As `--scheduler-arg`. */
+  schedulerArgs?: readonly string[];
+  /** The fields of a KubeSchedulerConfiguration, such as `profiles`. */
+  schedulerConfig?: object;
+  /** As `--disable`. */
+  disable?: readonly (typeof addons)[number][];
+}
+
+/** Throws for a CIDR, a feature gate or an add-on that is not valid. */
+export function specOf({ podCidr = "10.244.0.0/16", serviceCidr = "10.96.0.0/16", ...rest }: SpecOptions): ClusterSpec {
+  const [pods, services] = [readPair(podCidr), readPair(serviceCidr)];
+  checkPair(pods.ipv4, services.ipv4);
+  new FeatureGates(rest.featureGates);
+  const unknown = rest.disable?.find((name) => !addons.includes(name));
+  if (unknown !== undefined) throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);
+  const ipv6 = pods.ipv6 || services.ipv6 ? { podCidr: pods.ipv6, serviceCidr: services.ipv6 } : undefined;
+  return { ...rest, podCidr: pods.ipv4, serviceCidr: services.ipv4, ipv6, clusterDomain: "cluster.local" };
+}
