@@ -57,6 +57,8 @@ async function checkMachine(options: UpOptions, dir: DataDir, stored: ClusterFil
 const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProcess => ({
   dir: new DataDir(options.dataDir),
   what: "cluster",
+  // Not the flags of this start: they may name files and directories that are changed or deleted later.
+  restart: ["up", `--data-dir=${options.dataDir}`, `--v=${options.verbosity}`],
   load: () =>
     import("../cluster/start.ts").then(
       ({ startCluster }) =>

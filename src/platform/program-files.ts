@@ -41,9 +41,14 @@ export const selfEnvironment = (): NodeJS.ProcessEnv =>
  * stays the same while its sources are edited, or another copy takes its place.
  */
 export function codeOnDisk(sources?: string): string {
-  const compiled = isExecutable ? process.execPath : sources === undefined && currentBundle();
+  if (isExecutable) {
+    // Not its ctime, which changes when the runtime links it into an image.
+    const { ino, mtimeMs, size } = lstatSync(process.execPath);
+    return `${process.execPath} ${ino} ${mtimeMs} ${size}`;
+  }
+  const bundle = sources === undefined && currentBundle();
   const folder = sources ?? sourceFile("");
-  const files = compiled ? [compiled] : sourcesIn(folder).map((name) => join(folder, name));
+  const files = bundle ? [bundle] : sourcesIn(folder).map((name) => join(folder, name));
   // Not imported, because every command loads this file.
   const hash = process.getBuiltinModule("node:crypto").createHash("sha256").update(bunRevision);
   for (const file of files) {

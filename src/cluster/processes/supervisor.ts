@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { identify, type ProcessId, signal } from "../../platform/process.ts";
-import { selfCommand } from "../../platform/program.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
@@ -62,13 +61,13 @@ export function isRestarting(cluster: ClusterFile): boolean {
 
 export interface SuperviseOptions extends Cluster {
   dir: DataDir;
-  /** Starts the process again and runs for as long as it does; by default the command line of this process. */
-  command?: readonly string[];
+  /** Starts the process again and runs for as long as it does. Its working directory is /. */
+  command: readonly string[];
 }
 
 /** Has this process restarted if it exits or hangs, until the result is disposed. To be called once the process is ready. */
 export function supervise(options: SuperviseOptions): Disposable {
-  const { dir, runDir, command = selfCommand(...process.argv.slice(2)) } = options;
+  const { dir, runDir, command } = options;
   let shell: ChildProcess | undefined;
   let retry: ReturnType<typeof setTimeout> | undefined;
   const start = (failures: number): void => {
@@ -80,7 +79,7 @@ export function supervise(options: SuperviseOptions): Disposable {
       const output = dir.openLog("kubun.log");
       using _ = { [Symbol.dispose]: () => closeSync(output) };
       const args = ["-c", script, NAME, runDir, dir.file("cluster.json"), ...command];
-      shell = spawn("/bin/sh", args, { detached: true, stdio: ["pipe", "ignore", output] });
+      shell = spawn("/bin/sh", args, { cwd: "/", detached: true, stdio: ["pipe", "ignore", output] });
       shell.once("error", again).once("exit", () => again());
     } catch (error) {
       again(error);

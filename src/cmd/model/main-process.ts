@@ -25,6 +25,8 @@ export interface MainProcess {
   load(): Promise<(progress: Progress, interrupt: AbortSignal) => Promise<RunningCluster>>;
   /** What to print once it is ready. */
   hint(): Promise<string>;
+  /** The command and flags that start it again from its data directory alone, if those of this process do not. */
+  restart?: readonly string[];
 }
 
 /** Milliseconds that a process may take to answer, or to end after it was killed. */
@@ -113,7 +115,8 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     throw inWords(error, dir.path);
   });
   if (progress instanceof Checklist) progress.close();
-  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir }) : undefined;
+  const command = selfCommand(...(main.restart ? [...main.restart, "--detached-child"] : process.argv.slice(2)));
+  const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir, command }) : undefined;
   if (running) {
     keepRotatingLogs(dir);
     await announce(running.server, main, progress);
