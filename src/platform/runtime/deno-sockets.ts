@@ -89,6 +89,9 @@ class Adapted<T> {
   end(): void {
     this.#socket.end();
   }
+  close(): void {
+    this.#socket.destroy();
+  }
   terminate(): void {
     this.#socket.destroy();
   }

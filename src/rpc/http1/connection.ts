@@ -1,6 +1,7 @@
 // One server connection of HTTP/1.1 (RFC 9112), free of I/O: a request at a
 // time, read only as fast as its handler takes it; answers wait for the socket.
 import type { Exchange } from "../model/exchange.ts";
+import { withoutFields } from "../model/fields.ts";
 import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
 import { Output } from "../model/output.ts";
 import type { StreamListener } from "../model/stream.ts";
@@ -28,6 +29,8 @@ export interface Http1Events {
 export interface Http1Options {
   /** Bytes of a request's head. Default 64 KiB. */
   maxHead?: number;
+  /** Requests are forwarded, so the fields that their Connection header names are removed. */
+  proxy?: boolean;
 }
 
 const MAX_EMPTY_LINES = 4;
@@ -51,6 +54,7 @@ export class Http1Connection implements TurnOwner {
   readonly #events: Http1Events;
   readonly #scheme: string;
   readonly #maxHead: number;
+  readonly #proxy: boolean;
   readonly #input = new Input();
   #turn: Turn | undefined;
   #body: BodyReader | undefined;
@@ -65,10 +69,11 @@ export class Http1Connection implements TurnOwner {
   #queueOffset = 0;
   #queued = 0;
 
-  constructor(events: Http1Events, scheme: string, { maxHead = 64 * 1024 }: Http1Options = {}) {
+  constructor(events: Http1Events, scheme: string, { maxHead = 64 * 1024, proxy = false }: Http1Options = {}) {
     this.#events = events;
     this.#scheme = scheme;
     this.#maxHead = maxHead;
+    this.#proxy = proxy;
   }
 
   receive(chunk: Uint8Array): void {
@@ -230,7 +235,8 @@ export class Http1Connection implements TurnOwner {
   #start(head: Head): void {
     this.greeted = true;
     this.latest++;
-    const { fields, upgrade, length } = head;
+    const { upgrade, length, hopByHop } = head;
+    const fields = this.#proxy && hopByHop ? withoutFields(head.fields, (name) => name[0] !== ":" && hopByHop.includes(name)) : head.fields;
     if (upgrade && length === 0 && this.#upgraded([...fields, "upgrade", upgrade])) return;
     this.#body = length === 0 ? undefined : new BodyReader(length);
     this.#unread = 0;

@@ -2,6 +2,7 @@
 // means. What two readers could understand differently is refused: that is how
 // requests are smuggled.
 import { Refusal } from "./refusal.ts";
+import { HOST, lineEnd, NAME, NO_VALUE, tokens, trimmed } from "./syntax.ts";
 
 export interface Head {
   /** As HTTP/2 has them: :method, :scheme, :path, :authority, then names in lower case and values in turn. */
@@ -17,21 +18,13 @@ export interface Head {
   readonly expects: boolean;
   /** What the connection is to become, in lower case. */
   readonly upgrade: string | undefined;
+  /** The fields that Connection names as being for this hop only (RFC 9110, section 7.6.1). */
+  readonly hopByHop: readonly string[] | undefined;
 }
 
 const MAX_FIELDS = 1000;
 const REQUEST_LINE = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+) ([\x21-\x7e\x80-\xff]+) HTTP\/(\d)\.(\d)$/;
-const NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
-/** Besides text, a value may hold tabs. */
-const NO_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
-const HOST = /^[\w.~!$&'()*+,;=%:[\]-]*$/;
 const ABSOLUTE = /^https?:\/\/([^/?#]+)(.*)$/i;
-
-const tokens = (value: string) =>
-  value
-    .toLowerCase()
-    .split(",")
-    .map((t) => t.trim());
 
 /**
  * @param text Latin-1, without the empty line at its end
@@ -50,6 +43,7 @@ export function readHead(text: string, scheme: string): Head {
   let upgrade: string | undefined;
   let length: number | undefined;
   let host: string | undefined;
+  let hopByHop: string[] | undefined;
   for (let at = end + 2, count = 0; at < text.length; at = end + 2) {
     if (++count > MAX_FIELDS) throw new Refusal(431, "too many fields");
     end = lineEnd(text, at);
@@ -68,6 +62,10 @@ export function readHead(text: string, scheme: string): Head {
           if (token === "close") close = true;
           else if (token === "keep-alive" && minor === 0) close = false;
           else if (token === "upgrade") wantsUpgrade = true;
+          else if (token !== "keep-alive") {
+            hopByHop ??= [];
+            hopByHop.push(token);
+          }
         }
         break;
       case "transfer-encoding":
@@ -108,22 +106,9 @@ export function readHead(text: string, scheme: string): Head {
     length: chunked ? "chunked" : (length ?? 0),
     expects: expects && (chunked || (length ?? 0) > 0),
     upgrade: wantsUpgrade && minor === 1 ? upgrade : undefined,
+    hopByHop,
   };
 }
-
-function lineEnd(text: string, from: number): number {
-  const end = text.indexOf("\r\n", from);
-  return end < 0 ? text.length : end;
-}
-
-/** Without spaces and tabs around it. */
-function trimmed(text: string, from: number, to: number): string {
-  while (from < to && isSpace(text.charCodeAt(from))) from++;
-  while (to > from && isSpace(text.charCodeAt(to - 1))) to--;
-  return text.slice(from, to);
-}
-
-const isSpace = (code: number) => code === 32 || code === 9;
 
 /** The forms of a target (RFC 9112, section 3.2). */
 function targetOf(method: string, target: string, host: string): { path: string; authority: string } {

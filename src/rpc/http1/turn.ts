@@ -171,6 +171,7 @@ export const reasons: Record<string, string> = {
   413: "Request Entity Too Large",
   415: "Unsupported Media Type",
   417: "Expectation Failed",
+  421: "Misdirected Request",
   422: "Unprocessable Entity",
   429: "Too Many Requests",
   431: "Request Header Fields Too Large",

@@ -2,6 +2,7 @@
 
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { unlinkSync } from "node:fs";
+import type { SecureContext } from "node:tls";
 import type { Socket, SocketHandler } from "bun";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
@@ -29,6 +30,10 @@ export interface Upgrades {
 export interface ListenOptions extends ConnectionOptions {
   limits?: ConnectionLimits;
   tls?: TlsServerOptions;
+  /** The certificate for the server name that a client asks for (SNI); undefined selects the one in `tls`. Bun only. */
+  certificateFor?(serverName: string): SecureContext | undefined;
+  /** The server is a reverse proxy: see Http1Options. */
+  proxy?: boolean;
   keepalive?: Keepalive;
   /** Answers a request: returns who listens to the rest of it, or nothing to refuse it. */
   request(stream: Stream, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined;
@@ -72,6 +77,9 @@ class SocketPeer implements Peer {
     const raw = certificateError === undefined ? undefined : socket.getPeerCertificate()?.raw;
     this.unverified = raw && new Uint8Array(raw);
     this.address = unix ? "@" : addressOf(socket);
+  }
+  get serverName(): string | undefined {
+    return this.#socket.getServername();
   }
   get certificate(): Uint8Array | undefined {
     if (this.#certificate === undefined) {
@@ -161,7 +169,7 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         pause: (paused) => void (paused ? socket.pause() : socket.resume()),
       },
       options.tls ? "https" : "http",
-      { maxHead: options.maxHeaderListSize },
+      { maxHead: options.maxHeaderListSize, proxy: options.proxy },
     );
 
   const handler: SocketHandler<Owner | undefined> = {
@@ -209,6 +217,9 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       socket.data?.lost(error);
     },
   };
+  const { certificateFor } = options;
+  // Bun's types lack this handler. It is the one behind the SNICallback of its node:tls.
+  if (certificateFor) Object.assign(handler, { serverName: (_: unknown, name: string) => certificateFor(name)?.context });
   let { tls } = options;
   const open = (at: Address) => {
     const common = { socket: handler, data: undefined, ...(tls ? { tls: serverTls(tls) } : {}) };

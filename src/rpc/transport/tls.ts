@@ -20,11 +20,11 @@ export function serverTls(options: TlsServerOptions) {
   };
 }
 
-export function clientTls(options: TlsClientOptions, host: string) {
+export function clientTls(options: TlsClientOptions, host: string, protocol: "h2" | "http/1.1" = "h2") {
   return {
     ...trusting(options.ca, options.insecureSkipVerify),
     ...(options.cert ? { cert: options.cert, key: options.key } : {}),
     serverName: options.serverName ?? host,
-    ALPNProtocols: alpn("h2"),
+    ALPNProtocols: alpn(protocol),
   };
 }

@@ -1,0 +1,266 @@
+// One client connection of HTTP/1.1 (RFC 9112), free of I/O. It looks like a client
+// connection of HTTP/2 that has one stream at a time, and an upgrade is a stream
+// whose bodies are the bytes of the other protocol.
+import type { Exchange } from "../model/exchange.ts";
+import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
+import { Output } from "../model/output.ts";
+import type { StreamListener } from "../model/stream.ts";
+import { BodyReader } from "./body.ts";
+import { Input } from "./input.ts";
+import { readResponseHead } from "./response-head.ts";
+import { NO_VALUE } from "./syntax.ts";
+
+export interface Http1ClientEvents {
+  /** `output` has something to send. */
+  wake(): void;
+  /** A response is complete, and the connection can take another request. */
+  idle(): void;
+  /** The connection is of no more use: close the socket at once. Called once. */
+  closed(): void;
+  /** Stop reading from the socket, or go on. */
+  pause(paused: boolean): void;
+}
+
+const MAX_HEAD = 256 * 1024;
+const MAX_INTERIM_RESPONSES = 16;
+const HIGH_WATER = 256 * 1024;
+/** Bytes of a response that its listener has not consumed. */
+const MAX_UNREAD = 256 * 1024;
+const nothing = new Uint8Array(0);
+
+/** A request in flight. Its methods do nothing once the connection has moved on. */
+class Call implements Exchange {
+  readonly listener: StreamListener;
+  readonly #connection: Http1Client;
+  isHead = false;
+  /** How the request's body is sent; "none" once it is complete. */
+  framing: "none" | "length" | "chunked" | "upgrade" | "tunnel" = "none";
+  /** Bytes that are still to be sent by the request's Content-Length. */
+  left = 0;
+  /** Undefined until the response's head has come. */
+  body: BodyReader | "close" | undefined;
+  keep = true;
+  interim = 0;
+  unread = 0;
+  full = false;
+
+  constructor(connection: Http1Client, listener: StreamListener) {
+    this.#connection = connection;
+    this.listener = listener;
+  }
+
+  /** Trailers are dropped, as RFC 9112, section 7.1.2 allows. */
+  sendHeaders(): void {
+    this.end();
+  }
+  sendData(data: Uint8Array, end = false): boolean {
+    return this.#connection.send(this, data, end);
+  }
+  end(): void {
+    this.sendData(nothing, true);
+  }
+  consume(bytes: number): void {
+    this.#connection.consumed(this, bytes);
+  }
+  reset(): void {
+    this.#connection.abort(this);
+  }
+}
+
+export class Http1Client {
+  readonly output = new Output();
+  /** Close the socket behind what is in `output`. */
+  ended = false;
+  readonly greeted = true;
+  latest = 0;
+  progress = 0;
+  readonly #events: Http1ClientEvents;
+  readonly #input = new Input();
+  #call: Call | undefined;
+  #paused = false;
+  #closed = false;
+
+  constructor(events: Http1ClientEvents) {
+    this.#events = events;
+  }
+
+  get streams(): number {
+    return this.#call ? 1 : 0;
+  }
+
+  get backlog(): number {
+    return this.output.length;
+  }
+
+  /**
+   * Sends a request. With the field "upgrade", data may be sent only after a 101.
+   * @param fields :method, :scheme, :path and :authority in this order, then the other fields
+   * @throws {Error} for a value that would end its line; nothing is sent then
+   */
+  request(fields: readonly string[], end: boolean, listener: StreamListener): Exchange {
+    const call = new Call(this, listener);
+    const method = fields[1]!;
+    let text = `${method} ${fields[5]} HTTP/1.1\r\nhost: ${fields[7]}\r\n`;
+    for (let i = 8; i < fields.length; i += 2) {
+      const name = fields[i]!;
+      const value = fields[i + 1]!;
+      if (NO_VALUE.test(value)) throw new Error(`invalid value of the header ${name}`);
+      if (name === "upgrade") {
+        call.framing = "upgrade";
+        text += "connection: Upgrade\r\n";
+      } else if (name === "content-length") call.left = Number(value);
+      if (name !== "te") text += `${name}: ${value}\r\n`;
+    }
+    if (call.left > 0 && (end || call.framing === "upgrade")) throw new Error("the request has a Content-Length but no body");
+    if (!end && call.framing === "none") {
+      call.framing = fields.some((name, i) => i % 2 === 0 && name === "content-length") ? "length" : "chunked";
+      if (call.framing === "chunked") text += "transfer-encoding: chunked\r\n";
+    }
+    call.isHead = method === "HEAD";
+    this.#call = call;
+    this.latest++;
+    this.#write(`${text}\r\n`);
+    this.#events.wake();
+    return call;
+  }
+
+  #write(text: string): void {
+    const at = this.output.reserve(text.length);
+    latin1Write.call(this.output.bytes, text, at, text.length);
+  }
+
+  send(call: Call, data: Uint8Array, end: boolean): boolean {
+    const { framing } = call;
+    if (this.#call !== call || framing === "none" || framing === "upgrade") return true;
+    if (framing === "length") {
+      call.left -= data.length;
+      if (call.left < 0 || (end && call.left > 0)) {
+        this.#fail("the request body is not as long as its Content-Length");
+        return true;
+      }
+    }
+    if (data.length > 0) {
+      if (framing === "chunked") this.#write(`${data.length.toString(16)}\r\n`);
+      this.output.append(data);
+      if (framing === "chunked") this.#write("\r\n");
+    }
+    if (end) {
+      if (framing === "chunked") this.#write("0\r\n\r\n");
+      if (framing === "tunnel") this.ended = true;
+      call.framing = "none";
+    }
+    this.#events.wake();
+    call.full = this.output.length >= HIGH_WATER;
+    return !call.full;
+  }
+
+  consumed(call: Call, bytes: number): void {
+    call.unread -= bytes;
+    if (this.#call === call && call.unread < MAX_UNREAD / 2) this.#pause(false);
+  }
+
+  abort(call: Call): void {
+    if (this.#call === call) this.#close();
+  }
+
+  taken(bytes: number): void {
+    this.progress += bytes;
+    this.output.taken(bytes);
+    const call = this.#call;
+    if (!call?.full || this.output.length > 0) return;
+    call.full = false;
+    call.listener.drain?.();
+  }
+
+  receive(chunk: Uint8Array): void {
+    this.#input.push(chunk);
+    try {
+      while (this.#call && this.#step(this.#call)) {}
+    } catch (error) {
+      return this.#fail((error as Error).message);
+    }
+    // Bytes that no request asked for must not become the response to the next one.
+    if (!this.#call && this.#input.length > 0) this.#close();
+  }
+
+  inputEnded(): void {
+    const call = this.#call;
+    if (call?.body !== "close") return this.#fail("the server closed the connection");
+    this.#close();
+    call.listener.data(nothing, true);
+  }
+
+  close(error: Http2Error): void {
+    if (error.cause === undefined) this.inputEnded();
+    else this.#fail(error.message);
+  }
+
+  /** Closes the connection once it is idle. */
+  drain(): void {
+    if (this.#call) this.#call.keep = false;
+    else this.#close();
+  }
+
+  /** Returns false when more bytes are needed. */
+  #step(call: Call): boolean {
+    const input = this.#input;
+    if (input.length === 0) return false;
+    if (!call.body) return this.#readHead(call);
+    const part = call.body === "close" ? input.take(input.length) : call.body.read(input);
+    if (!part) return false;
+    const done = call.body !== "close" && call.body.done;
+    call.unread += part.length;
+    if (done) this.#complete(call);
+    else if (call.unread > MAX_UNREAD) this.#pause(true);
+    call.listener.data(part, done);
+    return !done;
+  }
+
+  #readHead(call: Call): boolean {
+    const text = this.#input.head();
+    if ((text ?? this.#input).length > MAX_HEAD) throw new Error("the response's header is too large");
+    if (text === undefined) return false;
+    const { fields, status, keep, length } = readResponseHead(text);
+    if (status === 101) {
+      if (call.framing !== "upgrade") throw new Error("the server switched protocols unasked");
+      call.framing = "tunnel";
+    } else if (status < 200) {
+      if (++call.interim > MAX_INTERIM_RESPONSES) throw new Error("too many 1xx responses");
+      return true;
+    }
+    const done = status !== 101 && (call.isHead || status === 204 || status === 304 || length === 0);
+    call.keep &&= keep;
+    if (done) this.#complete(call);
+    else call.body = status === 101 || length === "close" ? "close" : new BodyReader(length);
+    call.listener.headers(fields, done);
+    return !done;
+  }
+
+  #complete(call: Call): void {
+    this.#call = undefined;
+    if (!call.keep || call.framing !== "none" || this.#input.length > 0 || this.output.length > 0) return this.#close();
+    this.#pause(false);
+    this.#events.idle();
+  }
+
+  #fail(message: string): void {
+    const call = this.#call;
+    this.#close();
+    call?.listener.failed({ error: new Http2Error(ErrorCode.CONNECT_ERROR, message), unprocessed: false, connection: true });
+  }
+
+  #close(): void {
+    this.#call = undefined;
+    if (this.#closed) return;
+    this.#closed = this.ended = true;
+    this.#events.closed();
+  }
+
+  #pause(paused: boolean): void {
+    if (this.#paused === paused) return;
+    this.#paused = paused;
+    this.#events.pause(paused);
+  }
+}
+
+const latin1Write = Buffer.prototype.latin1Write as (this: Uint8Array, text: string, at: number, length: number) => number;

@@ -1,0 +1,27 @@
+// The syntax that the heads of requests and responses share (RFC 9110, section 5).
+
+export const NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
+/** Besides text, a value may hold tabs. */
+export const NO_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
+export const HOST = /^[\w.~!$&'()*+,;=%:[\]-]*$/;
+export const TARGET = /^[\x21-\x7e\x80-\xff]+$/;
+
+export const tokens = (value: string): string[] =>
+  value
+    .toLowerCase()
+    .split(",")
+    .map((t) => t.trim());
+
+export function lineEnd(text: string, from: number): number {
+  const end = text.indexOf("\r\n", from);
+  return end < 0 ? text.length : end;
+}
+
+/** Without spaces and tabs around it. */
+export function trimmed(text: string, from: number, to: number): string {
+  while (from < to && isSpace(text.charCodeAt(from))) from++;
+  while (to > from && isSpace(text.charCodeAt(to - 1))) to--;
+  return text.slice(from, to);
+}
+
+const isSpace = (code: number) => code === 32 || code === 9;

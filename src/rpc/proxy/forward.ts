@@ -1,0 +1,275 @@
+// The reverse proxy: streams one request to a server and its response back. Each side is
+// read only as fast as the other takes it, and nothing is buffered but a body kept for a retry.
+import type { Exchange } from "../model/exchange.ts";
+import { ErrorCode } from "../model/http2-errors.ts";
+import { Stream, type StreamFailure, type StreamListener } from "../model/stream.ts";
+import type { Borrower, ClientConnection, Origin } from "./origin.ts";
+import type { ProxyRequest } from "./request.ts";
+
+export interface RetryPolicy {
+  /** Retries after the first attempt. */
+  readonly attempts: number;
+  /** Statuses that count as a failure. */
+  readonly codes: readonly number[];
+  /** Milliseconds before each retry. */
+  readonly backoff: number;
+}
+
+/** Durations are in milliseconds; 0 or absent is no limit. */
+export interface ForwardPolicy {
+  /** For the whole exchange. */
+  readonly timeout?: number | undefined;
+  /** For each attempt. */
+  readonly attemptTimeout?: number | undefined;
+  /**
+   * Retries any request. Without it, a request is retried only if that is safe: the server
+   * has not seen it, or it is idempotent and the connection broke before the response.
+   */
+  readonly retry?: RetryPolicy | undefined;
+}
+
+/** Where a request goes, and what becomes of the outcome. */
+export interface Destination {
+  readonly request: ProxyRequest;
+  readonly http2: boolean;
+  readonly policy: ForwardPolicy;
+  /** Milliseconds that the client may pause in the request's body; 0 is no limit. */
+  readonly bodyTimeout: number;
+  /** The server for an attempt, or undefined if there is none. `failed` is that of the attempt before. */
+  pick(failed: Origin | undefined): Origin | undefined;
+  /** The head to send for the one that the server sent. */
+  respond(fields: readonly string[]): readonly string[];
+  /** There is no response to pass on: the caller sends its own. Called instead of `respond` and `done`. */
+  fail(status: 408 | 502 | 503 | 504, error: Error): void;
+  /** The exchange has ended after `bytes` of the response's body; with `error`, it was cut off by either side. */
+  done(bytes: number, error?: Error): void;
+}
+
+const SAFE_RETRIES = 3;
+/** A request with a longer body cannot be retried once a server has begun to take it. */
+const MAX_REPLAY = 64 * 1024;
+const idempotent = new Set(["GET", "HEAD", "OPTIONS", "TRACE", "PUT", "DELETE"]);
+
+/** The server's side of one attempt. Once it is abandoned, its events go nowhere. */
+class Attempt implements Borrower, StreamListener {
+  forward: Forward | undefined;
+  readonly origin: Origin;
+  server: Exchange | undefined;
+  timer: Timer | undefined;
+
+  constructor(forward: Forward, origin: Origin) {
+    this.forward = forward;
+    this.origin = origin;
+  }
+
+  connected(connection: ClientConnection): boolean {
+    return this.forward?.send(this, connection) ?? false;
+  }
+  connectFailed(error: Error): void {
+    this.forward?.attemptFailed(502, error, true);
+  }
+  headers(fields: readonly string[], end: boolean): void {
+    this.forward?.responseHeaders(fields, end);
+  }
+  data(data: Uint8Array, end: boolean): void {
+    this.forward?.responseData(data, end);
+  }
+  drain(): void {
+    this.forward?.serverDrained();
+  }
+  failed({ error, unprocessed }: StreamFailure): void {
+    this.forward?.attemptFailed(502, error, unprocessed);
+  }
+
+  abandon(): void {
+    this.forward = undefined;
+    if (this.timer) clearTimeout(this.timer);
+    this.server?.reset(ErrorCode.CANCEL);
+  }
+}
+
+/**
+ * Starts to forward a request.
+ * @param end the request has no body
+ * @returns the listener for the rest of the client's side
+ */
+export function forward(client: Exchange, end: boolean, destination: Destination): StreamListener {
+  return new Forward(client, end, destination);
+}
+
+class Forward implements StreamListener {
+  readonly #client: Exchange;
+  readonly #destination: Destination;
+  #attempt: Attempt | undefined;
+  #retries = 0;
+  /** The request's body so far, while another attempt may need it. */
+  #replay: Uint8Array[] | undefined = [];
+  #replayBytes = 0;
+  #requestEnded: boolean;
+  #trailers: readonly string[] | undefined;
+  /** Bytes of each side that the other has not taken yet. */
+  #requestPending = 0;
+  #responsePending = 0;
+  #responded = false;
+  #sent = 0;
+  #finished = false;
+  #deadline: Timer | undefined;
+  #bodyTimer: Timer | undefined;
+
+  constructor(client: Exchange, end: boolean, destination: Destination) {
+    this.#client = client;
+    this.#destination = destination;
+    this.#requestEnded = end;
+    const { policy, bodyTimeout } = destination;
+    if (policy.timeout) this.#deadline = setTimeout(() => this.#fail(504, new Error("request timeout")), policy.timeout);
+    if (!end && bodyTimeout) this.#bodyTimer = setTimeout(() => this.#bodyStalled(), bodyTimeout);
+    this.#try(undefined);
+  }
+
+  // The client's side
+
+  data(data: Uint8Array, end: boolean): void {
+    if (this.#finished) return;
+    this.#requestPending += data.length;
+    if (end) this.#endRequest();
+    else this.#bodyTimer?.refresh();
+    const server = this.#attempt?.server;
+    this.#replayBytes += data.length;
+    if (server && this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
+    this.#replay?.push(data);
+    if (server?.sendData(data, end)) this.serverDrained();
+  }
+
+  headers(trailers: readonly string[]): void {
+    this.#trailers = trailers;
+    this.#endRequest();
+    this.#attempt?.server?.sendHeaders(trailers, true);
+  }
+
+  drain(): void {
+    const bytes = this.#responsePending;
+    this.#responsePending = 0;
+    this.#attempt?.server?.consume(bytes);
+  }
+
+  failed({ error }: StreamFailure): void {
+    if (this.#finish()) this.#destination.done(this.#sent, error);
+  }
+
+  #endRequest(): void {
+    this.#requestEnded = true;
+    clearTimeout(this.#bodyTimer);
+  }
+
+  #bodyStalled(): void {
+    // It is not the client that is slow if the server has not taken what came, or has begun to respond.
+    if (this.#requestPending > 0 || this.#responded) this.#bodyTimer?.refresh();
+    else this.#fail(408, new Error("timeout while reading the request body"));
+  }
+
+  // The server's side
+
+  #try(failed: Origin | undefined, cause?: Error): void {
+    if (this.#finished) return;
+    const destination = this.#destination;
+    const origin = destination.pick(failed);
+    if (!origin) return this.#fail(503, cause ?? new Error("no ready endpoints"));
+    const attempt = new Attempt(this, origin);
+    this.#attempt = attempt;
+    const { attemptTimeout } = destination.policy;
+    if (attemptTimeout)
+      attempt.timer = setTimeout(() => this.attemptFailed(504, new Error("backend request timeout"), false), attemptTimeout);
+    origin.borrow(destination.http2, attempt);
+  }
+
+  send(attempt: Attempt, connection: ClientConnection): boolean {
+    const { method, path, authority, headers } = this.#destination.request;
+    const { scheme, address } = attempt.origin;
+    const fields = [":method", method, ":scheme", scheme, ":path", path, ":authority", authority || address, ...headers];
+    const body = this.#replay!;
+    const isEmpty = this.#requestEnded && body.length === 0 && !this.#trailers;
+    try {
+      attempt.server = connection.request(fields, isEmpty, attempt);
+    } catch (error) {
+      this.#fail(502, error as Error);
+      return false;
+    }
+    if (isEmpty) return true;
+    const { server } = attempt;
+    if (this.#replayBytes > MAX_REPLAY) this.#replay = undefined;
+    let hasRoom = true;
+    for (const part of body) hasRoom = server.sendData(part);
+    if (this.#trailers) server.sendHeaders(this.#trailers, true);
+    else if (this.#requestEnded) server.end();
+    else if (hasRoom) this.serverDrained();
+    return true;
+  }
+
+  serverDrained(): void {
+    const bytes = this.#requestPending;
+    this.#requestPending = 0;
+    if (!this.#requestEnded) this.#bodyTimer?.refresh();
+    this.#client.consume(bytes);
+  }
+
+  attemptFailed(status: 502 | 504, error: Error, unprocessed: boolean): void {
+    const { policy, request } = this.#destination;
+    const isSafe = unprocessed || (status === 502 && idempotent.has(request.method));
+    if (!((policy.retry || isSafe) && this.#retry(error))) this.#fail(status, error);
+  }
+
+  /** Returns false if the request cannot be sent again. */
+  #retry(cause?: Error): boolean {
+    const { retry } = this.#destination.policy;
+    if (!this.#replay || this.#retries >= (retry?.attempts ?? SAFE_RETRIES)) return false;
+    this.#retries++;
+    const failed = this.#attempt!;
+    this.#attempt = undefined;
+    failed.abandon();
+    if (retry?.backoff) setTimeout(() => this.#try(failed.origin, cause), retry.backoff);
+    else this.#try(failed.origin, cause);
+    return true;
+  }
+
+  responseHeaders(fields: readonly string[], end: boolean): void {
+    const client = this.#client;
+    if (this.#responded) {
+      // Trailers. HTTP/1.1 may drop them (RFC 9112, section 7.1.2).
+      if (client instanceof Stream) client.sendHeaders(fields, true);
+      else client.end();
+    } else {
+      if (this.#destination.policy.retry?.codes.includes(Number(fields[1])) && this.#retry()) return;
+      this.#responded = true;
+      this.#replay = undefined;
+      client.sendHeaders(this.#destination.respond(fields), end);
+    }
+    if (end && this.#finish()) this.#destination.done(this.#sent);
+  }
+
+  responseData(data: Uint8Array, end: boolean): void {
+    this.#sent += data.length;
+    this.#responsePending += data.length;
+    const hasRoom = this.#client.sendData(data, end);
+    if (end && this.#finish()) this.#destination.done(this.#sent);
+    else if (hasRoom) this.drain();
+  }
+
+  #fail(status: 408 | 502 | 503 | 504, error: Error): void {
+    if (!this.#finish()) return;
+    if (!this.#responded) return this.#destination.fail(status, error);
+    // The client must not take a truncated body for a complete one.
+    this.#client.reset(ErrorCode.INTERNAL_ERROR);
+    this.#destination.done(this.#sent, error);
+  }
+
+  /** Returns false if it had finished before. */
+  #finish(): boolean {
+    if (this.#finished) return false;
+    this.#finished = true;
+    if (this.#deadline) clearTimeout(this.#deadline);
+    if (this.#bodyTimer) clearTimeout(this.#bodyTimer);
+    this.#attempt?.abandon();
+    this.#attempt = this.#replay = undefined;
+    return true;
+  }
+}

@@ -1,0 +1,147 @@
+// The pooled connections of a reverse proxy to one server.
+import type { Http1Client } from "../http1/client.ts";
+import type { Exchange } from "../model/exchange.ts";
+import type { StreamListener } from "../model/stream.ts";
+import type { TlsClientOptions } from "../model/types.ts";
+import { dial, type Http2Client } from "../transport/client.ts";
+import { dialHttp1 } from "../transport/http1-client.ts";
+
+export interface OriginOptions {
+  readonly tls?: TlsClientOptions | undefined;
+  /** Milliseconds. Default 30 000. */
+  readonly connectTimeout?: number;
+  /** Idle connections of HTTP/1.1 to keep. Default 0. */
+  readonly maxIdle?: number;
+}
+
+/** A connection of either version that can take a request now. */
+export interface ClientConnection {
+  request(fields: readonly string[], end: boolean, listener: StreamListener): Exchange;
+}
+
+export interface Borrower {
+  /** Returns false if it no longer needs the connection. */
+  connected(connection: ClientConnection): boolean;
+  connectFailed(error: Error): void;
+}
+
+/**
+ * Milliseconds after which an idle connection is closed, or up to twice as many. Servers close
+ * theirs after as little as 2 s, and a request that crosses that close cannot always be retried.
+ */
+const IDLE_TIMEOUT = 900;
+/** Notices a server of HTTP/2 that vanished, and is rare enough for grpc-go's ping policy. */
+const keepalive = { interval: 300_000, timeout: 20_000 };
+
+export class Origin {
+  readonly host: string;
+  readonly port: number;
+  /** "10.0.0.5:8080" or "[fd00::5]:8080". */
+  readonly address: string;
+  readonly scheme: "http" | "https";
+  /** When a connection attempt last failed, by performance.now(); undefined after a success. */
+  failedAt: number | undefined;
+  readonly #options: OriginOptions;
+  /** The most recently used is last. */
+  readonly #idle: Http1Client[] = [];
+  /** So many at the start of #idle have not been used since the last sweep. */
+  #unused = 0;
+  #sweeper: Timer | undefined;
+  #http2: Http2Client[] = [];
+  /** Set while a connection of HTTP/2 is being opened. */
+  #waiting: Borrower[] | undefined;
+  #draining = false;
+
+  constructor(host: string, port: number, options: OriginOptions = {}) {
+    this.host = host;
+    this.port = port;
+    this.address = `${host.includes(":") ? `[${host}]` : host}:${port}`;
+    this.scheme = options.tls ? "https" : "http";
+    this.#options = options;
+  }
+
+  /** Calls the borrower back once: at once if a connection is free. */
+  borrow(http2: boolean, borrower: Borrower): void {
+    if (http2) return this.#borrowHttp2(borrower);
+    const idle = this.#idle.pop();
+    if (idle) {
+      this.#unused = Math.min(this.#unused, this.#idle.length);
+      return this.#lend(idle, borrower);
+    }
+    const { tls, connectTimeout = 30_000 } = this.#options;
+    dialHttp1(this.host, this.port, { tls, connectTimeout, idle: this.#release, closed: this.#forget }).then(
+      (connection) => {
+        this.failedAt = undefined;
+        if (connection.ended) borrower.connectFailed(new Error("the server closed the connection"));
+        else this.#lend(connection, borrower);
+      },
+      (error: Error) => this.#failed([borrower], error),
+    );
+  }
+
+  /** Closes the idle connections, and the others when their requests have ended. */
+  drain(): void {
+    this.#draining = true;
+    for (const connection of this.#idle.splice(0)) connection.drain();
+    for (const { connection } of this.#http2.splice(0)) connection.drain();
+  }
+
+  #lend(connection: Http1Client, borrower: Borrower): void {
+    if (!borrower.connected(connection)) this.#release(connection);
+  }
+
+  #failed(borrowers: readonly Borrower[], error: NodeJS.ErrnoException): void {
+    this.failedAt = performance.now();
+    const why = error.code === "ECONNREFUSED" ? "connection refused" : error.code === "EHOSTUNREACH" ? "no route to host" : error.message;
+    for (const borrower of borrowers) borrower.connectFailed(new Error(`dial tcp ${this.address}: ${why}`, { cause: error }));
+  }
+
+  readonly #release = (connection: Http1Client): void => {
+    if (this.#draining || this.#idle.length >= (this.#options.maxIdle ?? 0)) return connection.drain();
+    this.#idle.push(connection);
+    if (this.#sweeper) return;
+    this.#sweeper = setInterval(() => this.#sweep(), IDLE_TIMEOUT);
+    this.#sweeper.unref();
+  };
+
+  readonly #forget = (connection: Http1Client): void => {
+    const at = this.#idle.indexOf(connection);
+    if (at < 0) return;
+    this.#idle.splice(at, 1);
+    if (at < this.#unused) this.#unused--;
+  };
+
+  #sweep(): void {
+    for (const connection of this.#idle.splice(0, this.#unused)) connection.drain();
+    this.#unused = this.#idle.length;
+    if (this.#unused > 0) return;
+    clearInterval(this.#sweeper);
+    this.#sweeper = undefined;
+  }
+
+  #borrowHttp2(borrower: Borrower): void {
+    for (const { connection } of this.#http2) if (connection.canOpen) return void borrower.connected(connection);
+    if (this.#waiting) return void this.#waiting.push(borrower);
+    const waiting = [borrower];
+    this.#waiting = waiting;
+    const { tls, connectTimeout = 30_000 } = this.#options;
+    dial({ host: this.host, port: this.port }, { ...(tls && { tls }), connectTimeout, keepalive }).then(
+      (client) => {
+        this.#waiting = this.failedAt = undefined;
+        if (!client.connection.canOpen) return this.#refused(client, waiting);
+        this.#http2 = [...this.#http2.filter(({ connection }) => !connection.ended && !connection.draining), client];
+        for (const next of waiting) this.#borrowHttp2(next);
+        if (this.#draining) this.drain();
+      },
+      (error: Error) => {
+        this.#waiting = undefined;
+        this.#failed(waiting, error);
+      },
+    );
+  }
+
+  #refused(client: Http2Client, waiting: readonly Borrower[]): void {
+    client.terminate();
+    this.#failed(waiting, new Error("the server accepts no streams"));
+  }
+}

@@ -1,0 +1,77 @@
+// HTTP/1.1 clients over TCP and TLS.
+import type { Socket, SocketHandler } from "bun";
+import { runtime } from "../../platform/runtime/runtime.ts";
+import { Http1Client } from "../http1/client.ts";
+import type { TlsClientOptions } from "../model/types.ts";
+import { Session } from "./session.ts";
+import { clientTls } from "./tls.ts";
+
+export interface Http1DialOptions {
+  tls?: TlsClientOptions | undefined;
+  /** Milliseconds until the attempt fails. */
+  connectTimeout: number;
+  /** The connection can take another request. */
+  idle(connection: Http1Client): void;
+  closed(connection: Http1Client): void;
+}
+
+/** Connects; rejects with what the system or the TLS handshake says. */
+export function dialHttp1(host: string, port: number, options: Http1DialOptions): Promise<Http1Client> {
+  const { promise, resolve, reject } = Promise.withResolvers<Http1Client>();
+  const { tls, connectTimeout } = options;
+  let session: Session<Http1Client> | undefined;
+  let opened: Socket<undefined> | undefined;
+  let failed = false;
+  const fail = (error: Error) => {
+    if (session) return session.lost(error);
+    failed = true;
+    clearTimeout(timer);
+    reject(error);
+    opened?.terminate();
+  };
+  const timer = setTimeout(() => fail(new Error(`no connection within ${connectTimeout} ms`)), connectTimeout);
+
+  const start = (socket: Socket<undefined>) => {
+    clearTimeout(timer);
+    const connection: Http1Client = new Http1Client({
+      wake: () => made.wake(),
+      idle: () => options.idle(connection),
+      closed() {
+        made.detach();
+        options.closed(connection);
+        // A reset would make the server log an error for every connection that was merely idle.
+        if (connection.backlog > 0) socket.terminate();
+        else socket.close();
+      },
+      pause: (paused) => void (paused ? socket.pause() : socket.resume()),
+    });
+    const made = new Session(socket, connection);
+    session = made;
+    resolve(connection);
+  };
+
+  const handler: SocketHandler<undefined> = {
+    binaryType: "uint8array",
+    open(socket) {
+      opened = socket;
+      if (failed) return socket.terminate();
+      socket.setNoDelay(true);
+      if (!tls) start(socket);
+    },
+    handshake(socket, success, error) {
+      if (failed) return;
+      if (success || tls?.insecureSkipVerify) start(socket);
+      else fail(error ?? new Error("TLS handshake failed"));
+    },
+    data: (_, chunk: Uint8Array) => session?.data(chunk),
+    drain: () => session?.drained(),
+    end: () => session?.inputEnded(),
+    close: (_, error) => (session ? session.lost(error) : fail(error ?? new Error("the connection was closed"))),
+    error: (_, error) => fail(error),
+    connectError: (_, error) => fail(error),
+  };
+  const connect = async () =>
+    runtime.connect({ hostname: host, port, socket: handler, ...(tls && { tls: clientTls(tls, host, "http/1.1") }) });
+  connect().catch(fail);
+  return promise;
+}
