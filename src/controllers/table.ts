@@ -166,7 +166,9 @@ export const table: Record<string, Row> = {
     account: "service-controller",
     aliases: ["service"],
     make: async (ctx, s) =>
-      s.loadBalancerCidr ? (await import("./loadbalancer/controller.ts")).loadBalancerController(ctx, s.loadBalancerCidr) : undefined,
+      s.loadBalancerCidr
+        ? (await import("./loadbalancer/controller.ts")).loadBalancerController(ctx, s.loadBalancerCidr, s.loadBalancerNodeIp)
+        : undefined,
   },
   "node-ipam-controller": {
     account: "node-controller",

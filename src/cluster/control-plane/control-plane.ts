@@ -10,6 +10,7 @@ import type { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
 import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
 import type { Files } from "../components/plane.ts";
+import { nodeAddress } from "../machine/address.ts";
 import { describeHosts } from "../model/bind-address.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { explainers } from "../model/explainers.ts";
@@ -126,6 +127,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       admitsNodes: true,
       clusterCidr: rangesOf(spec, "podCidr").join(),
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
+      loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress() : spec.loadBalancerAddress) ?? "",
       components: monitoredComponents(spec, place),
       featureGates: spec.featureGates,
       clock: place.clock,

@@ -3,7 +3,7 @@
 import { planeGates } from "../../api/features/option.ts";
 import { bool, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
-import { parseNetwork } from "../../api/rules/ip.ts";
+import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 
@@ -14,6 +14,16 @@ const networks = (help: string): Option<string> => ({
   help,
   parse(text) {
     if (text !== "") for (const part of text.split(",")) parseNetwork(part.trim());
+    return text;
+  },
+});
+
+const address = (help: string): Option<string> => ({
+  placeholder: "IP",
+  fallback: "",
+  help,
+  parse(text) {
+    if (text !== "" && !parseAddress(text)) throw new Error("must be an IP address");
     return text;
   },
 });
@@ -39,6 +49,7 @@ export const managerOptions = {
   loadBalancerCidr: networks(
     "CIDR from which LoadBalancer Services get addresses; may be the Service CIDR (default: no addresses are assigned)",
   ),
+  loadBalancerNodeIp: address("address of a node that LoadBalancer Services share by port, besides having their own (default: none)"),
   nodeCidrMaskSize: integer("N", 0, "prefix length of each node's pod CIDR; 0 means 24 for IPv4 and 64 for IPv6", [0, 128]),
   nodeMonitorGracePeriod: duration(50_000, "how long a node may be unresponsive before it is marked unhealthy"),
   nodeStartupGracePeriod: duration(60_000, "how long a starting node may be unresponsive before it is marked unhealthy"),

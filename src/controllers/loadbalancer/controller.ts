@@ -1,5 +1,6 @@
 // The shell of load balancers' addresses: Services and IPAddresses in, writes out.
 // What comes to the addresses, the proxy of each node sees to.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
 import { isAlreadyExists } from "../../api/status.ts";
@@ -8,7 +9,7 @@ import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { UnseenWrites } from "../framework/unseen-writes.ts";
 import { create, event, patch, remove } from "../framework/write.ts";
-import { plan } from "./core.ts";
+import { hasAddress, plan } from "./core.ts";
 
 const MANAGED_BY = "ipaddress.kubernetes.io/managed-by";
 const MANAGER = "load-balancer.kubun.dev";
@@ -33,8 +34,11 @@ function addressFor(key: string, ip: string): networking.IPAddress {
   };
 }
 
-/** @param ranges networks of the addresses, with a comma between one of IPv4 and one of IPv6 */
-export function loadBalancerController(ctx: ControllerContext, ranges: string): Controller {
+/**
+ * @param ranges networks of the addresses, with a comma between one of IPv4 and one of IPv6
+ * @param nodeIp an address of a node that Services get too; "" for none
+ */
+export function loadBalancerController(ctx: ControllerContext, ranges: string, nodeIp = ""): Controller {
   const networks = ranges.split(",").map((text) => parseNetwork(text.trim()));
   const sink = ctx.events("service-controller");
   const all = ctx.informers.for(services);
@@ -42,6 +46,8 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string): 
     const holder = holderOf(a);
     return holder ? [holder] : [];
   });
+
+  const balanced = () => all.lister.list().filter(({ spec }) => spec?.type === "LoadBalancer");
 
   const unseen = new UnseenWrites(ctx.clock);
   const hold = async (key: string, ip: string) =>
@@ -53,7 +59,8 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string): 
     const fresh = new Map(unseen.pending(INDEX, addresses).map((a) => [a.metadata.name!, holderOf(a as networking.IPAddress)]));
     const own = [...fresh].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
     const isTaken = (ip: string) => fresh.has(ip) || addresses.lister.get(ip) !== undefined;
-    const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...own], isTaken, networks });
+    const shared = nodeIp ? { ip: nodeIp, users: balanced().filter((other) => other !== service && hasAddress(other, nodeIp)) } : undefined;
+    const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...own], isTaken, networks, shared });
     for (const ip of next.take) await hold(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
@@ -89,8 +96,12 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string): 
     // One after the other: each sees what the ones before have taken.
     queueOptions(ctx, 1),
   );
-  const wake = (service: { metadata: object }) => queue.add(keyOf(service));
-  all.on({ add: wake, update: (_, s) => wake(s), delete: wake });
+  const wake = (...versions: coreV1.Service[]) => {
+    queue.add(keyOf(versions[0]!));
+    // It may have taken or freed a port of the node.
+    if (nodeIp && versions.some((service) => hasAddress(service, nodeIp))) for (const other of balanced()) queue.add(keyOf(other));
+  };
+  all.on({ add: (s) => wake(s), update: wake, delete: (s) => wake(s) });
   addresses.on({
     // Its Service may have gone while nobody looked.
     add: (a) => {

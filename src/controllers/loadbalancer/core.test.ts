@@ -80,3 +80,27 @@ test("no two Services have the same address, none has one that it may not have, 
     { numRuns: 100 },
   );
 });
+
+test("Services share the node's address by port, and keep their own", () => {
+  const [node, own] = ["192.0.2.5", "10.96.0.14"];
+  const on = (port: number, name: string, ...ips: string[]) => ({
+    ...service({ ports: [{ port }] }, ...ips),
+    metadata: { namespace: "default", name },
+  });
+  const sharing = (s: coreV1.Service, ...users: coreV1.Service[]) =>
+    plan({ service: s, held: [own], isTaken: () => false, networks, shared: { ip: node, users } });
+  expect(sharing(on(80, "b"), on(443, "a", node)).ingress).toEqual(given(node, own));
+  expect(sharing(on(80, "a"), on(80, "b", node))).toMatchObject({
+    ingress: given(own),
+    warning: expect.stringContaining("in use by Service default/b"),
+  });
+  expect(sharing(on(22, "a")).warning).toContain("reserved");
+  // Two got it at the same time.
+  expect([sharing(on(80, "a", node, own), on(80, "b", node)).ingress, sharing(on(80, "b", node, own), on(80, "a", node)).ingress]).toEqual([
+    undefined,
+    given(own),
+  ]);
+  // The machine has another address now, or none is shared any more.
+  expect(sharing(on(80, "a", "192.0.2.4", own)).ingress).toEqual(given(node, own));
+  expect(planOf(on(80, "a", node, own), [own]).ingress).toEqual(given(own));
+});

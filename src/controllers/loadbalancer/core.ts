@@ -15,6 +15,8 @@ export interface Input {
   isTaken(ip: string): boolean;
   /** One of each family at most. */
   networks: readonly Network[];
+  /** An address of a node, which Services share besides having their own. */
+  shared?: { ip: string /** The other Services that have it. */; users: readonly coreV1.Service[] } | undefined;
 }
 
 export interface Plan {
@@ -46,8 +48,28 @@ function lastFree(network: Network, isTaken: (ip: string) => boolean): string {
   throw new Error(`no addresses are left in ${formatNetwork(network)}`);
 }
 
+/** SSH, the API server and the kubelet: a Service on one of these would lock the administrator out. */
+const reservedPorts = [22, 6443, 10250];
+
+const portsOf = ({ spec }: coreV1.Service): string[] => (spec?.ports ?? []).map(({ port, protocol = "TCP" }) => `${port}/${protocol}`);
+const age = ({ metadata }: coreV1.Service) => `${metadata.creationTimestamp} ${metadata.namespace}/${metadata.name}`;
+
+export const hasAddress = (service: coreV1.Service, address: string): boolean =>
+  service.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address) === true;
+
+/** Why a Service cannot have the shared address. Whoever has a port keeps it; of two that got it at once, the older. */
+function obstacle(service: coreV1.Service, { ip, users }: NonNullable<Input["shared"]>): string | undefined {
+  const rivals = hasAddress(service, ip) ? users.filter((other) => age(other) < age(service)) : users;
+  for (const port of portsOf(service)) {
+    if (reservedPorts.some((reserved) => port === `${reserved}/TCP`)) return `port ${port} of ${ip} is reserved for the node`;
+    const { namespace, name } = rivals.find((other) => portsOf(other).includes(port))?.metadata ?? {};
+    if (name) return `port ${port} of ${ip} is in use by Service ${namespace}/${name}`;
+  }
+  return undefined;
+}
+
 /** Throws an Error in words for the user where there is no address to be had. */
-export function plan({ service, held, isTaken, networks }: Input): Plan {
+export function plan({ service, held, isTaken, networks, shared }: Input): Plan {
   const ingress = service?.status?.loadBalancer?.ingress ?? [];
   const networkOf = (ip: string) => {
     const address = parseAddress(ip);
@@ -72,16 +94,17 @@ export function plan({ service, held, isTaken, networks }: Input): Plan {
   };
   const wanted = familiesOf(service.spec).flatMap((family) => networks.find((n) => n.family === (family as Family)) ?? []);
   const ips = wanted.map(choose);
-  const isSaid = ingress.length === ips.length && ingress.every(({ ip }, i) => ip === ips[i]);
-  const isUnknown = asked !== undefined && !networkOf(asked);
+  const sharing = shared && familiesOf(service.spec).includes(parseAddress(shared.ip)!.family) ? shared : undefined;
+  const blocked = sharing && obstacle(service, sharing);
+  // Its own address stays in the status, and shows whose it is after the node's has changed.
+  const all = sharing && !blocked ? [sharing.ip, ...ips] : ips;
+  const isSaid = ingress.length === all.length && ingress.every(({ ip }, i) => ip === all[i]);
+  const isUnknown = asked !== undefined && !networkOf(asked) && asked !== sharing?.ip;
+  const why = isUnknown ? `spec.loadBalancerIP ${asked} is not in ${networks.map(formatNetwork).join(" or ")}` : blocked;
   return {
     take: ips.filter((ip) => !held.includes(ip)),
     free: held.filter((ip) => !ips.includes(ip)),
-    ...(isSaid ? {} : { ingress: ips.map((ip) => ({ ip, ipMode: "VIP" })) }),
-    ...(isUnknown && !isSaid
-      ? {
-          warning: `spec.loadBalancerIP ${asked} is not in ${networks.map(formatNetwork).join(" or ")}, so the Service has ${ips.join(" and ")}`,
-        }
-      : {}),
+    ...(isSaid ? {} : { ingress: all.map((ip) => ({ ip, ipMode: "VIP" })) }),
+    ...(why && !isSaid ? { warning: `${why}, so the Service has ${all.join(" and ")}` } : {}),
   };
 }
