@@ -73,6 +73,13 @@ export const services: readonly Service[] = [
     load: async () => (await import("./dns.ts")).default,
   },
   {
+    name: "gateway",
+    service: "Ingress and Gateway API controller",
+    needsBun: true,
+    summary: "Runs the controller and reverse proxy for Ingress and Gateway API",
+    load: async () => (await import("./gateway.ts")).default,
+  },
+  {
     name: "flannel",
     service: "flannel pod network",
     needsBun: true,

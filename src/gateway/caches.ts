@@ -1,0 +1,132 @@
+// The objects that the controller watches.
+import type * as core from "../api/gen/core/v1.ts";
+import type * as discovery from "../api/gen/discovery/v1.ts";
+import type { KubeObject } from "../api/object.ts";
+import { timestamp } from "../api/rules/time.ts";
+import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
+import { type Informer, InformerFactory } from "../client/informer.ts";
+import { type Collection, endpointSlices, keyOf, namespaces, pods, secrets, services } from "../client/resources.ts";
+import type { ApiTransport } from "../client/transport.ts";
+import { logger } from "../platform/log.ts";
+import type { Snapshot } from "./core/model.ts";
+import { gatewayClasses, gateways, grpcRoutes, httpRoutes, referenceGrants } from "./model/api.ts";
+import { OptionalInformer } from "./model/definitions.ts";
+import { hostPortsOf } from "./model/host-ports.ts";
+import { ingressClasses, ingresses, SERVICE_LABEL } from "./model/ownership.ts";
+
+export interface CacheEvents {
+  /** Something that the plan depends on has changed. */
+  changed(): void;
+  endpointsChanged(service: string): void;
+}
+
+const BY_SERVICE = "service";
+const serviceOf = ({ metadata }: KubeObject) => `${metadata.namespace}/${metadata.labels?.[SERVICE_NAME_LABEL]}`;
+const identity = ({ metadata: { namespace, name, uid, resourceVersion } }: KubeObject) => ({ namespace, name, uid, resourceVersion });
+
+/** No other secrets stay in the memory of a process that faces the network. */
+const onlyTls = (secret: core.Secret): core.Secret =>
+  ({
+    metadata: identity(secret),
+    data: { "tls.crt": secret.data?.["tls.crt"] ?? "", "tls.key": secret.data?.["tls.key"] ?? "" },
+  }) as core.Secret;
+
+const onlyHostPorts = (pod: core.Pod): core.Pod =>
+  hostPortsOf(pod).length > 0 ? pod : ({ metadata: identity(pod), spec: { containers: [] as core.Container[] } } as core.Pod);
+
+export class Caches {
+  readonly informers: InformerFactory;
+  readonly services: Informer<core.Service>;
+  readonly endpointSlices: Informer<discovery.EndpointSlice>;
+  readonly #secrets: Informer<core.Secret>;
+  readonly #namespaces: Informer<core.Namespace>;
+  readonly #pods: Informer<core.Pod> | undefined;
+  readonly #ingressClasses;
+  readonly #ingresses;
+  readonly #gatewayApi;
+  /** The Services, Secrets and namespaces that the last snapshot was asked for. Changes of others need no new plan. */
+  #referenced = new Set<string>();
+
+  /** @param nodeName whose pods' host ports to watch; "" for none */
+  constructor(transport: ApiTransport, nodeName: string, { changed, endpointsChanged }: CacheEvents) {
+    const informers = new InformerFactory(transport, { log: logger("gateway") });
+    const watch = <T extends KubeObject>(informer: Informer<T>, onChange: (object: T) => unknown) => {
+      informer.on({ add: onChange, delete: onChange, update: (before, after) => [before, after].forEach(onChange) });
+      return informer;
+    };
+    const ifReferenced = (of: Collection) => (object: KubeObject) =>
+      (this.#referenced.has(`${of.kind} ${keyOf(object)}`) || object.metadata.labels?.[SERVICE_LABEL]) && changed();
+    this.informers = informers;
+    this.#ingressClasses = watch(informers.for(ingressClasses), changed);
+    this.#ingresses = watch(informers.for(ingresses), changed);
+    this.services = watch(informers.for(services), ifReferenced(services));
+    this.#namespaces = watch(informers.for(namespaces), ifReferenced(namespaces));
+    this.#secrets = watch(informers.for(secrets, { fieldSelector: "type!=helm.sh/release.v1", keep: onlyTls }), ifReferenced(secrets));
+    this.endpointSlices = watch(
+      informers.for(endpointSlices).addIndex(BY_SERVICE, (slice) => [serviceOf(slice)]),
+      (slice) => {
+        endpointsChanged(serviceOf(slice));
+        ifReferenced(endpointSlices)(slice);
+      },
+    );
+    if (nodeName)
+      this.#pods = watch(
+        informers.for(pods, { fieldSelector: `spec.nodeName=${nodeName}`, keep: onlyHostPorts }),
+        (pod) => hostPortsOf(pod).length > 0 && changed(),
+      );
+    this.#gatewayApi = {
+      classes: new OptionalInformer(informers, gatewayClasses, changed),
+      gateways: new OptionalInformer(informers, gateways, changed),
+      httpRoutes: new OptionalInformer(informers, httpRoutes, changed),
+      grpcRoutes: new OptionalInformer(informers, grpcRoutes, changed),
+      grants: new OptionalInformer(informers, referenceGrants, changed),
+    };
+  }
+
+  async start(): Promise<void> {
+    this.informers.start();
+    await this.informers.synced();
+    // The CRDs that were found have added informers.
+    await this.informers.synced();
+  }
+
+  /** A plan made now would withdraw what the missing objects define. */
+  get isLoading(): boolean {
+    return Object.values(this.#gatewayApi).some(({ isLoading }) => isLoading);
+  }
+
+  get pods(): core.Pod[] {
+    return this.#pods?.lister.list() ?? [];
+  }
+
+  slicesOf(service: string): discovery.EndpointSlice[] {
+    return this.endpointSlices.lister.byIndex(BY_SERVICE, service);
+  }
+
+  snapshot(failures: Snapshot["failures"]): Snapshot {
+    const referenced = new Set<string>();
+    this.#referenced = referenced;
+    const tracked = <T extends KubeObject>({ kind }: Collection, { lister }: Informer<T>) => ({
+      get(key: string) {
+        referenced.add(`${kind} ${key}`);
+        return lister.get(key);
+      },
+    });
+    const api = this.#gatewayApi;
+    return {
+      now: timestamp(Date.now()),
+      ingressClasses: this.#ingressClasses.lister.list(),
+      ingresses: this.#ingresses.lister.list(),
+      gatewayClasses: api.classes.list(),
+      gateways: api.gateways.list(),
+      httpRoutes: api.httpRoutes.list(),
+      grpcRoutes: api.grpcRoutes.list(),
+      referenceGrants: api.grants.list(),
+      namespaces: tracked(namespaces, this.#namespaces),
+      services: tracked(services, this.services),
+      endpointSlices: tracked(endpointSlices, this.endpointSlices),
+      secrets: tracked(secrets, this.#secrets),
+      failures,
+    };
+  }
+}

@@ -1,0 +1,115 @@
+// The part of the controller that always runs: it keeps the IngressClass and the GatewayClass,
+// and notices when something first uses them. It loads none of the routing or the data path.
+import { deepEqual } from "../api/equal.ts";
+import type { KubeObject } from "../api/object.ts";
+import { timestamp } from "../api/rules/time.ts";
+import { isAlreadyExists, isConflict, isNotFound } from "../api/status.ts";
+import { InformerFactory } from "../client/informer.ts";
+import { type Collection, resource, services } from "../client/resources.ts";
+import type { ApiTransport } from "../client/transport.ts";
+import { WorkQueue } from "../client/workqueue.ts";
+import { logger } from "../platform/log.ts";
+import { type GatewayClass, gatewayClasses, gateways } from "./model/api.ts";
+import { verdict, withVerdicts } from "./model/conditions.ts";
+import { OptionalInformer } from "./model/definitions.ts";
+import { supportedFeatures } from "./model/features.ts";
+import { CLASS_NAME, CONTROLLER, FIELD_MANAGER, ingressClasses, ingresses, ingressFilter, SERVICE_LABEL } from "./model/ownership.ts";
+
+const log = logger("gateway");
+const write = { fieldManager: FIELD_MANAGER };
+const isOurs = ({ spec }: GatewayClass) => spec.controllerName === CONTROLLER;
+
+function classStatus(gatewayClass: GatewayClass, now: string): NonNullable<GatewayClass["status"]> {
+  const problem = gatewayClass.spec.parametersRef && { reason: "InvalidParameters", message: "parametersRef is not supported" };
+  return {
+    conditions: withVerdicts(gatewayClass.status?.conditions, [verdict("Accepted", problem)], gatewayClass, now),
+    supportedFeatures: supportedFeatures.map((name) => ({ name })),
+  };
+}
+
+export class ClassController {
+  readonly #transport: ApiTransport;
+  readonly #informers: InformerFactory;
+  readonly #queue = new WorkQueue("gateway-classes", (key) => (key === "demand" ? this.#checkDemand() : this.#reconcile()), {
+    workers: 2,
+    log,
+  });
+  readonly #onDemand: () => void;
+  readonly #ingressClasses;
+  readonly #ingresses;
+  readonly #services;
+  readonly #gatewayClasses;
+  readonly #gateways;
+  /** Each class is created once for a start, so that deleting it is not undone at once. */
+  readonly #created = new Set<string>();
+
+  /** @param onDemand is called whenever something changes while `isNeeded` is true */
+  constructor(transport: ApiTransport, onDemand: () => void = () => {}) {
+    this.#transport = transport;
+    this.#onDemand = onDemand;
+    this.#informers = new InformerFactory(transport, { log });
+    const changed = () => {
+      this.#queue.add("demand");
+      this.#queue.add("classes");
+    };
+    this.#ingressClasses = this.#informers.for(ingressClasses);
+    this.#ingresses = this.#informers.for(ingresses);
+    this.#services = this.#informers.for(services, { labelSelector: SERVICE_LABEL });
+    for (const informer of [this.#ingressClasses, this.#ingresses, this.#services])
+      informer.on({ add: changed, update: changed, delete: changed });
+    this.#gatewayClasses = new OptionalInformer(this.#informers, gatewayClasses, changed);
+    this.#gateways = new OptionalInformer(this.#informers, gateways, changed);
+  }
+
+  /** There is something to serve, or a Service to clean up. */
+  get isNeeded(): boolean {
+    const names = this.#gatewayClasses.list().flatMap((each) => (isOurs(each) ? each.metadata.name! : []));
+    return (
+      this.#services.lister.size > 0 ||
+      this.#ingresses.lister.list().some(ingressFilter(this.#ingressClasses.lister.list())) ||
+      this.#gateways.list().some(({ spec }) => names.includes(spec.gatewayClassName))
+    );
+  }
+
+  async start(): Promise<void> {
+    this.#informers.start();
+    await this.#informers.synced();
+    this.#queue.add("classes");
+    this.#queue.start();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#queue.stop(), this.#informers.stop()]);
+  }
+
+  #checkDemand(): void {
+    if (this.isNeeded) this.#onDemand();
+  }
+
+  async #reconcile(): Promise<void> {
+    await this.#create(ingressClasses, this.#ingressClasses.lister.list(), { controller: CONTROLLER });
+    if (!this.#gatewayClasses.isServed) this.#created.delete(gatewayClasses.kind);
+    else if (!this.#gatewayClasses.isLoading)
+      await this.#create(gatewayClasses, this.#gatewayClasses.list(), { controllerName: CONTROLLER });
+    for (const gatewayClass of this.#gatewayClasses.list().filter(isOurs)) {
+      const status = classStatus(gatewayClass, timestamp(Date.now()));
+      // Old CRDs prune supportedFeatures; the write is then without effect, and wakes nobody.
+      if (deepEqual(status, gatewayClass.status)) continue;
+      await resource(this.#transport, gatewayClasses)
+        .updateStatus({ ...gatewayClass, status }, write)
+        .catch((error: unknown) => {
+          if (!isConflict(error) && !isNotFound(error)) throw error;
+        });
+    }
+  }
+
+  async #create(of: Collection, existing: readonly KubeObject[], spec: object): Promise<void> {
+    if (!this.#created.has(of.kind) && !existing.some(({ metadata }) => metadata.name === CLASS_NAME)) {
+      const object = { apiVersion: `${of.group}/${of.version}`, kind: of.kind, metadata: { name: CLASS_NAME }, spec };
+      await this.#transport.create(of, object, write).catch((error: unknown) => {
+        if (!isAlreadyExists(error)) throw error;
+      });
+    }
+    this.#created.add(of.kind);
+  }
+}

@@ -1,0 +1,101 @@
+// A listener of a Gateway: whether it is valid, and which routes attach to it.
+import { labelSelectorAsSelector, SelectorError } from "../../api/rules/selectors.ts";
+import { type Gateway, GROUP, type ListenerSpec, type ObjectRef, type RouteKind } from "../model/api.ts";
+import type { Problem } from "../model/conditions.ts";
+import { intersects } from "../model/hostnames.ts";
+import type { Certificate, Listener, Source } from "../model/table.ts";
+import { byRank } from "./matches.ts";
+import type { Snapshot } from "./model.ts";
+import { isProblem, permittedKey, resolveSecret } from "./references.ts";
+import type { CompiledRoute } from "./route.ts";
+
+const routeKinds: readonly RouteKind[] = ["HTTPRoute", "GRPCRoute"].map((kind) => ({ group: GROUP, kind }));
+const isSupported = ({ group, kind }: RouteKind) => routeKinds.some((known) => known.group === group && known.kind === kind);
+const isHttp = ({ protocol }: ListenerSpec) => protocol === "HTTP" || protocol === "HTTPS";
+
+export class GatewayListener {
+  readonly spec: ListenerSpec;
+  readonly kinds: RouteKind[];
+  readonly certificates: Certificate[] = [];
+  /** The oldest first. */
+  readonly routes = new Set<CompiledRoute>();
+  readonly conflict: Problem | undefined;
+  /** Why it is not accepted. */
+  readonly rejected: Problem | undefined;
+  readonly unresolved: Problem | undefined;
+  /** Why it cannot be served. */
+  readonly invalid: Problem | undefined;
+  readonly #snapshot: Snapshot;
+  readonly #namespace: string;
+
+  constructor(snapshot: Snapshot, gateway: Gateway, spec: ListenerSpec) {
+    this.spec = spec;
+    this.#snapshot = snapshot;
+    this.#namespace = gateway.metadata.namespace!;
+    const asked = spec.allowedRoutes?.kinds?.length ? spec.allowedRoutes.kinds : routeKinds;
+    this.kinds = isHttp(spec) ? asked.filter(isSupported) : [];
+    if (
+      isHttp(spec) &&
+      gateway.spec.listeners.some((other) => isHttp(other) && other.port === spec.port && other.protocol !== spec.protocol)
+    )
+      this.conflict = { reason: "ProtocolConflict", message: `Port ${spec.port} is used for both HTTP and HTTPS` };
+    this.rejected = this.conflict ?? rejection(gateway, spec);
+    const badCertificate = spec.protocol === "HTTPS" ? this.#loadCertificates(gateway.metadata.name!) : undefined;
+    const badKind = asked.find((kind) => !isSupported(kind));
+    this.unresolved =
+      badCertificate ?? (badKind && { reason: "InvalidRouteKinds", message: `Routes of kind ${badKind.kind} are not supported` });
+    const cause = this.rejected ?? badCertificate ?? (this.kinds.length === 0 ? this.unresolved : undefined);
+    this.invalid = cause && { reason: "Invalid", message: cause.message };
+  }
+
+  #loadCertificates(name: string): Problem | undefined {
+    const refs = this.spec.tls?.certificateRefs ?? [];
+    if (refs.length === 0) return { reason: "InvalidCertificateRef", message: "An HTTPS listener needs tls.certificateRefs" };
+    for (const ref of refs) {
+      const found = this.#certificate({ kind: "Gateway", namespace: this.#namespace, name }, ref);
+      if (isProblem(found)) return found;
+      this.certificates.push(found);
+    }
+    return undefined;
+  }
+
+  #certificate(source: Source, ref: ObjectRef): Certificate | Problem {
+    if (ref.group !== "" || ref.kind !== "Secret") return { reason: "InvalidCertificateRef", message: `${ref.name} is not a core Secret` };
+    const key = permittedKey(this.#snapshot, source, ref);
+    return typeof key === "string" ? resolveSecret(this.#snapshot, key) : key;
+  }
+
+  /** Whether `allowedRoutes` admits a route. */
+  allows({ kind, namespace }: Source): boolean {
+    if (!this.kinds.some((allowed) => allowed.kind === kind)) return false;
+    const { from = "Same", selector } = this.spec.allowedRoutes?.namespaces ?? {};
+    if (from !== "Selector") return from === "All" || namespace === this.#namespace;
+    try {
+      return labelSelectorAsSelector(selector).matches(this.#snapshot.namespaces.get(namespace)?.metadata.labels);
+    } catch (error) {
+      // The CRD does not validate selectors.
+      if (error instanceof SelectorError) return false;
+      throw error;
+    }
+  }
+
+  /** The route's hostnames that this listener serves at least in part. */
+  hostnamesOf({ route: { spec } }: CompiledRoute): string[] {
+    return (spec.hostnames?.length ? spec.hostnames : [""]).filter((hostname) => intersects(hostname, this.spec.hostname ?? ""));
+  }
+
+  table(): Listener {
+    const rules = [...this.routes].flatMap((route) =>
+      this.hostnamesOf(route).flatMap((hostname) => route.rules.map((rule) => ({ ...rule, hostname }))),
+    );
+    return { hostname: this.spec.hostname ?? "", rules: rules.sort(byRank), defaults: [] };
+  }
+}
+
+function rejection(gateway: Gateway, spec: ListenerSpec): Problem | undefined {
+  if (!isHttp(spec)) return { reason: "UnsupportedProtocol", message: `Protocol ${spec.protocol} is not supported: use HTTP or HTTPS` };
+  // Serving it anyway would admit the clients that were to be turned away.
+  if (spec.protocol === "HTTPS" && gateway.spec.tls?.frontend)
+    return { reason: "UnsupportedValue", message: "Client certificate validation (spec.tls.frontend) is not supported" };
+  return undefined;
+}

@@ -1,0 +1,71 @@
+// The matches of HTTPRoutes and GRPCRoutes, and their precedence.
+import { RE2JS } from "re2js";
+import type { GrpcMatch, HttpMatch, NameMatch } from "../model/api.ts";
+import type { Match, PathMatch, Pattern, ValueMatch } from "../model/table.ts";
+
+/** A value in a route that cannot be served. The route is not accepted. */
+export class UnsupportedValue extends Error {}
+
+export interface RankedMatch {
+  readonly match: Match;
+  /** Compared item by item; larger wins. */
+  readonly rank: readonly number[];
+}
+
+export function byRank(a: RankedMatch, b: RankedMatch): number {
+  for (let i = 0; i < a.rank.length; i++) if (a.rank[i] !== b.rank[i]) return b.rank[i]! - a.rank[i]!;
+  return 0;
+}
+
+/** Header values are bytes on the wire, and the data path has one character for each. */
+export const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
+
+/** RE2 takes linear time, so no route can stall the others. */
+function regex(source: string): Pattern {
+  try {
+    return RE2JS.compile(source);
+  } catch (error) {
+    throw new UnsupportedValue(`Invalid regular expression ${JSON.stringify(source)}: ${(error as Error).message}`);
+  }
+}
+
+/** Of several entries with one name, only the first counts. */
+function valueMatches(entries: readonly NameMatch[] | undefined, of: "headers" | "query"): ValueMatch[] | undefined {
+  if (!entries?.length) return undefined;
+  const found = new Map<string, ValueMatch>();
+  for (const { type, name: given, value } of entries) {
+    const name = of === "headers" ? given.toLowerCase() : given;
+    if (!found.has(name)) found.set(name, { name, value: type !== "Exact" ? regex(value) : of === "headers" ? asBytes(value) : value });
+  }
+  return [...found.values()];
+}
+
+const [PREFIX, REGEX, EXACT] = [0, 1, 2];
+
+export function httpMatch({ path = { type: "PathPrefix", value: "/" }, method, ...rest }: HttpMatch): RankedMatch {
+  const headers = valueMatches(rest.headers, "headers");
+  const query = valueMatches(rest.queryParams, "query");
+  const ranked = (path: PathMatch, kind: number, length: number): RankedMatch => ({
+    match: { path, method, headers, query },
+    rank: [0, kind, length, method ? 1 : 0, headers?.length ?? 0, query?.length ?? 0],
+  });
+  if (path.type === "Exact") return ranked({ type: "exact", value: path.value }, EXACT, 0);
+  if (path.type !== "PathPrefix") return ranked({ type: "regex", value: regex(path.value) }, REGEX, path.value.length);
+  const value = path.value.replace(/\/$/, "");
+  return ranked({ type: "prefix", value }, PREFIX, value.length);
+}
+
+function grpcPath({ type, service, method }: NonNullable<GrpcMatch["method"]>): PathMatch {
+  const part = (text: string | undefined) => (text ? `(?:${text})` : "[^/]+");
+  if (type !== "Exact" || !service) return { type: "regex", value: regex(`/${part(service)}/${part(method)}`) };
+  return method ? { type: "exact", value: `/${service}/${method}` } : { type: "prefix", value: `/${service}` };
+}
+
+/** Ranks above every match of an HTTPRoute, and matches only gRPC requests, so both kinds can share a hostname. */
+export function grpcMatch({ method, ...rest }: GrpcMatch): RankedMatch {
+  const headers = valueMatches(rest.headers, "headers");
+  return {
+    match: { path: method ? grpcPath(method) : { type: "prefix", value: "" }, headers, grpc: true },
+    rank: [1, method?.service?.length ?? 0, method?.method?.length ?? 0, 0, headers?.length ?? 0, 0],
+  };
+}

@@ -1,0 +1,58 @@
+// What the core is given, and what it returns.
+import type * as core from "../../api/gen/core/v1.ts";
+import type * as discovery from "../../api/gen/discovery/v1.ts";
+import type * as networking from "../../api/gen/networking/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { type Collection, keyOf } from "../../client/resources.ts";
+import type { Gateway, GatewayClass, GrpcMatch, HttpMatch, ReferenceGrant, Route } from "../model/api.ts";
+import type { Frontend } from "../model/table.ts";
+
+/** Objects by "namespace/name". */
+interface Lookup<T> {
+  get(key: string): T | undefined;
+}
+
+export interface Snapshot {
+  /** RFC 3339. */
+  readonly now: string;
+  readonly ingressClasses: readonly networking.IngressClass[];
+  readonly ingresses: readonly networking.Ingress[];
+  readonly gatewayClasses: readonly GatewayClass[];
+  readonly gateways: readonly Gateway[];
+  readonly httpRoutes: readonly Route<HttpMatch>[];
+  readonly grpcRoutes: readonly Route<GrpcMatch>[];
+  readonly referenceGrants: readonly ReferenceGrant[];
+  readonly namespaces: Lookup<core.Namespace>;
+  readonly services: Lookup<core.Service>;
+  readonly endpointSlices: Lookup<discovery.EndpointSlice>;
+  readonly secrets: Lookup<core.Secret>;
+  /** Why one of the controller's own Services could not be set up. */
+  readonly failures: Lookup<string>;
+}
+
+/** A Service without a selector that leads to the controller, and so gives frontends an address. */
+export interface Exposure {
+  readonly metadata: KubeObject["metadata"];
+  readonly ports: readonly number[];
+}
+
+export interface Warning {
+  readonly object: KubeObject;
+  readonly reason: string;
+  readonly message: string;
+}
+
+export interface Plan {
+  readonly frontends: Frontend[];
+  readonly exposures: Exposure[];
+  /** The status that each object should have, whether it has it already or not. */
+  readonly statuses: { readonly of: Collection; readonly object: KubeObject & { status?: object }; readonly status: object }[];
+  /** About Ingresses, which have no conditions. */
+  readonly warnings: Warning[];
+}
+
+const compare = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
+
+/** The order in which objects win conflicts. */
+export const byAge = (a: KubeObject, b: KubeObject): number =>
+  compare(a.metadata.creationTimestamp ?? "", b.metadata.creationTimestamp ?? "") || compare(keyOf(a), keyOf(b));

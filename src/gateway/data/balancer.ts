@@ -1,0 +1,135 @@
+// Chooses among the endpoints of Services, and keeps the connections to them.
+import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { Maglev, tableSize } from "../../network/maglev/maglev.ts";
+import { Origin } from "../../rpc/proxy/origin.ts";
+import type { Backend } from "../model/table.ts";
+
+const CONNECT_TIMEOUT = 5000;
+const MAX_IDLE = 1024;
+/** Milliseconds for which an endpoint that refused a connection is passed over. */
+const EJECTION = 1000;
+/** A table of another size moves every client, so all but the largest Services use this one. */
+const AFFINITY_SLOTS = 4093;
+
+/** FNV-1a. */
+function hash(text: string): number {
+  let value = 0x811c9dc5;
+  for (let i = 0; i < text.length; i++) value = Math.imul(value ^ text.charCodeAt(i), 0x01000193);
+  return value >>> 0;
+}
+
+/** The ready endpoints or, as in kube-proxy, those that still serve while terminating if none is ready. */
+export function endpointsOf(slices: readonly discovery.EndpointSlice[], { port: name, family }: Backend): { host: string; port: number }[] {
+  const all = slices.flatMap(({ addressType, endpoints, ports }) => {
+    const port = ports?.find((p) => (p.name ?? "") === name)?.port;
+    if (!port || addressType === "FQDN") return [];
+    return (endpoints ?? []).map(({ addresses, conditions }) => ({ host: addresses[0]!, port, addressType, ...conditions }));
+  });
+  const ready = all.filter((endpoint) => endpoint.ready !== false);
+  const usable = ready.length > 0 ? ready : all.filter(({ serving, terminating }) => serving && terminating);
+  // A dual-stack pod is in a slice of each family.
+  const preferred = usable.filter(({ addressType }) => addressType === family);
+  return (preferred.length > 0 ? preferred : usable).map(({ host, port }) => ({ host, port }));
+}
+
+let maglev: Maglev | undefined;
+
+/** One port of a Service. */
+export class Pool {
+  readonly #backend: Backend;
+  /** Sorted by address. */
+  #origins: readonly Origin[] = [];
+  #slots: Int32Array | undefined;
+  #next = 0;
+
+  constructor(backend: Backend) {
+    this.#backend = backend;
+  }
+
+  /** Requests in flight to an endpoint that is gone run to their end. */
+  update(slices: readonly discovery.EndpointSlice[]): void {
+    const before = new Map(this.#origins.map((origin) => [origin.address, origin]));
+    const after = new Map<string, Origin>();
+    // As in other controllers: nothing says which CA or name a pod's certificate should have.
+    const tls = this.#backend.protocol === "https" ? { insecureSkipVerify: true } : undefined;
+    for (const { host, port } of endpointsOf(slices, this.#backend)) {
+      const origin = new Origin(host, port, { tls, connectTimeout: CONNECT_TIMEOUT, maxIdle: MAX_IDLE });
+      after.set(origin.address, before.get(origin.address) ?? origin);
+    }
+    for (const [address, origin] of before) if (!after.has(address)) origin.drain();
+    this.#origins = [...after.keys()].sort().map((address) => after.get(address)!);
+    this.#slots = undefined;
+  }
+
+  /**
+   * In turn, or by the client's IP with session affinity.
+   * @param failed is avoided, unless it is the only one
+   */
+  pick(ip: string, failed: Origin | undefined): Origin | undefined {
+    const origins = this.#origins;
+    if (origins.length <= 1) return origins[0];
+    const first = this.#backend.affinity ? this.#home(ip) : this.#next++;
+    let fallback: Origin | undefined;
+    for (let i = 0; i < origins.length; i++) {
+      const origin = origins[(first + i) % origins.length]!;
+      if (origin === failed) continue;
+      if (origin.failedAt === undefined || performance.now() - origin.failedAt > EJECTION) return origin;
+      fallback ??= origin;
+    }
+    return fallback;
+  }
+
+  #home(ip: string): number {
+    maglev ??= new Maglev();
+    this.#slots ??= maglev.table(
+      this.#origins.map(({ address }) => address),
+      Math.max(AFFINITY_SLOTS, tableSize(this.#origins.length)),
+    );
+    return this.#slots[hash(ip) % this.#slots.length]!;
+  }
+}
+
+const keyOf = ({ port, protocol, family, affinity }: Backend) => `${port} ${protocol} ${family} ${affinity}`;
+
+/** The pools of the Services that have had a request. A change of endpoints needs no new routing table. */
+export class Balancer {
+  readonly #slicesOf: (service: string) => readonly discovery.EndpointSlice[];
+  readonly #services = new Map<string, Map<string, Pool>>();
+  #byBackend = new WeakMap<Backend, Pool>();
+
+  constructor(slicesOf: (service: string) => readonly discovery.EndpointSlice[]) {
+    this.#slicesOf = slicesOf;
+  }
+
+  pool(backend: Backend): Pool {
+    return this.#byBackend.get(backend) ?? this.#find(backend);
+  }
+
+  #find(backend: Backend): Pool {
+    const pools = this.#services.get(backend.service) ?? new Map<string, Pool>();
+    this.#services.set(backend.service, pools);
+    let pool = pools.get(keyOf(backend));
+    if (!pool) {
+      pool = new Pool(backend);
+      pool.update(this.#slicesOf(backend.service));
+      pools.set(keyOf(backend), pool);
+    }
+    this.#byBackend.set(backend, pool);
+    return pool;
+  }
+
+  /** The EndpointSlices of a Service have changed. */
+  refresh(service: string): void {
+    const pools = this.#services.get(service);
+    if (!pools) return;
+    const slices = this.#slicesOf(service);
+    for (const pool of pools.values()) pool.update(slices);
+    if (slices.length > 0) return;
+    this.#services.delete(service);
+    this.#byBackend = new WeakMap();
+  }
+
+  close(): void {
+    for (const pools of this.#services.values()) for (const pool of pools.values()) pool.update([]);
+  }
+}

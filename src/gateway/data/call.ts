@@ -1,0 +1,210 @@
+// One request on its way through the gateway: routed, filtered, and forwarded or answered here.
+import { reasons } from "../../rpc/http1/turn.ts";
+import type { Exchange } from "../../rpc/model/exchange.ts";
+import { fieldValue } from "../../rpc/model/fields.ts";
+import type { StreamListener } from "../../rpc/model/stream.ts";
+import { type Destination, type ForwardPolicy, forward } from "../../rpc/proxy/forward.ts";
+import type { Origin } from "../../rpc/proxy/origin.ts";
+import { type ProxyRequest, readRequest } from "../../rpc/proxy/request.ts";
+import type { Backend, HeaderChange, Rule, Source, Target } from "../model/table.ts";
+import type { Balancer, Pool } from "./balancer.ts";
+import { changeHeaders, changePath, corsChange, isPreflight, locationOf } from "./filters.ts";
+import { Mirror, mirrored } from "./mirror.ts";
+import { type Arrival, subjectOf, withForwarded } from "./request.ts";
+import type { Router, Subject } from "./router.ts";
+import type { Outcome, Telemetry } from "./telemetry.ts";
+
+/** What the requests on one port share. */
+export interface Entrance {
+  readonly router: Router;
+  readonly balancer: Balancer;
+  readonly telemetry: Telemetry;
+  /** Milliseconds that a client may pause in a request's body. */
+  readonly bodyTimeout: number;
+  /** Where clients reach ports 80 and 443, if that is elsewhere. */
+  readonly ports?: ReadonlyMap<number, number> | undefined;
+}
+
+export interface Client extends Arrival {
+  /** Of the TLS handshake, in lower case. */
+  readonly serverName: string | undefined;
+}
+
+/** The status codes of gRPC for those of HTTP; all others are UNAVAILABLE. */
+const grpcCodes: Readonly<Record<number, string>> = { 400: "13", 404: "12", 504: "4" };
+const invalidRequest: ProxyRequest = { method: "", path: "", authority: "", headers: [] };
+const noPolicy: ForwardPolicy = {};
+
+function chooseTarget(targets: readonly Target[]): Target {
+  if (targets.length === 1) return targets[0]!;
+  let left = Math.random() * targets.reduce((sum, { weight }) => sum + weight, 0);
+  for (const target of targets) {
+    left -= target.weight;
+    if (left < 0) return target;
+  }
+  return targets.at(-1)!;
+}
+
+export class Call implements Destination, Outcome {
+  readonly started = performance.now();
+  request = invalidRequest;
+  http2 = false;
+  policy = noPolicy;
+  bodyTimeout = 0;
+  source: Source | undefined;
+  status = 499;
+  readonly #entrance: Entrance;
+  readonly #exchange: Exchange;
+  readonly #client: Client;
+  #subject: Subject | undefined;
+  #pool: Pool | undefined;
+  #origin: Origin | undefined;
+  #responseChanges: HeaderChange[] | undefined;
+
+  constructor(entrance: Entrance, exchange: Exchange, client: Client) {
+    this.#entrance = entrance;
+    this.#exchange = exchange;
+    this.#client = client;
+    entrance.telemetry.active++;
+  }
+
+  /** Returns the listener for the rest of the request, or nothing if it has been answered. */
+  start(fields: readonly string[], end: boolean): StreamListener | undefined {
+    const request = readRequest(fields);
+    const subject = request && subjectOf(request);
+    if (!request || !subject) return this.#refuse(400);
+    this.request = request;
+    this.#subject = subject;
+    const rule = this.#entrance.router.match(subject, this.#client.serverName);
+    if (rule === undefined) return this.#refuse(404, "no Ingress or route matches this host and path");
+    if (rule === "misdirected") return this.#refuse(421);
+    request.path = subject.path + subject.query;
+    request.headers = withForwarded(request, this.#client);
+    const listener = this.#serve(rule, subject, end);
+    if (listener && !end) this.#sendContinue(fields);
+    return listener;
+  }
+
+  #serve({ action, match }: Rule, subject: Subject, end: boolean): StreamListener | undefined {
+    const { request } = this;
+    const { filters, backend } = chooseTarget(action.targets);
+    const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
+    this.source = action.source;
+    let answer: string[] | undefined;
+    let copies: [Backend, ProxyRequest][] | undefined;
+    for (const step of filters) {
+      switch (step.type) {
+        case "requestHeaders":
+          request.headers = changeHeaders(request.headers, step.change);
+          break;
+        case "responseHeaders":
+          this.#changeResponse(step.change);
+          break;
+        case "rewrite":
+          request.authority = step.hostname ?? request.authority;
+          if (step.path) request.path = changePath(subject.path, match.path, step.path) + subject.query;
+          break;
+        case "redirect":
+          answer ??= [
+            ":status",
+            String(step.redirect.statusCode),
+            "location",
+            locationOf(step.redirect, subject, match.path, this.#client, this.#entrance.ports),
+          ];
+          break;
+        case "cors":
+          this.#changeResponse(corsChange(step.cors, subject));
+          if (isPreflight(subject)) answer = [":status", "204"];
+          break;
+        case "mirror":
+          if (!isUpgrade && Math.random() < step.share) copies = [...(copies ?? []), [step.backend, { ...request }]];
+      }
+    }
+    if (answer) return this.#answer(answer);
+    if (typeof backend === "number") return this.#refuse(backend, "the backend reference is missing or invalid");
+    this.#pool = this.#entrance.balancer.pool(backend);
+    this.http2 = !isUpgrade && (subject.grpc || backend.protocol === "h2c");
+    this.policy = action.policy;
+    // Streams may be silent for as long as they like.
+    this.bodyTimeout = isUpgrade || subject.grpc ? 0 : this.#entrance.bodyTimeout;
+    const listener = forward(this.#exchange, end, this);
+    if (!copies) return listener;
+    const mirrors = copies.map(([to, copy]) => this.#mirror(to, copy, end));
+    return mirrored(listener, mirrors);
+  }
+
+  #mirror(backend: Backend, request: ProxyRequest, end: boolean): Mirror {
+    const pool = this.#entrance.balancer.pool(backend);
+    return new Mirror(end, {
+      request,
+      http2: this.#subject!.grpc || backend.protocol === "h2c",
+      pick: (failed) => pool.pick(this.#client.ip, failed),
+    });
+  }
+
+  #changeResponse(change: HeaderChange): void {
+    this.#responseChanges = [...(this.#responseChanges ?? []), change];
+  }
+
+  #sendContinue(fields: readonly string[]): void {
+    // HTTP/1.1's own layer knows whether the client waits for it.
+    if (this.#exchange.proceed) this.#exchange.proceed();
+    else if (fieldValue(fields, "expect") === "100-continue") this.#exchange.sendHeaders([":status", "100"]);
+  }
+
+  // Destination
+
+  pick(failed: Origin | undefined): Origin | undefined {
+    if (failed) this.#entrance.telemetry.retried(this.source);
+    this.#origin = this.#pool!.pick(this.#client.ip, failed);
+    return this.#origin;
+  }
+
+  respond(fields: readonly string[]): readonly string[] {
+    this.status = Number(fields[1]);
+    return this.#responseChanges ? this.#responseChanges.reduce(changeHeaders, fields) : fields;
+  }
+
+  fail(status: number, error: Error): void {
+    // The cause names addresses within the cluster, which are for the log only.
+    this.#refuse(status, status === 503 ? "the Service has no ready endpoints" : undefined, error);
+  }
+
+  done(bytes: number, error?: Error): void {
+    const { telemetry } = this.#entrance;
+    telemetry.active--;
+    telemetry.record(this, bytes, error);
+  }
+
+  describe(): Record<string, unknown> {
+    // The query is left out: it often holds credentials.
+    const { method = "", host = "", path = "" } = this.#subject ?? {};
+    return { client: this.#client.ip, method, host, path, ...(this.#origin && { endpoint: this.#origin.address }) };
+  }
+
+  #answer(fields: readonly string[]): undefined {
+    this.#exchange.sendHeaders(this.respond(fields), true);
+    this.done(0);
+  }
+
+  #refuse(status: number, detail?: string, error?: Error): undefined {
+    const text = `${status} ${reasons[status]}${detail ? `: ${detail}` : ""}`;
+    const exchange = this.#exchange;
+    if (this.#subject?.grpc) {
+      exchange.sendHeaders(
+        [":status", "200", "content-type", "application/grpc", "grpc-status", grpcCodes[status] ?? "14", "grpc-message", text],
+        true,
+      );
+      this.status = status;
+      return void this.done(0, error);
+    }
+    const body = Buffer.from(`${text}\n`);
+    const isHead = this.request.method === "HEAD";
+    exchange.sendHeaders(
+      this.respond([":status", String(status), "content-type", "text/plain; charset=utf-8", "content-length", String(body.length)]),
+      isHead,
+    );
+    if (!isHead) exchange.sendData(body, true);
+    this.done(isHead ? 0 : body.length, error);
+  }
+}

@@ -1,0 +1,72 @@
+// What the filters of a route do to a request or its response. Pure.
+import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
+import type { Cors, PathModifier, Redirect } from "../model/api.ts";
+import type { HeaderChange, PathMatch } from "../model/table.ts";
+import type { Arrival } from "./request.ts";
+import type { Subject } from "./router.ts";
+
+const wellKnownPorts: Readonly<Record<string, number>> = { http: 80, https: 443 };
+const ORIGIN = /^(https?):\/\/([^/:]+)(?::(\d+))?$/;
+
+export function changeHeaders(fields: readonly string[], { set, add, remove }: HeaderChange): string[] {
+  return [...withoutFields(fields, (name) => remove.includes(name) || fieldValue(set, name) !== undefined), ...set, ...add];
+}
+
+/** @param match by which the path was routed */
+export function changePath(path: string, match: PathMatch, modifier: PathModifier | undefined): string {
+  if (modifier?.replaceFullPath !== undefined) return modifier.replaceFullPath || "/";
+  if (modifier?.replacePrefixMatch === undefined || match.type !== "prefix") return path;
+  const rest = path.slice(match.value.length);
+  return (rest ? modifier.replacePrefixMatch.replace(/\/$/, "") + rest : modifier.replacePrefixMatch) || "/";
+}
+
+/** @param ports where clients reach ports 80 and 443, if that is elsewhere */
+export function locationOf(
+  redirect: Redirect,
+  subject: Subject,
+  match: PathMatch,
+  arrival: Arrival,
+  ports?: ReadonlyMap<number, number>,
+): string {
+  const scheme = redirect.scheme ?? arrival.scheme;
+  const asked = redirect.port ?? (redirect.scheme ? wellKnownPorts[scheme] : undefined);
+  const host = redirect.hostname ?? subject.host;
+  const port = asked === undefined ? arrival.port : (host === subject.host && ports?.get(asked)) || asked;
+  return `${scheme}://${host}${port === wellKnownPorts[scheme] ? "" : `:${port}`}${changePath(subject.path, match, redirect.path)}${subject.query}`;
+}
+
+function allowsOrigin(pattern: string, origin: string): boolean {
+  if (pattern === "*") return true;
+  const [allowed, given] = [pattern, origin].map((text) => ORIGIN.exec(text.toLowerCase()));
+  if (!allowed || !given) return false;
+  const portOf = ([, scheme, , port]: RegExpExecArray) => Number(port ?? wellKnownPorts[scheme!]);
+  const host = allowed[2]!;
+  return (
+    allowed[1] === given[1] &&
+    portOf(allowed) === portOf(given) &&
+    (host[0] === "*" ? given[2]!.endsWith(host.slice(1)) : host === given[2])
+  );
+}
+
+export const isPreflight = ({ method, headers }: Subject): boolean =>
+  method === "OPTIONS" && fieldValue(headers, "origin") !== undefined && fieldValue(headers, "access-control-request-method") !== undefined;
+
+/** The CORS headers of the response. Wildcards echo the request, which browsers accept with credentials too. */
+export function corsChange(cors: Cors, subject: Subject): HeaderChange {
+  const asked = (name: string) => fieldValue(subject.headers, name);
+  const origin = asked("origin");
+  const set: string[] = [];
+  const put = (name: string, value: string | undefined) => value && set.push(`access-control-${name}`, value);
+  const listed = (items: readonly string[] = [], wildcard?: string) => (items[0] === "*" ? wildcard : items.join(", "));
+  if (origin !== undefined && cors.allowOrigins?.some((pattern) => allowsOrigin(pattern, origin))) {
+    put("allow-origin", origin);
+    put("allow-credentials", cors.allowCredentials ? "true" : undefined);
+    put("expose-headers", listed(cors.exposeHeaders, cors.allowCredentials ? undefined : "*"));
+    if (isPreflight(subject)) {
+      put("allow-methods", listed(cors.allowMethods, asked("access-control-request-method")));
+      put("allow-headers", listed(cors.allowHeaders, asked("access-control-request-headers")));
+      put("max-age", String(cors.maxAge));
+    }
+  }
+  return { set, add: ["vary", "Origin"], remove: ["access-control-allow-origin", "access-control-allow-credentials"] };
+}

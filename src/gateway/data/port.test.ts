@@ -1,0 +1,486 @@
+// The data path between real clients and servers, with tables that the core makes.
+import { afterEach, describe, expect, test } from "bun:test";
+import { once } from "node:events";
+import http from "node:http";
+import http2 from "node:http2";
+import net from "node:net";
+import tls from "node:tls";
+import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { parseNetwork } from "../../api/rules/ip.ts";
+import { freePort } from "../../testing/ports.ts";
+import { untilTrue } from "../../testing/until.ts";
+import { plan } from "../core/plan.ts";
+import type { HttpMatch, RouteRule } from "../model/api.ts";
+import { certificateFor, gateway, ingress, type Objects, route, service, slice, snapshot, tlsSecret, to } from "../testing.ts";
+import { Balancer, Pool } from "./balancer.ts";
+import { type DataPath, Port } from "./port.ts";
+import { HostPorts } from "./ports.ts";
+import { normalizePath } from "./request.ts";
+import { Router } from "./router.ts";
+import { Telemetry } from "./telemetry.ts";
+
+const cleanups: (() => unknown)[] = [];
+afterEach(() => Promise.all(cleanups.splice(0).map((cleanup) => cleanup())));
+
+async function portOf(server: net.Server): Promise<number> {
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  server.on("connection", (socket) => cleanups.push(() => socket.destroy()));
+  cleanups.push(() => void server.close());
+  return (server.address() as net.AddressInfo).port;
+}
+
+function serve(fetch: (request: Request) => Response | Promise<Response>): number {
+  const server = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch, maxRequestBodySize: 2 ** 30 });
+  cleanups.push(() => void server.stop(true));
+  return server.port!;
+}
+
+interface Echo {
+  url: string;
+  headers: Record<string, string>;
+  body: string;
+}
+const echo = () =>
+  serve(async (request) => Response.json({ url: request.url, headers: request.headers.toJSON(), body: await request.text() }));
+
+/** A server that is given each chunk that it reads. */
+const rawServer = (respond: (text: string, socket: net.Socket) => unknown) =>
+  portOf(net.createServer((socket) => socket.on("error", () => {}).on("data", (chunk) => respond(chunk.toString("latin1"), socket))));
+
+const OK = "HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
+
+function dataPath(slices: Record<string, discovery.EndpointSlice[]>, more: Partial<DataPath> = {}): DataPath {
+  const balancer = new Balancer((key) => slices[key.replace("default/", "")] ?? []);
+  cleanups.push(() => balancer.close());
+  return { balancer, telemetry: new Telemetry(false), trustedProxies: [], maxHeaderBytes: 8192, clientTimeout: 60_000, ...more };
+}
+
+const frontendsOf = (objects: Objects) => plan(snapshot({ services: [service("a"), service("b")], ...objects })).frontends;
+const everything = { ingresses: [ingress("i", ["- Prefix / a"])] };
+const routed = (...rules: RouteRule<HttpMatch>[]) => ({ gateways: [gateway("gw")], httpRoutes: [route("r", rules)] });
+
+/** @param endpoints those of Service a */
+async function open(
+  endpoints: number[],
+  objects: Objects = everything,
+  { b = 0, secure = false, path: more = {} as Partial<DataPath> } = {},
+) {
+  const slices = { a: endpoints.map((port) => slice(port)), b: [slice(b)] };
+  const path = dataPath(slices, more);
+  const routerOf = (given: Objects) => new Router(frontendsOf(given).filter(({ tls }) => tls === secure));
+  const port = new Port(path, routerOf(objects), { tls: secure, publicPort: secure ? 443 : 80 });
+  await port.listen(["127.0.0.1"], 0);
+  cleanups.push(() => port.close(0));
+  const url = `http://127.0.0.1:${port.number}`;
+  const get = (target = "/", init: RequestInit = {}) => fetch(url + target, { redirect: "manual", proxy: "", ...init });
+  const connect = () => {
+    const socket = net.connect(port.number, "127.0.0.1").on("error", () => {});
+    cleanups.push(() => socket.destroy());
+    return socket;
+  };
+  return {
+    ...path,
+    url,
+    slices,
+    get,
+    connect,
+    number: port.number,
+    update: (given: Objects) => port.update(routerOf(given)),
+    echoed: async (target?: string, init?: RequestInit) => (await (await get(target, init)).json()) as Echo,
+    /** All that comes until the gateway closes the connection. */
+    async raw(text: string): Promise<string> {
+      const socket = connect();
+      let received = "";
+      socket.on("data", (chunk) => (received += chunk.toString("latin1"))).write(text);
+      await new Promise((resolve) => socket.on("close", resolve));
+      return received;
+    },
+  };
+}
+
+async function overHttp2(url: string, headers: http2.OutgoingHttpHeaders, body?: string, options: http2.SecureClientSessionOptions = {}) {
+  const session = http2.connect(url, { rejectUnauthorized: false, ...options });
+  cleanups.push(() => session.destroy());
+  const stream = session.request(headers, { endStream: body === undefined });
+  const result = { head: {} as http2.IncomingHttpHeaders, body: "", trailers: {} as http2.IncomingHttpHeaders };
+  stream.on("response", (head) => (result.head = head)).on("trailers", (trailers) => (result.trailers = trailers));
+  stream.on("data", (chunk) => (result.body += chunk));
+  if (body !== undefined) stream.end(body);
+  await once(stream, "close");
+  return result;
+}
+
+describe("forwarding", () => {
+  test("the backend learns the client from the gateway, not from the client", async () => {
+    const headers = {
+      host: "x.org",
+      "x-forwarded-for": "1.2.3.4",
+      "x-forwarded-proto": "https",
+      x_real_ip: "1.2.3.4",
+      forwarded: "for=1.2.3.4",
+      proxy: "p",
+    };
+    const forwarded = ({ headers }: Echo) =>
+      Object.fromEntries(Object.entries(headers).filter(([name]) => /^(x|forw|proxy|host)/.test(name)));
+    expect(forwarded(await (await open([echo()])).echoed("/", { headers }))).toEqual({
+      host: "x.org",
+      "x-forwarded-for": "127.0.0.1",
+      "x-forwarded-host": "x.org",
+      "x-forwarded-port": "80",
+      "x-forwarded-proto": "http",
+      "x-real-ip": "127.0.0.1",
+    });
+    const trusting = await open([echo()], everything, { path: { trustedProxies: [parseNetwork("127.0.0.0/8")] } });
+    expect((await trusting.echoed("/", { headers })).headers).toMatchObject({
+      "x-forwarded-for": "1.2.3.4, 127.0.0.1",
+      "x-forwarded-proto": "https",
+    });
+  });
+
+  test("headers that Connection names stop here, but never the gateway's own", async () => {
+    const { raw } = await open([echo()]);
+    const answer = await raw(
+      "POST / HTTP/1.1\r\nhost: x\r\nconnection: close, x-hop, x-real-ip, content-length\r\nx-hop: 1\r\ncontent-length: 2\r\n\r\nhi",
+    );
+    expect(answer).toContain('"x-real-ip":"127.0.0.1"');
+    expect(answer).toContain('"body":"hi"');
+    expect(answer).not.toContain("x-hop");
+  });
+
+  test("requests share one connection to the backend, and are counted", async () => {
+    const sockets = new Set<net.Socket>();
+    const { get, telemetry } = await open([await rawServer((_, socket) => sockets.add(socket) && socket.write(OK))]);
+    for (let i = 0; i < 3; i++) expect(await (await get()).text()).toBe("ok");
+    // An idle connection is closed after a second, which a busy machine may take between two requests.
+    expect(sockets.size).toBeLessThan(3);
+    expect(telemetry.text()).toContain('gateway_requests_total{kind="Ingress",namespace="default",name="i",code="200"} 3');
+    expect(telemetry.active).toBe(0);
+  });
+
+  test("HTTP/2 becomes HTTP/1.1 with one Cookie header and a chunked body", async () => {
+    const { url } = await open([echo()]);
+    const { body } = await overHttp2(url, { ":method": "POST", ":path": "/p?q", ":authority": "x.org", cookie: ["a=1", "b=2"] }, "hello");
+    expect(JSON.parse(body)).toMatchObject({
+      url: "http://x.org/p?q",
+      body: "hello",
+      headers: { cookie: "a=1; b=2", "transfer-encoding": "chunked" },
+    });
+  });
+
+  test("gRPC reaches its backend over HTTP/2 and keeps its trailers; the gateway's errors are gRPC statuses", async () => {
+    const server = http2.createServer().on("stream", (stream, head) => {
+      stream.respond({ ":status": 200, "x-te": head.te }, { waitForTrailers: true });
+      stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "5" })).pipe(stream);
+    });
+    const { url } = await open([await portOf(server)], { ingresses: [ingress("i", ["- Prefix /p.S a", "- Prefix /p.Down gone"])] });
+    const call = (path: string, body = "") =>
+      overHttp2(url, { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers" }, body);
+    const large = "x".repeat(3_000_000);
+    const { head, body, trailers } = await call("/p.S/M", large);
+    expect([head["x-te"], body.length, trailers["grpc-status"]]).toEqual(["trailers", large.length, "5"]);
+    expect([(await call("/p.None/M")).head["grpc-status"], (await call("/p.Down/M")).head["grpc-status"]]).toEqual(["12", "14"]);
+  });
+
+  test("a WebSocket passes messages both ways", async () => {
+    const server = Bun.serve({
+      hostname: "127.0.0.1",
+      port: 0,
+      fetch: (request, self) => (self.upgrade(request) ? undefined : new Response("no", { status: 400 })),
+      websocket: { message: (socket, message) => void socket.send(message) },
+    });
+    cleanups.push(() => void server.stop(true));
+    const { url, telemetry } = await open([server.port!]);
+    const socket = new WebSocket(url.replace("http", "ws"));
+    await once(socket, "open");
+    socket.send("x".repeat(1_000_000));
+    const [message] = (await once(socket, "message")) as [MessageEvent];
+    expect(message.data.length).toBe(1_000_000);
+    socket.close();
+    await untilTrue(() => telemetry.active === 0);
+  });
+
+  test("a client that does not read holds the backend back, and then gets everything", async () => {
+    const [chunk, total] = [Buffer.alloc(1 << 20), 96];
+    let written = 0;
+    let stalls = 0;
+    const backend = await rawServer(async (_, socket) => {
+      socket.write("HTTP/1.0 200 OK\r\n\r\n");
+      for (; written < total; written++) if (!socket.write(chunk)) await once(socket, "drain");
+      socket.end();
+    });
+    const socket = (await open([backend])).connect().pause();
+    socket.write("GET / HTTP/1.0\r\n\r\n");
+    let last = -1;
+    await untilTrue(() => {
+      stalls = written > 0 && written === last ? stalls + 1 : 0;
+      last = written;
+      return stalls > 5;
+    });
+    expect(written).toBeLessThan(total / 2);
+    let received = 0;
+    await once(socket.on("data", (part) => (received += part.length)).resume(), "end");
+    expect(Math.floor(received / chunk.length)).toBe(total);
+  });
+
+  test("a large upload arrives whole, after 100 Continue", async () => {
+    const { number } = await open([serve(async (request) => new Response(String((await request.bytes()).length)))]);
+    const request = http.request({
+      host: "127.0.0.1",
+      port: number,
+      method: "PUT",
+      headers: { expect: "100-continue", "content-length": 20_000_000 },
+    });
+    request.on("continue", () => request.end(Buffer.alloc(20_000_000))).flushHeaders();
+    const [response] = (await once(request, "response")) as [http.IncomingMessage];
+    expect((await response.toArray()).join("")).toBe("20000000");
+  });
+
+  test("a client that leaves ends the backend's request", async () => {
+    let closed = false;
+    const { connect } = await open([
+      await rawServer((_, socket) =>
+        socket.on("close", () => (closed = true)).write("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n"),
+      ),
+    ]);
+    const socket = connect();
+    socket.write("GET / HTTP/1.1\r\nhost: x\r\n\r\n");
+    await once(socket, "data");
+    socket.destroy();
+    expect(await untilTrue(() => closed)).toBe(true);
+  });
+});
+
+describe("failures", () => {
+  test("any request goes to another endpoint if the connection is refused", async () => {
+    const { echoed } = await open([freePort(), echo()]);
+    for (const body of ["1", "2", "3"]) expect((await echoed("/", { method: "POST", body })).body).toBe(body);
+  });
+
+  test("a request that a backend may have acted on is repeated only if it is idempotent", async () => {
+    const seen: string[] = [];
+    const { get } = await open([
+      await rawServer((text, socket) => (seen.push(text.split(" ")[0]!) === 3 ? socket.write(OK) : socket.destroy())),
+    ]);
+    expect([(await get("/", { method: "POST" })).status, (await get()).status]).toEqual([502, 200]);
+    expect(seen).toEqual(["POST", "GET", "GET"]);
+  });
+
+  test("a removed endpoint finishes its request and gets no more", async () => {
+    const { promise: arrived, resolve } = Promise.withResolvers<net.Socket>();
+    const { get, slices, balancer } = await open([await rawServer((_, socket) => resolve(socket))]);
+    const slow = get();
+    const socket = await arrived;
+    slices.a = [];
+    balancer.refresh("default/a");
+    expect((await get()).status).toBe(503);
+    socket.write(OK);
+    await once(socket, "close");
+    expect(await (await slow).text()).toBe("ok");
+  });
+
+  test.each([
+    "HTTP/1.1 200 OK\r\ncontent-length: 2\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n",
+    "HTTP/1.1 200 OK\r\ncontent-length: 1\r\ncontent-length: 2\r\n\r\nok",
+    "HTTP/1.1 200 OK\r\nx: 1\r\n folded\r\n\r\n",
+    "HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\n\r\n",
+    "SSH-2.0\r\n\r\n",
+  ])("the response %j is a 502", async (response) => {
+    expect((await (await open([await rawServer((_, socket) => socket.write(response))])).get()).status).toBe(502);
+  });
+
+  test("a truncated response does not look complete, and a surplus one reaches nobody", async () => {
+    const truncated = await open([
+      await rawServer((_, socket) => socket.end("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n2\r\nok\r\n")),
+    ]);
+    expect(await truncated.raw("GET / HTTP/1.1\r\nhost: x\r\n\r\n")).toEndWith("ok\r\n");
+    const { get } = await open([await rawServer((_, socket) => socket.write(OK + OK.replace(/ok$/, "no")))]);
+    expect([await (await get()).text(), await (await get()).text()]).toEqual(["ok", "ok"]);
+  });
+
+  test("no second request gets past the routes", async () => {
+    let seen = "";
+    const backend = await rawServer((text, socket) => {
+      seen += text;
+      socket.write(OK);
+    });
+    const { raw, url } = await open([backend], {
+      ingresses: [ingress("i", ["- Prefix /public a"])],
+    });
+    const hidden = "GET /secret HTTP/1.1\r\nhost: x\r\n\r\n";
+    const start = "POST /public HTTP/1.1\r\nhost: x\r\n";
+    expect(await raw(`${start}content-length: 5\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\r\n${hidden}`)).toStartWith("HTTP/1.1 400");
+    expect(await raw(`${start}connection: upgrade\r\nupgrade: websocket\r\n\r\n${hidden}`)).toEndWith("connection: close\r\n\r\nok");
+    expect(await raw(`${start}connection: upgrade, close\r\nupgrade: h2c\r\n\r\n`)).toEndWith("ok");
+    expect(await raw("GET /public/%2e%2e/secret HTTP/1.0\r\n\r\n")).toStartWith("HTTP/1.1 404");
+    expect((await overHttp2(url, { ":method": "GET /secret", ":path": "/public" }).catch(() => undefined))?.head[":status"]).not.toBe(
+      200 as never,
+    );
+    expect(seen).not.toMatch(/secret|h2c/);
+  });
+
+  test("dot segments are resolved, or refused where servers disagree about them", () => {
+    const paths = ["/a/./b/../c", "/a/b/..", "/../..", "/.well-known/x..y", "/a/..%2Fb", "/a%2f../b", "/a/..;/b", "/a/..\\b"];
+    expect(paths.map(normalizePath)).toEqual(["/a/c", "/a/", "/", "/.well-known/x..y", undefined, undefined, undefined, undefined]);
+  });
+
+  test("a large header is refused, and a client that stalls in its header or body is dropped", async () => {
+    const backend = await rawServer(() => {});
+    expect(await (await open([backend])).raw(`GET / HTTP/1.1\r\nhost: x\r\nx: ${"x".repeat(9000)}\r\n\r\n`)).toStartWith("HTTP/1.1 431");
+    const { raw, telemetry } = await open([backend], everything, { path: { clientTimeout: 300 } });
+    const [head] = await Promise.all([raw("GET / HTTP/1.1\r\nhost:"), raw("POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n1")]);
+    expect([head, telemetry.active]).toEqual(["", 0]);
+  });
+});
+
+describe("filters", () => {
+  const matches = [{ path: { type: "PathPrefix", value: "/old" } }];
+
+  test("headers and the URL are rewritten, and a mirror gets a copy", async () => {
+    const copies: string[] = [];
+    const b = serve(async (request) => new Response(String(copies.push(await request.text()))));
+    const filters = [
+      { type: "RequestMirror", requestMirror: { backendRef: to("b") } },
+      { type: "URLRewrite", urlRewrite: { hostname: "inner", path: { replacePrefixMatch: "/" } } },
+      {
+        type: "RequestHeaderModifier",
+        requestHeaderModifier: { set: [{ name: "A", value: "2" }], add: [{ name: "B", value: "2" }], remove: ["C"] },
+      },
+      { type: "ResponseHeaderModifier", responseHeaderModifier: { add: [{ name: "D", value: "1" }] } },
+    ];
+    const { get } = await open([echo()], routed({ matches, filters, backendRefs: [to("a"), to("b", { weight: 0 })] }), { b });
+    const response = await get("/old/page?q", { method: "POST", body: "hi", headers: { a: "1", b: "1", c: "1" } });
+    const { url, headers } = (await response.json()) as Echo;
+    expect([url, headers.a, headers.b, headers.c, response.headers.get("d")]).toEqual(["http://inner/page?q", "2", "1, 2", undefined, "1"]);
+    await untilTrue(() => copies.join() === "hi");
+  });
+
+  test("a redirect and a CORS preflight need no backend", async () => {
+    const redirect = {
+      type: "RequestRedirect",
+      requestRedirect: { scheme: "https", statusCode: 308, path: { replacePrefixMatch: "/new" } },
+    };
+    const cors = { type: "CORS", cors: { allowOrigins: ["https://*.x.org"], allowMethods: ["*"], maxAge: 5 } };
+    const { get } = await open([], routed({ matches, filters: [redirect] }, { filters: [cors] }));
+    const moved = await get("/old/page?q", { headers: { host: "x.org" } });
+    expect([moved.status, moved.headers.get("location")]).toEqual([308, "https://x.org/new/page?q"]);
+    const allowed = async (origin: string) =>
+      (await get("/", { method: "OPTIONS", headers: { origin, "access-control-request-method": "PUT" } })).headers.get(
+        "access-control-allow-methods",
+      );
+    expect([await allowed("https://a.b.x.org"), await allowed("https://ax.org"), await allowed("http://a.x.org")]).toEqual([
+      "PUT",
+      null,
+      null,
+    ]);
+  });
+
+  test("a route's retries repeat the body, and its timeout is a 504", async () => {
+    let attempts = 0;
+    const flaky = serve(async (request) => new Response(await request.text(), { status: ++attempts < 3 ? 503 : 200 }));
+    const rules = [
+      { matches, timeouts: { request: "20ms" }, backendRefs: [to("b")] },
+      { retry: { attempts: 2, codes: [503], backoff: "1ms" }, backendRefs: [to("a")] },
+    ];
+    const { get } = await open([flaky], routed(...rules), { b: await rawServer(() => {}) });
+    const response = await get("/", { method: "POST", body: "again" });
+    expect([response.status, await response.text(), (await get("/old")).status]).toEqual([200, "again", 504]);
+  });
+});
+
+describe("TLS", () => {
+  async function commonName(port: number, servername: string): Promise<unknown> {
+    const socket = tls.connect({ host: "127.0.0.1", port, servername, rejectUnauthorized: false });
+    await once(socket, "secureConnect");
+    const { CN } = socket.getPeerCertificate().subject;
+    socket.destroy();
+    return CN;
+  }
+
+  test("SNI selects the certificate, and a renewed one is used at once", async () => {
+    const ingresses = [
+      ingress("i", ["- Prefix / a"], {
+        tls: [
+          { hosts: ["x.org"], secretName: "x" },
+          { hosts: ["*.y.org"], secretName: "y" },
+        ],
+      }),
+    ];
+    const secrets = [tlsSecret("x", certificateFor("x.org")), tlsSecret("y", certificateFor("*.y.org"))];
+    const { number, update } = await open([echo()], { ingresses, secrets }, { secure: true });
+    expect(await Promise.all(["X.org", "a.y.org", "z.org"].map((name) => commonName(number, name)))).toEqual([
+      "x.org",
+      "*.y.org",
+      "kubun default certificate",
+    ]);
+    await update({ ingresses, secrets: [tlsSecret("x", certificateFor("renewed"))] });
+    expect(await commonName(number, "x.org")).toBe("renewed");
+    const { body } = await overHttp2(`https://127.0.0.1:${number}`, { ":authority": "x.org" }, undefined, { servername: "x.org" });
+    expect(JSON.parse(body).headers["x-forwarded-proto"]).toBe("https");
+  });
+
+  test("a request for another listener than the handshake's is misdirected", async () => {
+    const listener = (hostname: string) => ({
+      hostname,
+      port: 443,
+      protocol: "HTTPS",
+      tls: { certificateRefs: [{ group: "", kind: "Secret", name: "x" }] },
+    });
+    const objects = {
+      ...routed({ backendRefs: [to("a")] }),
+      gateways: [gateway("gw", [listener("x.org"), listener("y.org")])],
+      secrets: [tlsSecret("x", certificateFor("x.org"))],
+    };
+    const { number } = await open([echo()], objects, { secure: true });
+    const status = async (host: string) =>
+      Number((await overHttp2(`https://127.0.0.1:${number}`, { ":authority": host }, undefined, { servername: "x.org" })).head[":status"]);
+    expect([await status("x.org"), await status("y.org")]).toEqual([200, 421]);
+  });
+
+  test("appProtocol https reaches the backend over TLS", async () => {
+    const server = Bun.serve({ hostname: "127.0.0.1", port: 0, tls: certificateFor("pod"), fetch: () => new Response("secure") });
+    cleanups.push(() => void server.stop(true));
+    const { get } = await open([server.port!], { ...everything, services: [service("a", { appProtocol: "https" })] });
+    expect(await (await get()).text()).toBe("secure");
+  });
+});
+
+describe("endpoints", () => {
+  const backend = { service: "default/a", port: "http", protocol: "http", family: "IPv4", affinity: false } as const;
+  const ips = Array.from({ length: 1000 }, (_, i) => `10.0.${i >> 8}.${i & 255}`);
+
+  test("a terminating endpoint is used only while none is ready", () => {
+    const pool = new Pool(backend);
+    const terminating = slice(1, { ready: false, serving: true, terminating: true });
+    const picks = (...slices: discovery.EndpointSlice[]) => {
+      pool.update([terminating, slice(2, { ready: false }), ...slices]);
+      return new Set(ips.map((ip) => pool.pick(ip, undefined)?.port));
+    };
+    expect([picks(slice(3), slice(4)), picks()]).toEqual([new Set([3, 4]), new Set([1])]);
+  });
+
+  test("with session affinity, few clients of the other endpoints move when one is removed", () => {
+    const pool = new Pool({ ...backend, affinity: true });
+    const picks = (count: number) => {
+      pool.update(Array.from({ length: count }, (_, i) => slice(i + 1)));
+      return ips.map((ip) => pool.pick(ip, undefined)!.port);
+    };
+    const [before, after] = [picks(7), picks(6)];
+    expect(new Set(before).size).toBe(7);
+    expect(before.filter((port, i) => port !== 7 && port !== after[i]).length).toBeLessThan(30);
+  });
+
+  test("the machine's port is open only while there is something to serve", async () => {
+    const port = freePort();
+    const ports = new HostPorts(dataPath({ a: [slice(echo())] }), ["127.0.0.1"], { http: port, https: 0 });
+    cleanups.push(() => ports.close(0));
+    const isOpen = () =>
+      fetch(`http://127.0.0.1:${port}`, { proxy: "", keepalive: false }).then(
+        ({ ok }) => ok,
+        () => false,
+      );
+    await ports.update(frontendsOf(everything), []);
+    expect([await isOpen(), ports.urls]).toEqual([true, [`http://NAME.localhost:${port}`]]);
+    await ports.update([], []);
+    expect(await isOpen()).toBe(false);
+  });
+});

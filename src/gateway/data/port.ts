@@ -1,0 +1,174 @@
+// A listening port of the gateway. Its routes and certificates change without closing connections.
+import { createSecureContext, type SecureContext } from "node:tls";
+import { contains, type Network, parseAddress } from "../../api/rules/ip.ts";
+import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { logger } from "../../platform/log.ts";
+import type { Exchange } from "../../rpc/model/exchange.ts";
+import { ipOf, type Peer } from "../../rpc/model/peer.ts";
+import { UpgradeExchange } from "../../rpc/proxy/upgrade.ts";
+import { type Http2Listener, type ListenOptions, listen } from "../../rpc/transport/server.ts";
+import type { Balancer } from "./balancer.ts";
+import { Call, type Client, type Entrance } from "./call.ts";
+import type { Router } from "./router.ts";
+import type { Telemetry } from "./telemetry.ts";
+
+const log = logger("gateway");
+
+/** What all ports share. */
+export interface DataPath {
+  readonly balancer: Balancer;
+  readonly telemetry: Telemetry;
+  readonly trustedProxies: readonly Network[];
+  readonly maxHeaderBytes: number;
+  /** Milliseconds; 0 is no limit. */
+  readonly clientTimeout: number;
+}
+
+export interface PortOptions {
+  readonly tls: boolean;
+  /** The port that clients connect to, where a Service translates it. */
+  readonly publicPort?: number;
+  readonly ports?: Entrance["ports"];
+}
+
+const DAY = 86_400_000;
+/** Not h2c, which would carry further requests past the routes. */
+const upgrades = new Set(["websocket", "spdy/3.1"]);
+const contexts = new WeakMap<KeyPair, SecureContext | undefined>();
+let selfSigned: KeyPair | undefined;
+
+/** For clients that ask for a name without a certificate. */
+function defaultCertificate(): KeyPair {
+  const now = Date.now();
+  selfSigned ??= issue({
+    commonName: "kubun default certificate",
+    hosts: ["localhost"],
+    notBefore: new Date(now - DAY),
+    notAfter: new Date(now + 365 * DAY),
+  });
+  return selfSigned;
+}
+
+function contextOf(pair: KeyPair): SecureContext | undefined {
+  if (contexts.has(pair)) return contexts.get(pair);
+  contexts.set(pair, undefined);
+  try {
+    contexts.set(pair, createSecureContext({ cert: pair.cert, key: pair.key }));
+  } catch (error) {
+    log.error("Failed to load a TLS certificate; using the default one", error);
+  }
+  return contexts.get(pair);
+}
+
+export class Port implements Entrance {
+  router: Router;
+  readonly tls: boolean;
+  readonly balancer: Balancer;
+  readonly telemetry: Telemetry;
+  readonly bodyTimeout: number;
+  readonly ports: Entrance["ports"];
+  /** Set by `listen`. */
+  number = 0;
+  readonly #path: DataPath;
+  readonly #publicPort: number | undefined;
+  readonly #clients = new WeakMap<Peer, Client>();
+  #listeners: Http2Listener[] = [];
+  /** For clients without SNI. */
+  #certificate: KeyPair | undefined;
+
+  constructor(path: DataPath, router: Router, { tls, publicPort, ports }: PortOptions) {
+    this.router = router;
+    this.tls = tls;
+    this.balancer = path.balancer;
+    this.telemetry = path.telemetry;
+    this.bodyTimeout = path.clientTimeout;
+    this.ports = ports;
+    this.#path = path;
+    this.#publicPort = publicPort;
+  }
+
+  /**
+   * Listens on all the hosts or none; rejects with the system's error.
+   * @param port 0 picks a free one
+   */
+  async listen(hosts: readonly string[], port: number): Promise<void> {
+    if (this.tls) this.#certificate = this.#plainCertificate();
+    this.number = port;
+    try {
+      for (const host of hosts) {
+        const listener = await listen({ host, port: this.number }, this.#options());
+        this.#listeners.push(listener);
+        this.number = (listener.address as { port: number }).port;
+      }
+    } catch (error) {
+      await this.close(0);
+      throw error;
+    }
+  }
+
+  async update(router: Router): Promise<void> {
+    this.router = router;
+    const certificate = this.tls ? this.#plainCertificate() : undefined;
+    if (!certificate || certificate === this.#certificate) return;
+    this.#certificate = certificate;
+    for (const listener of this.#listeners) await listener.useCertificate({ cert: certificate.cert, key: certificate.key });
+  }
+
+  /** Frees the port at once. @param grace milliseconds for the requests in flight */
+  async close(grace: number): Promise<void> {
+    await Promise.all(this.#listeners.splice(0).map((listener) => listener.close(grace)));
+  }
+
+  #plainCertificate(): KeyPair {
+    const given = this.router.certificate("");
+    return given && contextOf(given) ? given : defaultCertificate();
+  }
+
+  #options(): ListenOptions {
+    const { maxHeaderBytes, clientTimeout } = this.#path;
+    const timeout = clientTimeout || Number.POSITIVE_INFINITY;
+    const request = (exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer) =>
+      new Call(this, exchange, this.#clientOf(peer)).start(fields, end);
+    return {
+      proxy: true,
+      maxHeaderListSize: maxHeaderBytes,
+      maxConcurrentStreams: 250,
+      tcpKeepAlive: 60_000,
+      limits: { handshakeTimeout: timeout, maxIdle: timeout, stallTimeout: timeout, stallBytes: 0, lingerTimeout: timeout },
+      ...(this.#certificate && { tls: { cert: this.#certificate.cert, key: this.#certificate.key } }),
+      certificateFor: (name) => {
+        const certificate = this.router.certificate(name.toLowerCase());
+        return certificate && contextOf(certificate);
+      },
+      request: (stream, fields, end, peer) => request(stream, fields, end, peer) ?? discard,
+      request1: request,
+      upgrades: {
+        takes: (protocol) => upgrades.has(protocol),
+        accept(socket, fields, head, peer) {
+          const exchange = new UpgradeExchange(socket, head);
+          exchange.listener = request(exchange, fields, false, peer);
+        },
+      },
+    };
+  }
+
+  #clientOf(peer: Peer): Client {
+    let client = this.#clients.get(peer);
+    if (!client) {
+      const ip = ipOf(peer.address);
+      const address = this.#path.trustedProxies.length > 0 ? parseAddress(ip) : undefined;
+      client = {
+        ip,
+        trusted: address !== undefined && this.#path.trustedProxies.some((network) => contains(network, address)),
+        scheme: this.tls ? "https" : "http",
+        port: this.#publicPort ?? this.number,
+        serverName: this.tls ? peer.serverName?.toLowerCase() : undefined,
+      };
+      this.#clients.set(peer, client);
+    }
+    return client;
+  }
+}
+
+/** Keeps a stream of HTTP/2 open while the gateway's own response waits for flow control. */
+const discard = { headers() {}, data() {}, failed() {} };

@@ -1,0 +1,121 @@
+// The gateway's listening ports: one behind each port of its Services, and those of the machine.
+import type * as core from "../../api/gen/core/v1.ts";
+import { logger } from "../../platform/log.ts";
+import { candidatePorts, isTaken, type Scheme, urlOf } from "../model/host-ports.ts";
+import type { Frontend } from "../model/table.ts";
+import { type DataPath, Port } from "./port.ts";
+import { Router } from "./router.ts";
+
+const log = logger("gateway");
+
+/** Milliseconds for the requests on a port that is no longer needed. */
+const DRAIN = 30_000;
+
+const keyOf = (service: string, port: number) => `${service}:${port}`;
+
+/** Each has a port that the system picks, which its Service leads to. */
+export class ServicePorts {
+  readonly #path: DataPath;
+  readonly #host: string;
+  readonly #ports = new Map<string, Port>();
+
+  constructor(path: DataPath, host: string) {
+    this.#path = path;
+    this.#host = host;
+  }
+
+  numberOf(service: string, port: number): number | undefined {
+    return this.#ports.get(keyOf(service, port))?.number;
+  }
+
+  /** @param published the port that a frontend's Service leads to now; after a restart it is used again */
+  async update(frontends: readonly Frontend[], published: (frontend: Frontend) => number | undefined): Promise<void> {
+    const wanted = new Map(frontends.map((frontend) => [keyOf(frontend.service, frontend.port), frontend]));
+    for (const [key, port] of this.#ports) {
+      if (wanted.get(key)?.tls === port.tls) continue;
+      this.#ports.delete(key);
+      void port.close(DRAIN);
+    }
+    for (const [key, frontend] of wanted) {
+      const router = new Router([frontend]);
+      const open = this.#ports.get(key);
+      if (open) await open.update(router);
+      else {
+        const port = new Port(this.#path, router, { tls: frontend.tls, publicPort: frontend.port });
+        await port.listen([this.#host], published(frontend) ?? 0).catch(() => port.listen([this.#host], 0));
+        this.#ports.set(key, port);
+      }
+    }
+  }
+
+  async close(grace: number): Promise<void> {
+    await Promise.all([...this.#ports.values()].map((port) => port.close(grace)));
+    this.#ports.clear();
+  }
+}
+
+const standard: Readonly<Record<Scheme, number>> = { http: 80, https: 443 };
+
+/** One port of the machine for all frontends of port 80, and one for those of 443. Each is open only while it has any. */
+export class HostPorts {
+  readonly #path: DataPath;
+  readonly #addresses: readonly string[];
+  readonly #preferred: Readonly<Record<Scheme, number>>;
+  readonly #ports = new Map<Scheme, Port>();
+  /** What has become of 80 and 443. */
+  readonly #numbers = new Map<number, number>();
+
+  constructor(path: DataPath, addresses: readonly string[], preferred: Readonly<Record<Scheme, number>>) {
+    this.#path = path;
+    this.#addresses = addresses;
+    this.#preferred = preferred;
+  }
+
+  get urls(): string[] {
+    return (["http", "https"] as const).flatMap((scheme) => {
+      const port = this.#ports.get(scheme)?.number ?? this.#preferred[scheme];
+      return port === 0 || this.#addresses.length === 0 ? [] : urlOf(scheme, this.#addresses, port);
+    });
+  }
+
+  /** @param pods those of this node, whose host ports are left to them */
+  async update(frontends: readonly Frontend[], pods: readonly core.Pod[]): Promise<void> {
+    if (this.#addresses.length === 0) return;
+    for (const scheme of ["http", "https"] as const) {
+      const served = frontends.filter(({ port, tls }) => port === standard[scheme] && tls === (scheme === "https"));
+      const candidates = served.length > 0 ? candidatePorts(scheme, this.#preferred[scheme], pods) : [];
+      const open = this.#ports.get(scheme);
+      if (open && candidates.includes(open.number)) {
+        await open.update(new Router(served));
+        continue;
+      }
+      this.#ports.delete(scheme);
+      void open?.close(DRAIN);
+      if (candidates.length > 0) await this.#open(scheme, new Router(served), candidates);
+    }
+  }
+
+  async #open(scheme: Scheme, router: Router, candidates: readonly number[]): Promise<void> {
+    const port = new Port(this.#path, router, { tls: scheme === "https", ports: this.#numbers });
+    const where = this.#addresses.join(" and ");
+    for (const candidate of candidates) {
+      try {
+        await port.listen(this.#addresses, candidate);
+      } catch (error) {
+        if (isTaken(error)) continue;
+        throw new Error(`failed to listen on ${where} (${(error as NodeJS.ErrnoException).code}): check --ingress-address`, {
+          cause: error,
+        });
+      }
+      this.#ports.set(scheme, port);
+      this.#numbers.set(standard[scheme], candidate);
+      return log.info("Serving Ingresses and Gateways", { url: urlOf(scheme, this.#addresses, candidate) });
+    }
+    throw new Error(`no free port on ${where}: choose one with --ingress-${scheme}-port`);
+  }
+
+  async close(grace: number): Promise<void> {
+    await Promise.all([...this.#ports.values()].map((port) => port.close(grace)));
+    this.#ports.clear();
+  }
+}

@@ -1,0 +1,69 @@
+// What is done to every request before it is routed. Pure.
+import { fieldValue } from "../../rpc/model/fields.ts";
+import type { ProxyRequest } from "../../rpc/proxy/request.ts";
+import type { Subject } from "./router.ts";
+
+const MAYBE_DOTS = /\.\.|\/\.|%2e/i;
+/** Servers differ on whether these leave the directory, so no route could be trusted to contain them. */
+const AMBIGUOUS_DOTS = /(?:\/|\\|%2f|%5c)\.\.(?:\\|%2f|%5c|;)|(?:\\|%2f|%5c)\.\.(?:\/|$)/i;
+const GRPC = /^application\/grpc(?:$|[+;])/;
+/** Some servers read an underscore as a dash, and CGI takes Proxy for HTTP_PROXY. */
+const CLAIM = /^(?:x[-_]forwarded[-_]|x[-_]real[-_]ip$|forwarded$|proxy$)/;
+
+/** Removes dot segments (RFC 3986, section 5.2.4), so that the path that is routed is the one that is served. */
+export function normalizePath(path: string): string | undefined {
+  if (!MAYBE_DOTS.test(path)) return path;
+  const decoded = path.replace(/%2e/gi, ".");
+  if (AMBIGUOUS_DOTS.test(decoded)) return undefined;
+  const kept: string[] = [];
+  const segments = decoded.split("/").slice(1);
+  for (const segment of segments) {
+    if (segment === "..") kept.pop();
+    else if (segment !== ".") kept.push(segment);
+  }
+  const last = segments.at(-1);
+  if (last === "." || last === "..") kept.push("");
+  return `/${kept.join("/")}`;
+}
+
+/** "example.com" of "Example.com.:8080". */
+export function hostOf(authority: string): string {
+  const colon = authority.lastIndexOf(":");
+  const host = (colon > authority.lastIndexOf("]") ? authority.slice(0, colon) : authority).toLowerCase();
+  return host.endsWith(".") ? host.slice(0, -1) : host;
+}
+
+/** Returns undefined if the path is not acceptable. */
+export function subjectOf({ method, path: target, authority, headers }: ProxyRequest): Subject | undefined {
+  const mark = target.indexOf("?");
+  const given = mark < 0 ? target : target.slice(0, mark);
+  const path = given.includes("#") ? undefined : normalizePath(given);
+  if (path === undefined) return undefined;
+  const grpc = method === "POST" && GRPC.test(fieldValue(headers, "content-type") ?? "");
+  return { method, host: hostOf(authority), path, query: mark < 0 ? "" : target.slice(mark), headers, grpc };
+}
+
+/** How a request reached the gateway. */
+export interface Arrival {
+  readonly ip: string;
+  /** The client is a proxy whose X-Forwarded-* headers are believed. */
+  readonly trusted: boolean;
+  readonly scheme: "http" | "https";
+  /** The port that the client connected to. */
+  readonly port: number;
+}
+
+/** The headers with what the gateway saw of the client, and without what an untrusted client claims about itself. */
+export function withForwarded({ headers, authority }: ProxyRequest, { ip, trusted, scheme, port }: Arrival): string[] {
+  const kept: string[] = [];
+  let chain = "";
+  for (let i = 0; i < headers.length; i += 2) {
+    const name = headers[i]!;
+    if (trusted && name === "x-forwarded-for") chain += `${headers[i + 1]}, `;
+    else if (trusted || !CLAIM.test(name)) kept.push(name, headers[i + 1]!);
+  }
+  kept.push("x-forwarded-for", chain + ip);
+  const seen = ["x-forwarded-proto", scheme, "x-forwarded-host", authority, "x-forwarded-port", String(port), "x-real-ip", ip];
+  for (let i = 0; i < seen.length; i += 2) if (!trusted || fieldValue(kept, seen[i]!) === undefined) kept.push(seen[i]!, seen[i + 1]!);
+  return kept;
+}

@@ -1,0 +1,111 @@
+// Finds the rule for a request. Pure.
+import { HostMap, specificity } from "../model/hostnames.ts";
+import type { Certificate, Frontend, Listener, PathMatch, Rule, ValueMatch } from "../model/table.ts";
+
+/** What rules look at. */
+export interface Subject {
+  readonly method: string;
+  /** In lower case, without a port. */
+  readonly host: string;
+  /** Without the query. */
+  readonly path: string;
+  /** With its "?", or empty. */
+  readonly query: string;
+  readonly headers: readonly string[];
+  readonly grpc: boolean;
+}
+
+function matchesPath(match: PathMatch, path: string): boolean {
+  if (match.type === "exact") return path === match.value;
+  if (match.type === "regex") return match.value.testExact(path);
+  const { length } = match.value;
+  return length === 0 || (path.startsWith(match.value) && (path.length === length || path[length] === "/"));
+}
+
+const matchesValue = ({ value }: ValueMatch, found: string | null): boolean =>
+  found !== null && (typeof value === "string" ? found === value : value.testExact(found));
+
+/** A repeated header counts as one with commas between its values (RFC 9110, section 5.3). */
+function headerOf({ headers, host }: Subject, name: string): string | null {
+  let found = name === "host" ? host : null;
+  for (let i = 0; i < headers.length; i += 2)
+    if (headers[i] === name) found = found === null ? headers[i + 1]! : `${found},${headers[i + 1]}`;
+  return found;
+}
+
+function matches({ hostname, match }: Rule, subject: Subject): boolean {
+  const { host } = subject;
+  if (match.oneLabel && hostname[0] === "*" && host.indexOf(".") !== host.length - hostname.length + 1) return false;
+  if ((match.grpc && !subject.grpc) || (match.method && match.method !== subject.method)) return false;
+  if (!matchesPath(match.path, subject.path)) return false;
+  if (match.headers && !match.headers.every((header) => matchesValue(header, headerOf(subject, header.name)))) return false;
+  if (!match.query) return true;
+  const query = new URLSearchParams(subject.query);
+  return match.query.every((parameter) => matchesValue(parameter, query.get(parameter.name)));
+}
+
+const byHostname = (rules: readonly Rule[]) => new HostMap(Map.groupBy(rules, ({ hostname }) => hostname));
+
+class VirtualHost {
+  readonly #hostname: string;
+  readonly #rules: HostMap<Rule[]>;
+  readonly #defaults: HostMap<Rule[]>;
+
+  constructor({ hostname, rules, defaults }: Listener) {
+    this.#hostname = hostname;
+    this.#rules = byHostname(rules);
+    this.#defaults = byHostname(defaults);
+  }
+
+  match(subject: Subject): Found | undefined {
+    const first = (rules: readonly Rule[]) => rules.find((rule) => matches(rule, subject));
+    const rule = this.#rules.find(subject.host, first);
+    if (rule) return { rule, rank: Math.max(specificity(rule.hostname), specificity(this.#hostname)) };
+    const fallback = this.#defaults.find(subject.host, first);
+    return fallback && { rule: fallback, rank: -1 };
+  }
+}
+
+interface Found {
+  readonly rule: Rule;
+  /** How specifically it names the host. */
+  readonly rank: number;
+}
+
+/** Serves one frontend, or several on a port of the machine, where the one that names the host most specifically wins. */
+export class Router {
+  readonly #frontends: readonly HostMap<VirtualHost>[];
+  readonly #certificates: HostMap<readonly Certificate[]>;
+
+  constructor(frontends: readonly Frontend[]) {
+    this.#frontends = frontends.map(({ listeners }) => new HostMap(new Map(listeners.map((l) => [l.hostname, new VirtualHost(l)]))));
+    const certificates = new Map<string, readonly Certificate[]>();
+    for (const frontend of frontends)
+      for (const [hostname, more] of frontend.certificates) certificates.set(hostname, [...(certificates.get(hostname) ?? []), ...more]);
+    this.#certificates = new HostMap(certificates);
+  }
+
+  /**
+   * @param serverName of the TLS handshake. If it selected another listener than the request's host
+   *   does, the client reused a connection that it should not have, and the request is misdirected.
+   */
+  match(subject: Subject, serverName?: string): Rule | "misdirected" | undefined {
+    let best: Found | undefined;
+    let misdirected = false;
+    for (const listeners of this.#frontends) {
+      const listener = listeners.get(subject.host);
+      if (listener && serverName && listeners.get(serverName) !== listener) misdirected = true;
+      else {
+        const found = listener?.match(subject);
+        if (found && (!best || found.rank > best.rank)) best = found;
+      }
+    }
+    return best?.rule ?? (misdirected ? "misdirected" : undefined);
+  }
+
+  /** @param serverName in lower case; "" if the client sent none */
+  certificate(serverName: string): Certificate | undefined {
+    const candidates = this.#certificates.get(serverName);
+    return (serverName && candidates?.find((certificate) => certificate.covers(serverName))) || candidates?.[0];
+  }
+}

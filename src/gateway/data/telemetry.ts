@@ -1,0 +1,83 @@
+// Metrics and the access log.
+import { logger } from "../../platform/log.ts";
+import { labelText, MetricSet } from "../../platform/metrics.ts";
+import type { Source } from "../model/table.ts";
+
+const log = logger("gateway");
+
+/** A request that has ended. */
+export interface Outcome {
+  /** Undefined if no rule matched. */
+  readonly source: Source | undefined;
+  /** 499 if the client left before the response, as in nginx. */
+  readonly status: number;
+  /** By performance.now(). */
+  readonly started: number;
+  /** For the access log. */
+  describe(): Record<string, unknown>;
+}
+
+interface Labels {
+  readonly route: string;
+  readonly byStatus: Map<number, string>;
+}
+
+const unmatched: Source = { kind: "", namespace: "", name: "" };
+
+export class Telemetry {
+  readonly metrics = new MetricSet();
+  /** Requests and upgraded connections in flight. */
+  active = 0;
+  readonly #requests = this.metrics.counter("gateway_requests_total", "Requests, by Ingress or route and status code.");
+  readonly #bytes = this.metrics.counter("gateway_response_bytes_total", "Bytes of response bodies, by Ingress or route.");
+  readonly #retries = this.metrics.counter("gateway_retries_total", "Attempts after the first, by Ingress or route.");
+  readonly #duration = this.metrics.histogram(
+    "gateway_request_duration_seconds",
+    "Time from a request's header to the end of its response, by Ingress or route.",
+    [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60],
+  );
+  readonly #inFlight = this.metrics.gauge("gateway_requests_in_flight", "Requests and upgraded connections that are being served.");
+  readonly #labels = new WeakMap<Source, Labels>();
+  readonly #accessLog: boolean;
+
+  constructor(accessLog: boolean) {
+    this.#accessLog = accessLog;
+  }
+
+  text(): string {
+    this.#inFlight.set(this.active);
+    return this.metrics.text();
+  }
+
+  retried(source: Source | undefined): void {
+    this.#retries.inc(1, this.#labelsOf(source).route);
+  }
+
+  record(outcome: Outcome, bytes: number, error?: Error): void {
+    const { source, status } = outcome;
+    const { route, byStatus } = this.#labelsOf(source);
+    const elapsed = performance.now() - outcome.started;
+    if (!byStatus.has(status)) byStatus.set(status, `${route},code="${status}"`);
+    this.#requests.inc(1, byStatus.get(status));
+    this.#bytes.inc(bytes, route);
+    this.#duration.observe(elapsed / 1000, route);
+    if (!this.#accessLog) return;
+    log.info("Request", {
+      ...outcome.describe(),
+      status,
+      bytes,
+      latency: `${elapsed.toFixed(1)}ms`,
+      ...(source && { route: `${source.kind}/${source.namespace}/${source.name}` }),
+      ...(error && { err: error.message }),
+    });
+  }
+
+  #labelsOf(source = unmatched): Labels {
+    let labels = this.#labels.get(source);
+    if (!labels) {
+      labels = { route: labelText({ ...source }), byStatus: new Map() };
+      this.#labels.set(source, labels);
+    }
+    return labels;
+  }
+}

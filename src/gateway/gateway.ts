@@ -1,0 +1,137 @@
+// The shell of the Ingress and Gateway API controller: watches, plans, serves and publishes.
+import { deepEqual } from "../api/equal.ts";
+import { withDefaults } from "../api/options/settings.ts";
+import { parseNetwork } from "../api/rules/ip.ts";
+import type { ApiTransport } from "../client/transport.ts";
+import { ExponentialLimiter, WorkQueue } from "../client/workqueue.ts";
+import type { Component } from "../platform/component.ts";
+import { logger } from "../platform/log.ts";
+import { Caches } from "./caches.ts";
+import { portName } from "./core/exposure.ts";
+import type { Plan } from "./core/model.ts";
+import { plan } from "./core/plan.ts";
+import { Balancer } from "./data/balancer.ts";
+import type { DataPath } from "./data/port.ts";
+import { HostPorts, ServicePorts } from "./data/ports.ts";
+import { Telemetry } from "./data/telemetry.ts";
+import { usableAddresses } from "./model/host-ports.ts";
+import { Publisher } from "./publisher.ts";
+import { type GatewaySettings, gatewayOptions } from "./settings.ts";
+
+const log = logger("gateway");
+
+export interface GatewayOptions extends Partial<GatewaySettings> {
+  /** Its responses must include managedFields. */
+  transport: ApiTransport;
+  /** An IP address of this machine that pods and nodes can reach. The controller's Services lead to it. */
+  advertiseAddress: string;
+  /** The node on this machine, whose pods' host ports are left to them. */
+  nodeName?: string;
+}
+
+/** Milliseconds in which changes are gathered into one plan. */
+const BATCH = 10;
+/** Milliseconds for the requests in flight at a stop. */
+const GRACE = 2000;
+const MAX_RETRY_DELAY = 30_000;
+
+export class Gateway implements Component {
+  readonly name = "gateway";
+  readonly #settings: GatewaySettings;
+  readonly #caches: Caches;
+  readonly #path: DataPath;
+  readonly #servicePorts: ServicePorts;
+  readonly #publisher: Publisher;
+  /** Two workers, so that routes change at once even while the API is slow to take statuses. */
+  readonly #queue = new WorkQueue("gateway", (key) => (key === "serve" ? this.#serve() : this.#publish()), {
+    workers: 2,
+    limiter: new ExponentialLimiter(100, MAX_RETRY_DELAY),
+    log,
+  });
+  #hostPorts: HostPorts | undefined;
+  #plan: Plan | undefined;
+  #trouble: string | undefined = "waiting for the API server";
+
+  constructor({ transport, advertiseAddress, nodeName = "", ...given }: GatewayOptions) {
+    const settings = withDefaults(gatewayOptions, given);
+    this.#settings = settings;
+    const balancer = new Balancer((service) => this.#caches.slicesOf(service));
+    this.#caches = new Caches(transport, nodeName, {
+      changed: () => this.#queue.addAfter("serve", BATCH),
+      endpointsChanged: (service) => balancer.refresh(service),
+    });
+    this.#path = {
+      balancer,
+      telemetry: new Telemetry(settings.ingressAccessLog),
+      trustedProxies: settings.ingressTrustedProxies.map(parseNetwork),
+      maxHeaderBytes: settings.ingressMaxHeaderBytes,
+      clientTimeout: settings.ingressClientTimeout * 1000,
+    };
+    this.#servicePorts = new ServicePorts(this.#path, advertiseAddress);
+    this.#publisher = new Publisher({
+      transport,
+      services: this.#caches.services.lister,
+      endpointSlices: this.#caches.endpointSlices.lister,
+      address: advertiseAddress,
+      portOf: (service, port) => this.#servicePorts.numberOf(service, port),
+    });
+  }
+
+  /** The URLs on the machine. */
+  get address(): string {
+    return this.#hostPorts?.urls.join(" ") ?? "";
+  }
+
+  async start(): Promise<void> {
+    const { ingressAddress, ingressHttpPort: http, ingressHttpsPort: https } = this.#settings;
+    this.#hostPorts = new HostPorts(this.#path, await usableAddresses(ingressAddress), { http, https });
+    await this.#caches.start();
+    await this.#serve().catch(() => this.#queue.add("serve"));
+    this.#queue.start();
+  }
+
+  /** Without the API server it goes on with its last view. */
+  notReady(): string | undefined {
+    return this.#trouble;
+  }
+
+  /** In Prometheus' text format. */
+  metrics(): string {
+    return this.#path.telemetry.text();
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.#queue.stop(), this.#caches.informers.stop(), this.#publisher.stop()]);
+    await Promise.all([this.#servicePorts.close(GRACE), this.#hostPorts?.close(GRACE)]);
+    this.#path.balancer.close();
+  }
+
+  async #serve(): Promise<void> {
+    const caches = this.#caches;
+    if (caches.isLoading) return;
+    try {
+      const next = plan(caches.snapshot(this.#publisher.failures));
+      await this.#servicePorts.update(
+        next.frontends,
+        ({ service, port }) => caches.endpointSlices.lister.get(service)?.ports?.find(({ name }) => name === portName(port))?.port,
+      );
+      this.#plan = next;
+      // First the machine's ports: an address in a status tells users that their URL works.
+      await this.#hostPorts!.update(next.frontends, caches.pods).finally(() => this.#queue.add("publish"));
+      this.#trouble = undefined;
+    } catch (error) {
+      this.#trouble = (error as Error).message;
+      throw error;
+    }
+  }
+
+  async #publish(): Promise<void> {
+    const { failures } = this.#publisher;
+    const before = [...failures];
+    try {
+      await this.#publisher.publish(this.#plan!);
+    } finally {
+      if (!deepEqual(before, [...failures])) this.#queue.add("serve");
+    }
+  }
+}

@@ -1,0 +1,35 @@
+import type { KubeObject } from "../../api/object.ts";
+import type { Condition } from "./api.ts";
+
+/** Why something is not as asked for. */
+export interface Problem {
+  readonly reason: string;
+  readonly message: string;
+}
+
+export type Verdict = Pick<Condition, "type" | "status" | "reason" | "message">;
+
+/** A condition that is true, with its type as the reason, unless there is a problem. */
+export const verdict = (type: string, problem?: Problem): Verdict =>
+  problem
+    ? { type, status: "False", reason: problem.reason, message: problem.message }
+    : { type, status: "True", reason: type, message: "" };
+
+/**
+ * The conditions of `object` after these verdicts. Those of other types belong to other controllers, and stay.
+ * @param now RFC 3339, for the conditions whose status changes
+ */
+export function withVerdicts(
+  before: readonly Condition[] | undefined,
+  verdicts: readonly Verdict[],
+  object: KubeObject,
+  now: string,
+): Condition[] {
+  const byType = new Map(before?.map((condition) => [condition.type, condition]));
+  for (const next of verdicts) {
+    const old = byType.get(next.type);
+    const lastTransitionTime = old?.status === next.status ? old.lastTransitionTime : now;
+    byType.set(next.type, { ...next, observedGeneration: Number(object.metadata.generation ?? 0), lastTransitionTime });
+  }
+  return [...byType.values()];
+}

@@ -1,0 +1,49 @@
+// Which ports of the machine the gateway may take.
+import type * as core from "../../api/gen/core/v1.ts";
+import { runtime } from "../../platform/runtime/runtime.ts";
+
+export type Scheme = "http" | "https";
+
+const firstFallback: Readonly<Record<Scheme, number>> = { http: 8880, https: 8843 };
+const FALLBACKS = 32;
+
+/** A hostPort is a NAT rule and no socket, so binding it would succeed and disturb the pod's clients. */
+export function hostPortsOf({ spec, status }: core.Pod): number[] {
+  if (status?.phase === "Succeeded" || status?.phase === "Failed") return [];
+  const ports = [...spec.containers, ...(spec.initContainers ?? [])].flatMap((container) => container.ports ?? []);
+  return ports.flatMap(({ hostPort, protocol = "TCP" }) => (hostPort && protocol === "TCP" ? [hostPort] : []));
+}
+
+/** The ports to try in order; none if `preferred` is 0. */
+export function candidatePorts(scheme: Scheme, preferred: number, pods: readonly core.Pod[]): number[] {
+  if (preferred === 0) return [];
+  const reserved = new Set(pods.flatMap(hostPortsOf));
+  const fallbacks = Array.from({ length: FALLBACKS }, (_, i) => firstFallback[scheme] + i);
+  return [...new Set([preferred, ...fallbacks])].filter((port) => !reserved.has(port));
+}
+
+/** Another port may do. */
+export const isTaken = (error: unknown): boolean => ["EADDRINUSE", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "");
+
+/** Binds and releases a port; returns the system's error, if any. */
+export async function probe(hostname: string, port: number): Promise<unknown> {
+  try {
+    (await runtime.listen({ hostname, port, socket: { data() {} } })).stop(true);
+    return undefined;
+  } catch (error) {
+    return error;
+  }
+}
+
+/** Without ::1 on a machine that has no IPv6. */
+export async function usableAddresses(addresses: readonly string[]): Promise<readonly string[]> {
+  return addresses.includes("::1") && (await probe("::1", 0)) ? addresses.filter((address) => address !== "::1") : addresses;
+}
+
+/** "http://NAME.localhost:8880", for `status`. */
+export function urlOf(scheme: Scheme, addresses: readonly string[], port: number): string {
+  const [first = ""] = addresses;
+  const isLocal = addresses.some((address) => ["127.0.0.1", "::1", "0.0.0.0", "::"].includes(address));
+  const host = isLocal ? "NAME.localhost" : first.includes(":") ? `[${first}]` : first;
+  return `${scheme}://${host}${port === (scheme === "http" ? 80 : 443) ? "" : `:${port}`}`;
+}

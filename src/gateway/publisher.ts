@@ -1,0 +1,161 @@
+// Writes what a plan says to the API: Services and their EndpointSlices, statuses and events.
+import { deepEqual } from "../api/equal.ts";
+import type * as core from "../api/gen/core/v1.ts";
+import type * as discovery from "../api/gen/discovery/v1.ts";
+import type { KubeObject } from "../api/object.ts";
+import { SERVICE_NAME_LABEL } from "../api/rules/well-known.ts";
+import { isConflict, isNotFound } from "../api/status.ts";
+import { EventRecorder, referenceTo } from "../client/events.ts";
+import { type Collection, endpointSlices, keyOf, resource, services } from "../client/resources.ts";
+import type { Lister } from "../client/store.ts";
+import type { ApiTransport } from "../client/transport.ts";
+import { portName } from "./core/exposure.ts";
+import type { Exposure, Plan } from "./core/model.ts";
+import { FIELD_MANAGER, ingresses, manages, SERVICE_LABEL } from "./model/ownership.ts";
+
+export interface PublisherOptions {
+  readonly transport: ApiTransport;
+  readonly services: Lister<core.Service>;
+  readonly endpointSlices: Lister<discovery.EndpointSlice>;
+  /** The IP address at which the controller listens behind its Services. */
+  readonly address: string;
+  /** The port that it listens on for a port of a Service. */
+  portOf(service: string, port: number): number | undefined;
+}
+
+const CONCURRENT_WRITES = 16;
+
+/** The informer brings the newer object, and with it a new plan. */
+function ignoreStale(error: unknown): void {
+  if (!isConflict(error) && !isNotFound(error)) throw error;
+}
+
+const isOwn = (object: KubeObject) => object.metadata.labels?.[SERVICE_LABEL] !== undefined && manages(object);
+
+export class Publisher {
+  /** Why a Service could not be set up, by its key. */
+  readonly failures = new Map<string, string>();
+  readonly #options: PublisherOptions;
+  readonly #family: "IPv4" | "IPv6";
+  readonly #events: EventRecorder;
+  /** What was last applied to each object, so that it is applied again only if it or the wish has changed. */
+  readonly #applied = new Map<string, { wanted: object; result: KubeObject }>();
+  #warned = new Set<string>();
+
+  constructor(options: PublisherOptions) {
+    this.#options = options;
+    this.#family = options.address.includes(":") ? "IPv6" : "IPv4";
+    this.#events = new EventRecorder(options.transport, { component: FIELD_MANAGER });
+  }
+
+  /** One object that fails does not hold up the others; the first error is thrown at the end. */
+  async publish(plan: Plan): Promise<void> {
+    this.#warn(plan);
+    const wanted = new Set(plan.exposures.map(keyOf));
+    for (const key of this.failures.keys()) if (!wanted.has(key)) this.failures.delete(key);
+    const stale = this.#options.services.list().filter((service) => isOwn(service) && !wanted.has(keyOf(service)));
+    const changed = plan.statuses.filter(({ object, status }) => !deepEqual(object.status, status));
+    const writes = [
+      ...plan.exposures.map((exposure) => () => this.#expose(exposure)),
+      ...stale.map((service) => () => this.#remove(service)),
+      ...changed.map((change) => () => this.#writeStatus(change)),
+    ].values();
+    const errors: unknown[] = [];
+    const work = async () => {
+      for (const write of writes) await write().catch((error: unknown) => errors.push(error));
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_WRITES }, work));
+    if (errors.length > 0) throw errors[0];
+  }
+
+  stop(): Promise<void> {
+    return this.#events.stop();
+  }
+
+  #warn({ warnings }: Plan): void {
+    const warned = new Set<string>();
+    for (const { object, reason, message } of warnings) {
+      const id = `${object.metadata.uid} ${message}`;
+      if (!this.#warned.has(id) && !warned.has(id)) this.#events.event(referenceTo(object, ingresses), "Warning", reason, message);
+      warned.add(id);
+    }
+    this.#warned = warned;
+  }
+
+  async #writeStatus({ of, object, status }: Plan["statuses"][number]): Promise<void> {
+    const updated = { apiVersion: `${of.group}/${of.version}`, kind: of.kind, ...object, status };
+    await resource(this.#options.transport, of, object.metadata.namespace)
+      .updateStatus(updated, { fieldManager: FIELD_MANAGER })
+      .catch(ignoreStale);
+  }
+
+  async #expose(exposure: Exposure): Promise<void> {
+    const key = keyOf(exposure);
+    try {
+      const service = await this.#apply(services, this.#options.services.get(key), this.#service(exposure));
+      await this.#apply(endpointSlices, this.#options.endpointSlices.get(key), this.#slice(exposure, service));
+      this.failures.delete(key);
+    } catch (error) {
+      this.failures.set(key, `Failed to set up Service ${key}: ${(error as Error).message}`);
+      throw error;
+    }
+  }
+
+  #service({ metadata, ports }: Exposure): KubeObject & { spec: core.ServiceSpec } {
+    return {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { ...metadata, labels: { ...metadata.labels, [SERVICE_LABEL]: "true" } },
+      spec: {
+        type: "LoadBalancer",
+        // A node port would open it on every address of the machine.
+        allocateLoadBalancerNodePorts: false,
+        ipFamilies: [this.#family],
+        ports: ports.map((port) => ({ name: portName(port), port, protocol: "TCP" })),
+      },
+    };
+  }
+
+  #slice(exposure: Exposure, { metadata: { namespace, name, uid } }: KubeObject): discovery.EndpointSlice {
+    const { address, portOf } = this.#options;
+    return {
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: {
+        namespace: namespace!,
+        name: name!,
+        labels: { [SERVICE_LABEL]: "true", [SERVICE_NAME_LABEL]: name!, "endpointslice.kubernetes.io/managed-by": FIELD_MANAGER },
+        ownerReferences: [{ apiVersion: "v1", kind: "Service", name: name!, uid: uid!, controller: true }],
+      },
+      addressType: this.#family,
+      endpoints: [{ addresses: [address], conditions: { ready: true } }],
+      ports: exposure.ports.flatMap((port) => {
+        const target = portOf(keyOf(exposure), port);
+        return target === undefined ? [] : [{ name: portName(port), protocol: "TCP", port: target }];
+      }),
+    };
+  }
+
+  async #apply(of: Collection, live: KubeObject | undefined, wanted: KubeObject): Promise<KubeObject> {
+    const id = `${of.kind} ${keyOf(wanted)}`;
+    const last = this.#applied.get(id);
+    if (live && last?.result.metadata.resourceVersion === live.metadata.resourceVersion && deepEqual(last?.wanted, wanted)) return live;
+    if (live && !manages(live)) throw new Error(`a ${of.kind} of that name exists, and is not the controller's`);
+    const { namespace, name } = wanted.metadata;
+    const result = await resource(this.#options.transport, of, namespace).patch(name!, "apply", wanted, {
+      fieldManager: FIELD_MANAGER,
+      force: true,
+    });
+    this.#applied.set(id, { wanted, result });
+    return result;
+  }
+
+  /** The garbage collector deletes its EndpointSlice. */
+  async #remove(service: KubeObject): Promise<void> {
+    const { namespace, name, uid } = service.metadata;
+    for (const { kind } of [services, endpointSlices]) this.#applied.delete(`${kind} ${keyOf(service)}`);
+    await resource(this.#options.transport, services, namespace)
+      .delete(name!, { preconditions: { uid: uid! } })
+      .catch(ignoreStale);
+  }
+}

@@ -1,0 +1,54 @@
+// The options of the Ingress and Gateway API controller.
+import { bool, integer, list, type Option } from "../api/options/option.ts";
+import type { Settings } from "../api/options/settings.ts";
+import { parseAddress, parseNetwork } from "../api/rules/ip.ts";
+
+/** A list whose items `check` accepts. */
+function checked(option: Option<readonly string[]>, check: (item: string) => unknown): Option<readonly string[]> {
+  return {
+    ...option,
+    parse(text) {
+      const items = option.parse(text);
+      for (const item of items) check(item);
+      return items;
+    },
+  };
+}
+
+function checkAddress(text: string): void {
+  if (!parseAddress(text)) throw new Error(`${JSON.stringify(text)} is not an IP address`);
+}
+
+/** Not ingress-nginx's 10254, which a pod on the host's network may need. */
+export const METRICS_PORT = 10290;
+
+export const gatewayOptions = {
+  gatewayApi: bool(false, "install the Gateway API CRDs, unless the cluster has them already"),
+  ingressAddress: checked(
+    list("IP", ["127.0.0.1", "::1"], "addresses of this machine on which to serve Ingresses and Gateways; 0.0.0.0 for all"),
+    checkAddress,
+  ),
+  ingressHttpPort: integer(
+    "N",
+    80,
+    "HTTP port on --ingress-address; if it is in use, the first free one from 8880; 0 for none",
+    [0, 65535],
+  ),
+  ingressHttpsPort: integer(
+    "N",
+    443,
+    "HTTPS port on --ingress-address; if it is in use, the first free one from 8843; 0 for none",
+    [0, 65535],
+  ),
+  ingressAccessLog: bool(false, "log every request to an Ingress or Gateway"),
+  ingressTrustedProxies: checked(list("CIDR", [], "clients whose X-Forwarded-* headers are passed on instead of replaced"), parseNetwork),
+  ingressMaxHeaderBytes: integer("BYTES", 65_536, "maximum size of the header of a request to an Ingress or Gateway", [1024, 1_048_576]),
+  ingressClientTimeout: integer(
+    "SECONDS",
+    60,
+    "how long a client of an Ingress or Gateway may be idle, take to send a header, or stall in a body; 0 for no limit",
+    [0, 86_400],
+  ),
+};
+
+export type GatewaySettings = Settings<typeof gatewayOptions>;
