@@ -22,7 +22,9 @@ export async function repeated(): Promise<string[]> {
       if (flag.hidden) continue;
       const same = JSON.stringify([name, flag.help, flag.placeholder, flag.fallback]);
       const others = found.get(same) ?? [];
-      const other = others.find((o) => o.flag !== flag);
+      // A setting of `up` that is made from a system's option is a copy of it with a field.
+      const isCopy = (a: Option<unknown>, b: Option<unknown>) => "field" in a && a.parse === b.parse;
+      const other = others.find((o) => o.flag !== flag && !isCopy(o.flag, flag));
       if (other) said.push(`--${name} is declared both for 'kubun ${other.command}' and 'kubun ${command}'`);
       found.set(same, [...others, { command, flag }]);
     }

@@ -11,6 +11,7 @@ type Program = (settings: never) => Component | Promise<Component>;
 
 const addonPrograms: Readonly<Record<string, () => Promise<{ default: Program }>>> = {
   dns: () => import("../cluster/dns/program.ts"),
+  gateway: () => import("../cluster/gateway/program.ts"),
 };
 
 function load([name = ""]: readonly string[]): Promise<{ default: Program }> {

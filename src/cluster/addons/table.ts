@@ -44,6 +44,10 @@ export const addons: Readonly<Record<string, Addon>> = {
       nodeIp && setup("role-label", async () => (await usual()).labelControlPlane(api, nodeName(cluster, 0))),
     uninstall: async (api) => (await usual()).unlabelControlPlane(api),
   },
+  gateway: {
+    withControlPlane: async (context) => context.nodeIp && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
+    uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
+  },
   simulation: {
     // Earlier, simulated nodes would be allocated the pod CIDRs of the real ones.
     afterNodes: async (context) =>

@@ -64,3 +64,8 @@ export const configurationOf = (kind: string): Row<object | undefined> => ({
     return fields;
   },
 });
+
+export function nodeOrIp(text: string): string {
+  if (text === "node" || text === "" || isIP(text) !== 0) return text;
+  throw new Error('must be "node" or an IP address of this machine');
+}

@@ -5,11 +5,12 @@ import type { GivenGates } from "../../api/features/option.ts";
 import { bool, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
+import { gatewayOptions } from "../../gateway/settings.ts";
 import { bindAddress } from "./bind-address.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
 import { nodeFlags } from "./node-flags.ts";
 import { setting } from "./setting.ts";
-import { argumentsOf, checkedList, configurationOf, hostName } from "./setting-values.ts";
+import { argumentsOf, checkedList, configurationOf, hostName, nodeOrIp } from "./setting-values.ts";
 
 /** One row for each setting. The flag is the dashed key, unless the row names one. */
 export const specSettings = {
@@ -38,6 +39,21 @@ export const specSettings = {
     ...optionalText("DIR", "directory of YAML and JSON manifests that are applied at the start and whenever they change"),
     isPath: true,
   }),
+  loadBalancerAddress: setting("networking.loadBalancerAddress", "restart", {
+    ...optionalText(
+      "node|IP",
+      "also give LoadBalancer Services this machine's address, as k3s does, so that other machines reach them (default: only an address of their own)",
+    ),
+    parse: nodeOrIp,
+  }),
+  gatewayApi: setting("gateway.installCRDs", "restart", gatewayOptions.gatewayApi),
+  ingressAddress: setting("gateway.addresses", "restart", gatewayOptions.ingressAddress),
+  ingressHttpPort: setting("gateway.httpPort", "restart", gatewayOptions.ingressHttpPort),
+  ingressHttpsPort: setting("gateway.httpsPort", "restart", gatewayOptions.ingressHttpsPort),
+  ingressAccessLog: setting("gateway.accessLog", "restart", gatewayOptions.ingressAccessLog),
+  ingressTrustedProxies: setting("gateway.trustedProxies", "restart", gatewayOptions.ingressTrustedProxies),
+  ingressMaxHeaderBytes: setting("gateway.maxHeaderBytes", "restart", gatewayOptions.ingressMaxHeaderBytes),
+  ingressClientTimeout: setting("gateway.clientTimeoutSeconds", "restart", gatewayOptions.ingressClientTimeout),
 };
 
 /** An absent setting has its default, which `withDefaults(specSettings, spec)` fills in. */

@@ -20,10 +20,10 @@ export const apiAccess = (server: string, caFile: string, { path }: { path: stri
 });
 
 /** A client that follows the renewals of its certificate. */
-export function transportOf({ server, caFile, certFile, keyFile }: ApiAccess): HttpTransport {
+export function transportOf({ server, caFile, certFile, keyFile }: ApiAccess, options = { omitsManagers: true }): HttpTransport {
   const read = (file: string) => readFileSync(file, "utf8");
   const certificate = new Renewal().followFiles(certFile, () => ({ cert: read(certFile), key: read(keyFile) }));
-  const transport = new HttpTransport({ server, ca: read(caFile), ...certificate.current }, { omitsManagers: true });
+  const transport = new HttpTransport({ server, ca: read(caFile), ...certificate.current }, options);
   certificate.onRenewed((pair) => transport.useCertificate(pair));
   return transport;
 }

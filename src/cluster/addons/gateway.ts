@@ -1,0 +1,53 @@
+// The controller for Ingress and Gateway API.
+import { withDefaults } from "../../api/options/settings.ts";
+import { isNotFound } from "../../api/status.ts";
+import { type Collection, resource, services } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { gatewayClasses } from "../../gateway/model/api.ts";
+import { CLASS_NAME, CONTROLLER, ingressClasses, SERVICE_LABEL } from "../../gateway/model/ownership.ts";
+import { gatewayOptions } from "../../gateway/settings.ts";
+import { OnDemandGateway } from "../gateway/on-demand.ts";
+import { nodeName } from "../model/node-layout.ts";
+import { apiAccess } from "../processes/api-access.ts";
+import type { PlaneContext } from "./addon.ts";
+
+export async function startGateway(context: PlaneContext, nodeIp: string): Promise<void> {
+  const { options, dir, cluster, plane, api, renewal, progress, adopt, setup } = context;
+  const settings = withDefaults(gatewayOptions, cluster);
+  const gateway = new OnDemandGateway({
+    dir,
+    runDir: cluster.runDir,
+    verbosity: options.verbosity,
+    transport: api,
+    settings: { ...settings, advertiseAddress: nodeIp, nodeName: nodeName(cluster, 0) },
+    credentials: () =>
+      apiAccess(
+        plane.server,
+        dir.file("pki/ca.crt"),
+        renewal.issue(plane.pki, { name: "gateway-client", commonName: "system:kubun-gateway" }),
+      ),
+  });
+  adopt(gateway);
+  const start = async () => {
+    if (settings.gatewayApi) await setup("gateway-api-crds", async () => (await import("../../gateway/crds/mod.ts")).installCrds(api));
+    await gateway.start();
+  };
+  await progress.run(gateway.name, start, () => gateway.address);
+}
+
+async function removeClass(api: ApiTransport, of: Collection<{ spec?: { controller?: string; controllerName?: string } }>): Promise<void> {
+  const classes = resource(api, of);
+  try {
+    const { spec } = await classes.get(CLASS_NAME);
+    if ((spec?.controller ?? spec?.controllerName) === CONTROLLER) await classes.delete(CLASS_NAME);
+  } catch (error) {
+    if (!isNotFound(error)) throw error;
+  }
+}
+
+/** The CRDs stay: deleting them would delete the user's Gateways and routes. */
+export async function removeGateway(api: ApiTransport): Promise<void> {
+  await Promise.all([removeClass(api, ingressClasses), removeClass(api, gatewayClasses)]);
+  const { items } = await resource(api, services).list({ labelSelector: SERVICE_LABEL });
+  for (const { metadata } of items) await resource(api, services, metadata.namespace).delete(metadata.name!);
+}

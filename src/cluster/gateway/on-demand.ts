@@ -1,0 +1,106 @@
+// The gateway as the main process keeps it: its process starts with the first Ingress or Gateway.
+import { pods, resource } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { ClassController } from "../../gateway/classes.ts";
+import { candidatePorts, urlOf, usableAddresses } from "../../gateway/model/host-ports.ts";
+import type { Component, ComponentStatus } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+import { AddonProcess, type AddonProcessOptions, addonSettingsFile } from "../processes/addon-process.ts";
+import { processesOf, readSettings } from "../processes/process-group.ts";
+import { componentRows } from "../processes/status-socket.ts";
+import { PortClaim } from "./port-claim.ts";
+import type { GatewayProgramSettings } from "./program.ts";
+
+const log = logger("gateway");
+
+export interface OnDemandGatewayOptions extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> {
+  transport: ApiTransport;
+  settings: Omit<GatewayProgramSettings, "api">;
+  /** Called once, when the process is needed. */
+  credentials(): GatewayProgramSettings["api"];
+}
+
+export class OnDemandGateway implements Component {
+  readonly name = "gateway";
+  readonly #options: OnDemandGatewayOptions;
+  readonly #classes: ClassController;
+  readonly #claims = { http: new PortClaim(), https: new PortClaim() };
+  #process: AddonProcess | undefined;
+  #activated: Promise<void> | undefined;
+  #stopped = false;
+
+  constructor(options: OnDemandGatewayOptions) {
+    this.#options = options;
+    this.#classes = new ClassController(options.transport, () => void this.#activate());
+  }
+
+  /** The URLs that it has, or will have. */
+  get address(): string {
+    const { ingressAddress } = this.#options.settings;
+    const urls = (["http", "https"] as const).flatMap((scheme) =>
+      this.#claims[scheme].port ? urlOf(scheme, ingressAddress, this.#claims[scheme].port) : [],
+    );
+    return this.#process?.address || urls.join(" ");
+  }
+
+  async start(): Promise<void> {
+    await Promise.all([this.#classes.start(), this.#choosePorts()]);
+    if (this.#classes.isNeeded || this.#isRunning) await this.#activate();
+  }
+
+  notReady(): string | undefined {
+    return this.#process?.notReady();
+  }
+
+  async rows(): Promise<ComponentStatus[]> {
+    if (this.#process) return (await this.#process.rows()).map((row) => ({ ...row, name: this.name }));
+    await this.#choosePorts().catch((error) => log.info("Failed to check the ports for Ingresses", { err: error }, 2));
+    return componentRows([this], "");
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await Promise.all([this.#classes.stop(), this.#process?.stop()]);
+    for (const claim of Object.values(this.#claims)) claim.release();
+  }
+
+  /** Whether it has a process, which may be one that outlived the last main process. */
+  get #isRunning(): boolean {
+    return processesOf(this.#options.dir, `addon ${this.name}`).length > 0;
+  }
+
+  #activate(): Promise<void> {
+    // A process that fails is started again, and `status` shows why.
+    this.#activated ??= this.#choosePorts()
+      .catch((error) => log.error("Failed to check the ports for Ingresses", error))
+      .then(() => (this.#stopped ? undefined : this.#startProcess()))
+      .catch((error) => log.error("Failed to start the gateway", error));
+    return this.#activated;
+  }
+
+  async #choosePorts(): Promise<void> {
+    const { transport, settings, runDir } = this.#options;
+    const { http, https } = this.#claims;
+    const before = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
+    // Its own ports would look taken.
+    if (before && this.#isRunning) return void [http.take(before.ingressHttpPort), https.take(before.ingressHttpsPort)];
+    const { items } = await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${settings.nodeName}`, resourceVersion: "0" });
+    const addresses = await usableAddresses(settings.ingressAddress);
+    if (addresses.length === 0) return;
+    await http.choose(candidatePorts("http", settings.ingressHttpPort, items), addresses);
+    await https.choose(candidatePorts("https", settings.ingressHttpsPort, items), addresses);
+  }
+
+  #startProcess(): Promise<void> {
+    const { settings: given, credentials } = this.#options;
+    const { http, https } = this.#claims;
+    const settings: GatewayProgramSettings = {
+      ...given,
+      api: credentials(),
+      ingressHttpPort: http.port || given.ingressHttpPort,
+      ingressHttpsPort: https.port || given.ingressHttpsPort,
+    };
+    this.#process = new AddonProcess({ ...this.#options, name: this.name, settings });
+    return this.#process.start();
+  }
+}

@@ -1,0 +1,41 @@
+// Reserves a port of the machine among its clusters without opening it, so that the URL
+// which `up` prints is still right when the first Ingress is created.
+import { isTaken, probe } from "../../gateway/model/host-ports.ts";
+import { runtime } from "../../platform/runtime/runtime.ts";
+
+export class PortClaim {
+  /** 0 while it holds none. */
+  port = 0;
+  /** An abstract Unix socket: like a port it belongs to the network namespace, and it ends with the process. */
+  #lock: { stop(now: boolean): void } | undefined;
+
+  /** Takes the first candidate that is free, preferring the one that it has. */
+  async choose(candidates: readonly number[], addresses: readonly string[]): Promise<void> {
+    for (const port of candidates.includes(this.port) ? [this.port, ...candidates] : candidates) {
+      const errors = await Promise.all(addresses.map((address) => probe(address, port)));
+      if (!errors.some((error) => error && isTaken(error)) && this.take(port)) return;
+    }
+    this.release();
+  }
+
+  /** Returns false if another cluster has it. */
+  take(port: number): boolean {
+    if (port === this.port) return true;
+    try {
+      const lock = runtime.listen({ unix: `\0kubun-ingress-port-${port}`, socket: { open: (socket) => socket.terminate(), data() {} } });
+      this.release();
+      this.#lock = lock;
+      this.port = port;
+      return true;
+    } catch (error) {
+      if (isTaken(error)) return false;
+      throw error;
+    }
+  }
+
+  release(): void {
+    this.#lock?.stop(true);
+    this.#lock = undefined;
+    this.port = 0;
+  }
+}
