@@ -169,15 +169,15 @@ describe("with pods", () => {
   });
 
   test.skipIf(lacks(exhaustive))(
-    "processes that hang for a minute are restarted",
+    "processes that hang for two minutes are restarted",
     async () => {
       const hung = [pidOf("main"), pidOf("node"), pidOf("dns")];
       for (const pid of hung) process.kill(pid, "SIGSTOP");
-      await until("the watchdogs", () => !processes().main.includes(hung[0]!), 90_000);
+      await until("the watchdogs", () => !processes().main.includes(hung[0]!), 150_000);
       await recovered(...hung);
       expect(await containers()).toBe(running);
     },
-    180_000,
+    240_000,
   );
 
   test("SIGTERM ends every process for good, and no container", async () => {

@@ -3,12 +3,12 @@ import { killTimer } from "../../platform/linux/kill-timer.ts";
 import { logger } from "../../platform/log.ts";
 import { isBun } from "../../platform/runtime/runtime.ts";
 
-/** Seconds, about what upstream's liveness probes allow the API server and CoreDNS. */
-const TIMEOUT = 60;
+/** Seconds. Well above the node monitor's grace period, so that a test can make a node NotReady with SIGSTOP. */
+const TIMEOUT = 120;
 /** Milliseconds between resets of the timer. */
 const INTERVAL = 5000;
 
-/** Has the kernel kill this process if its event loop stands still for a minute. Logs a failure. */
+/** Has the kernel kill this process if its event loop stands still for two minutes. Logs a failure. */
 export function armWatchdog(): void {
   if (!isBun) return;
   try {
