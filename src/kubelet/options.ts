@@ -18,6 +18,8 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, 
   containerLogsDir?: string;
   /** For a node that keeps directories such as /var/lib/kubelet elsewhere on its machine. */
   paths?: NodePaths;
+  /** Where the node's volumes of the default StorageClass are, wherever they were created. */
+  localVolumesDir?: string;
   serving?: Serving;
   /** A pod's sandbox has its addresses; its containers start when this resolves. */
   connected?: (pod: coreV1.Pod, addresses: readonly string[]) => Promise<void>;

@@ -102,6 +102,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     volumes: new VolumeManager({
       rootDir: o.rootDir,
       paths: o.paths,
+      localVolumesDir: o.localVolumesDir,
       objects,
       tokens,
       csi: csiHost({

@@ -1,13 +1,17 @@
 // What the provisioner of one node does for claims and volumes, as
 // sig-storage-lib-external-provisioner decides it.
 import { createHash } from "node:crypto";
+import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { compareQuantity } from "../api/quantity.ts";
+import { localPathOf } from "../api/rules/local-volumes.ts";
 import { volumeAnnotations as note, storageClassOf } from "../api/rules/volumes.ts";
 import { PROVISIONER } from "./settings.ts";
 
 const HOSTNAME_LABEL = "kubernetes.io/hostname";
+
+const hostnameOf = ({ metadata }: core.Node): string => metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
 
 /** Whether the claim waits for a volume of this node. */
 export function isWanted({ metadata, spec }: core.PersistentVolumeClaim, node: string): boolean {
@@ -47,7 +51,6 @@ export function volumeFor(
   path: string,
 ): core.PersistentVolume {
   const { namespace, name, uid, resourceVersion } = claim.metadata;
-  const hostname = node.metadata.labels?.[HOSTNAME_LABEL] ?? node.metadata.name!;
   return {
     metadata: { name: volumeName(claim), annotations: { [note.provisionedBy]: PROVISIONER } },
     spec: {
@@ -59,25 +62,30 @@ export function volumeFor(
       volumeMode: "Filesystem",
       local: { path },
       nodeAffinity: {
-        required: { nodeSelectorTerms: [{ matchExpressions: [{ key: HOSTNAME_LABEL, operator: "In", values: [hostname] }] }] },
+        required: { nodeSelectorTerms: [{ matchExpressions: [{ key: HOSTNAME_LABEL, operator: "In", values: [hostnameOf(node)] }] }] },
       },
     },
   };
 }
 
 /**
- * Whether the data of a volume is to go. Only a folder of its own name below `root` ever is:
- * whoever may write volumes may not delete other folders of the node by that.
+ * Whether the volume is a directory of its own name below `root`. Only such a directory is ever deleted:
+ * whoever may write volumes may not delete other directories of the node by that.
  */
-export function isOver({ metadata, spec, status }: core.PersistentVolume, pathOf: (name: string) => string): boolean {
-  return (
-    metadata.annotations?.[note.provisionedBy] === PROVISIONER &&
-    status?.phase === "Released" &&
-    spec.persistentVolumeReclaimPolicy === "Delete" &&
-    /^pvc-[\w-]+$/.test(metadata.name!) &&
-    spec.local?.path === pathOf(metadata.name!)
-  );
+export function isBelow(volume: core.PersistentVolume, root: string): boolean {
+  const { name = "", annotations } = volume.metadata;
+  return annotations?.[note.provisionedBy] === PROVISIONER && /^pvc-[\w-]+$/.test(name) && localPathOf(volume, root) === join(root, name);
 }
+
+/** The path alone does not tell: machines have the same paths, and a data directory can be moved. */
+export function isOnNode({ spec }: core.PersistentVolume, node: core.Node): boolean {
+  const hostnames = spec.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values;
+  return hostnames?.includes(hostnameOf(node)) ?? true;
+}
+
+/** Whether the data of a volume is to go. */
+export const isOver = ({ spec, status }: core.PersistentVolume): boolean =>
+  status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
 
 /** The size that the claim asks for now, if that is more than its volume has. */
 export function growth(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): string | undefined {

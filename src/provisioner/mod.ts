@@ -7,7 +7,7 @@ import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { toBytes } from "../api/quantity.ts";
-import { storageClassOf, volumeAnnotations } from "../api/rules/volumes.ts";
+import { storageClassOf } from "../api/rules/volumes.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
@@ -20,7 +20,7 @@ import { limitFolder } from "../platform/linux/project-quota.ts";
 import { checkResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
-import { growth, isOver, isWanted, projectOf, refusal, volumeFor, volumeName } from "./core.ts";
+import { growth, isBelow, isOnNode, isOver, isWanted, projectOf, refusal, volumeFor, volumeName } from "./core.ts";
 
 export { PROVISIONER } from "./settings.ts";
 
@@ -32,6 +32,7 @@ export interface ProvisionerOptions {
   log?: Logger;
 }
 
+const PATH_ANNOTATION = "kubun.dev/path";
 const CLAIM = "claim ";
 const VOLUME = "volume ";
 
@@ -43,6 +44,8 @@ export class Provisioner implements Component {
   readonly #events: EventRecorder;
   readonly #queue: WorkQueue;
   #synced = false;
+  /** Read once, for its hostname label. */
+  #node: core.Node | undefined;
 
   constructor(options: ProvisionerOptions) {
     this.#options = options;
@@ -84,13 +87,29 @@ export class Provisioner implements Component {
   async #reconcile(key: string): Promise<void> {
     if (key.startsWith(VOLUME)) {
       const volume = this.#informers.for(persistentVolumes).lister.get(key.slice(VOLUME.length));
-      if (volume && isOver(volume, this.#pathOf)) await this.#delete(volume);
+      if (!volume || !(await this.#isOwn(volume))) return;
+      await (isOver(volume) ? this.#delete(volume) : this.#notePath(volume));
       return;
     }
     const claim = this.#informers.for(persistentVolumeClaims).lister.get(key.slice(CLAIM.length));
     if (!claim) return;
     if (isWanted(claim, this.#options.nodeName)) await this.#make(claim);
     else await this.#grow(claim);
+  }
+
+  async #isOwn(volume: core.PersistentVolume): Promise<boolean> {
+    const { transport, nodeName, root } = this.#options;
+    if (!isBelow(volume, root)) return false;
+    this.#node ??= await transport.get<core.Node>({ ...nodes, name: nodeName });
+    return isOnNode(volume, this.#node);
+  }
+
+  /** Shows people where a volume is after its data directory has moved. */
+  async #notePath({ metadata, spec }: core.PersistentVolume): Promise<void> {
+    const path = this.#pathOf(metadata.name!);
+    if ((metadata.annotations?.[PATH_ANNOTATION] ?? spec.local?.path) === path) return;
+    const patch = { metadata: { annotations: { [PATH_ANNOTATION]: path } } };
+    await this.#options.transport.patch({ ...persistentVolumes, name: metadata.name! }, "merge", patch).catch(ignoreMissing);
   }
 
   async #make(claim: core.PersistentVolumeClaim): Promise<void> {
@@ -142,7 +161,7 @@ export class Provisioner implements Component {
     const name = volume.metadata.name!;
     // The cache may be behind: what is deleted can't be brought back.
     const now = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
-    if (!now || now.metadata.uid !== volume.metadata.uid || !isOver(now, this.#pathOf)) return;
+    if (!now || now.metadata.uid !== volume.metadata.uid || !isOver(now)) return;
     await checkResponsive(this.#pathOf(name));
     if (existsSync(this.#pathOf(name))) this.#limit(name, "0");
     await removeTree(this.#pathOf(name));
@@ -153,8 +172,7 @@ export class Provisioner implements Component {
   /** A larger claim has its folder held to the new size, which is then written down. */
   async #grow(claim: core.PersistentVolumeClaim): Promise<void> {
     const volume = this.#informers.for(persistentVolumes).lister.get(claim.spec.volumeName ?? "");
-    if (!volume || claim.status?.phase !== "Bound" || volume.spec.local?.path !== this.#pathOf(volume.metadata.name!)) return;
-    if (volume.metadata.annotations?.[volumeAnnotations.provisionedBy] === undefined) return;
+    if (!volume || claim.status?.phase !== "Bound" || !(await this.#isOwn(volume))) return;
     const { transport } = this.#options;
     const size = growth(claim, volume);
     if (size !== undefined) this.#limit(volume.metadata.name!, size);

@@ -19,7 +19,9 @@ afterEach(async () => {
 
 /** Node `one` with its provisioner, and the controller that binds claims. */
 async function cluster() {
-  const root = mkdtempSync(join(tmpdir(), "provisioner-"));
+  const dataDir = mkdtempSync(join(tmpdir(), "provisioner-"));
+  const root = join(dataDir, "node/volumes");
+  mkdirSync(root, { recursive: true });
   const api = new MemoryApi();
   await api.create(nodes, { metadata: { name: "one", labels: { "kubernetes.io/hostname": "one" } } });
   await api.create(storageClasses, {
@@ -34,7 +36,7 @@ async function cluster() {
   ends.push(async () => {
     await provisioner.stop();
     await manager.stop();
-    rmSync(root, { recursive: true, force: true });
+    rmSync(dataDir, { recursive: true, force: true });
   });
   await manager.start();
   await provisioner.start();
@@ -125,4 +127,28 @@ test("a volume that somebody wrote by hand has no folder of the node deleted", a
     });
   await until("its own to go", async () => (await volumes.list()).items.length === 2 && api.drained);
   expect(existsSync(join(theirs, "deep"))).toBe(true);
+});
+
+test("a volume from before the data directory moved is found in the new one, but only by its own node", async () => {
+  const { root, api, volumes } = await cluster();
+  const create = (name: string, node: string, policy: "Delete" | "Retain") => {
+    mkdirSync(join(root, name));
+    const matchExpressions = [{ key: "kubernetes.io/hostname", operator: "In" as const, values: [node] }];
+    return volumes.create({
+      metadata: { name, annotations: { "pv.kubernetes.io/provisioned-by": PROVISIONER } },
+      spec: {
+        persistentVolumeReclaimPolicy: policy,
+        claimRef: { namespace: "default", name, uid: "gone" },
+        local: { path: `/before/node/volumes/${name}` },
+        nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
+      },
+    });
+  };
+  await create("pvc-other", "two", "Delete");
+  await create("pvc-kept", "one", "Retain");
+  await create("pvc-released", "one", "Delete");
+  const pathOf = async (name: string) => (await volumes.get(name)).metadata.annotations?.["kubun.dev/path"];
+  await until("its own to be handled", async () => (await volumes.list()).items.length === 2 && (await pathOf("pvc-kept")) && api.drained);
+  expect([await pathOf("pvc-kept"), await pathOf("pvc-other")]).toEqual([join(root, "pvc-kept"), undefined]);
+  expect(["pvc-other", "pvc-kept", "pvc-released"].map((name) => existsSync(join(root, name)))).toEqual([true, true, false]);
 });

@@ -1,2 +1,2 @@
 /** What the StorageClass of these volumes names. */
-export const PROVISIONER = "kubun.dev/local";
+export { LOCAL_PROVISIONER as PROVISIONER } from "../api/rules/local-volumes.ts";

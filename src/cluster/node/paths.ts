@@ -20,7 +20,10 @@ function created(mappings: readonly PathMapping[]): readonly PathMapping[] {
 }
 
 /** @param netnsDir undefined with an external runtime, which uses the machine's CNI directories */
-export function kubeletPaths(home: NodeHome, netnsDir: string | undefined): Required<Pick<KubeletOptions, "rootDir" | "paths">> {
+export function kubeletPaths(
+  home: NodeHome,
+  netnsDir: string | undefined,
+): Required<Pick<KubeletOptions, "rootDir" | "paths" | "localVolumesDir">> {
   const rootDir = kubeletDir(home);
   const own = [
     mapping("/var/lib/kubelet", rootDir),
@@ -34,7 +37,7 @@ export function kubeletPaths(home: NodeHome, netnsDir: string | undefined): Requ
       mapping("/run/netns", netnsDir),
       mapping("/var/run/netns", netnsDir),
     );
-  return { rootDir, paths: new NodePaths(created(own), ensureMountPoint) };
+  return { rootDir, paths: new NodePaths(created(own), ensureMountPoint), localVolumesDir: join(home.dir, "volumes") };
 }
 
 /** How the runtime finds and runs the plugins that pods install. */

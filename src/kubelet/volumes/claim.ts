@@ -3,6 +3,7 @@
 
 import { stat } from "node:fs/promises";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { localPathOf } from "../../api/rules/local-volumes.ts";
 import { claimOf } from "../../api/rules/pod-references.ts";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import { type Claimed, type ClaimPlugin, VolumeError, type VolumeHost, type VolumeSources } from "./plugin.ts";
@@ -17,7 +18,7 @@ const isDevice = (path: string) =>
   );
 
 /** The volume as a pod would name it. */
-async function sourceOf({ spec }: coreV1.PersistentVolume): Promise<VolumeSources> {
+async function sourceOf(volume: coreV1.PersistentVolume, { localVolumesDir }: VolumeHost): Promise<VolumeSources> {
   const {
     accessModes: _accessModes,
     capacity: _capacity,
@@ -28,9 +29,10 @@ async function sourceOf({ spec }: coreV1.PersistentVolume): Promise<VolumeSource
     storageClassName: _class,
     volumeAttributesClassName: _attributes,
     volumeMode,
-    local,
+    local: recorded,
     ...source
-  }: coreV1.PersistentVolumeSource & Partial<Pick<coreV1.PersistentVolumeSpec, About>> = spec;
+  }: coreV1.PersistentVolumeSource & Partial<Pick<coreV1.PersistentVolumeSpec, About>> = volume.spec;
+  const local = recorded && { ...recorded, path: localPathOf(volume, localVolumesDir)! };
   if (local) await checkResponsive(local.path);
   if (local && volumeMode !== "Block" && (await isDevice(local.path))) return { localDevice: local };
   // A folder or device of the node that has to be there: elsewhere its data would be missing.
@@ -55,7 +57,7 @@ async function resolve(pod: coreV1.Pod, name: string, readOnly: boolean, host: V
   const isBlock = volume.spec.volumeMode === "Block";
   if (isBlock && !volume.spec.local && !volume.spec.csi)
     throw new VolumeError(`${called}: only local and CSI volumes can be block volumes`);
-  const source = await sourceOf(volume);
+  const source = await sourceOf(volume, host);
   if (volume.spec.mountOptions?.length && source.hostPath)
     throw new VolumeError(`${called}: mount options are not supported for a bind-mounted directory of the node`);
   return { source, claim: name, volume, readOnly, fsGroup: volume.spec.local !== undefined && !isBlock };

@@ -43,6 +43,7 @@ export interface VolumeHost {
   csi: CsiHost;
   /** Without it, every path that a pod names is the machine's. */
   paths?: NodePaths | undefined;
+  localVolumesDir?: string | undefined;
 }
 
 /** What volumes of storage drivers need besides. */
