@@ -1,14 +1,11 @@
 // The way in: a data directory of kubun's out of an etcd's snapshot, for a
 // member of a new cluster. Every member restores the same file with the same
 // --initial-cluster, and so begins with the same state and the same ids.
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
-import { syncDirectory } from "../../platform/files.ts";
+import { existsSync, readdirSync } from "node:fs";
+import { resolve } from "node:path";
 import { checkInitialCluster, newCluster, parseInitialCluster } from "../membership/bootstrap.ts";
-import { snapshotOf } from "../snapshot/content.ts";
-import { writeSnapshot } from "../snapshot/file.ts";
 import { StateMachine } from "../state/machine.ts";
-import { Wal } from "../wal/wal.ts";
+import { createStore } from "./create.ts";
 import { openSnapshot } from "./file.ts";
 import { loadBackend } from "./load.ts";
 
@@ -26,9 +23,6 @@ export interface RestoreOptions {
   /** By how much the revision is raised above the snapshot's, so that it is above all that clients saw later; default 0. */
   bumpRevision?: number;
 }
-
-/** Entries and snapshots of a new cluster begin with this term. */
-const TERM = 1;
 
 export interface Restored {
   clusterId: bigint;
@@ -49,30 +43,7 @@ export async function restoreSnapshot(path: string, options: RestoreOptions): Pr
 
   const state = new StateMachine();
   loadBackend(file.db, state, performance.now(), options.bumpRevision);
-  const { clusterId, memberId, membership } = newCluster(options.name, cluster, options.initialClusterToken);
-  state.membership.restore(membership);
-  // As if the log had begun with an entry for each member.
-  state.index = membership.members.length;
-  state.term = TERM;
-
-  // Made aside: a restore that is interrupted leaves nothing that a member would start from.
-  mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
-  const aside = mkdtempSync(`${dataDir}.restoring-`);
-  try {
-    const snapDir = join(aside, "snap");
-    mkdirSync(snapDir, { recursive: true, mode: 0o700 });
-    const { id, chunks } = snapshotOf(state);
-    await writeSnapshot(snapDir, id, chunks);
-    const visit = { entry() {}, truncate() {}, hardState() {} };
-    const hardState = { term: TERM, vote: 0n, commit: state.index };
-    Wal.open(join(aside, "wal"), { create: () => ({ clusterId, memberId, hardState }), after: state.index, visit }).close();
-    syncDirectory(aside);
-    if (existsSync(dataDir)) rmdirSync(dataDir);
-    renameSync(aside, dataDir);
-    syncDirectory(dirname(dataDir));
-  } catch (error) {
-    rmSync(aside, { recursive: true, force: true });
-    throw error;
-  }
-  return { clusterId, memberId, revision: state.mvcc.revision, keys: state.mvcc.keys.live };
+  const created = newCluster(options.name, cluster, options.initialClusterToken);
+  await createStore(dataDir, state, created);
+  return { clusterId: created.clusterId, memberId: created.memberId, revision: state.mvcc.revision, keys: state.mvcc.keys.live };
 }

@@ -19,7 +19,7 @@ import { Raft } from "../raft/raft.ts";
 import type { SnapshotPace } from "../snapshot/pace.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
 import type { StateMachine } from "../state/machine.ts";
-import { BASE, type Entry, type HardState } from "../wal/format.ts";
+import { BASE, CorruptFile, type Entry, type HardState, IncompleteLog } from "../wal/format.ts";
 import { lockDirectory } from "../wal/lock.ts";
 import { Wal } from "../wal/wal.ts";
 import { DEFAULT_PEER_URL } from "./cluster-options.ts";
@@ -149,9 +149,14 @@ export async function openMember(member: Opening, options: FullOptions): Promise
     };
   } catch (error) {
     lock.release();
+    if (error instanceof CorruptFile || error instanceof IncompleteLog) error.message += waysOn(dataDir);
     throw error;
   }
 }
+
+const waysOn = (dataDir: string): string =>
+  `. Keep what is still readable with 'kubun etcd repair --data-dir=${dataDir}', which saves a copy of the damaged files first, ` +
+  "or restore a backup ('kubun restore', or 'kubun etcd snapshot restore' for a standalone etcd)";
 
 /** Who a member without data is. */
 async function begin(options: FullOptions): Promise<Joined & { cluster: NewCluster | undefined }> {

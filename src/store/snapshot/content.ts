@@ -143,3 +143,9 @@ export class SnapshotLoader {
 
 const visitVersions = (versions: Packed | readonly unknown[], visit: (version: Version) => void) =>
   Array.isArray(versions) ? visitFlat(versions, visit) : unpack(versions as Packed, visit);
+
+/** Visits the pairs or changes of a chunk, if it has any. */
+export function versionsIn(chunk: object, visit: (version: Version) => void): void {
+  const { pairs, changes } = chunk as Partial<Record<"pairs" | "changes", Packed | unknown[]>>;
+  visitVersions(pairs ?? changes ?? [], visit);
+}

@@ -13,8 +13,8 @@ import { CorruptFile, refuseNewer } from "../wal/format.ts";
 const magic = new TextEncoder().encode("kubunsnp");
 /** Version 1 did not say who the members are; before version 3, chunks were lists of items. */
 const FORMAT_VERSION = 3;
-const HEADER = 16;
-const CHUNK_HEADER = 8;
+export const HEADER = 16;
+export const CHUNK_HEADER = 8;
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.snap$/;
 const NAME_OR_RECEIVED = /^[0-9a-f]{16}-([0-9a-f]{16})\.(?:received\.snap\.tmp|snap)$/;
 
@@ -34,15 +34,19 @@ let parts = 0;
 /** Where one is written while it comes in: two leaders may be sending at the same time. */
 export const partPath = (dir: string) => join(dir, `${++parts}.part.snap.tmp`);
 
+/** Undefined for a file name that is not a snapshot's. */
+export function snapshotIdOf(name: string): SnapshotId | undefined {
+  const match = NAME.exec(name);
+  return match ? { term: Number.parseInt(match[1]!, 16), index: Number.parseInt(match[2]!, 16) } : undefined;
+}
+
 /** The newest snapshot of a directory. Also removes what an interrupted write left. */
 export function newestSnapshot(dir: string): (SnapshotId & { path: string }) | undefined {
   let newest: (SnapshotId & { path: string }) | undefined;
   for (const name of readdirSync(dir)) {
     if (name.endsWith(".snap.tmp")) rmSync(join(dir, name), { force: true });
-    const match = NAME.exec(name);
-    if (!match) continue;
-    const found = { term: Number.parseInt(match[1]!, 16), index: Number.parseInt(match[2]!, 16), path: join(dir, name) };
-    if (!newest || found.index > newest.index) newest = found;
+    const id = snapshotIdOf(name);
+    if (id && (!newest || id.index > newest.index)) newest = { ...id, path: join(dir, name) };
   }
   return newest;
 }
@@ -57,7 +61,7 @@ export async function removeOlder(dir: string, id: SnapshotId): Promise<void> {
   }
 }
 
-async function codec() {
+export async function chunkCodec() {
   const { Encoder } = await import("../../platform/cbor.ts");
   // Plain maps and byte strings: readable by any CBOR decoder.
   return new Encoder({ useRecords: false, tagUint8Array: false, mapsAsObjects: true, variableMapSize: true });
@@ -74,7 +78,7 @@ export interface WriteTimes {
  * the event loop between chunks.
  */
 export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterable<unknown>, times?: WriteTimes): Promise<string> {
-  const { encode } = bound(await codec());
+  const { encode } = bound(await chunkCodec());
   const path = snapshotPath(dir, id);
   const temporary = `${path}.tmp`;
   const fd = openSync(temporary, "w", 0o600);
@@ -127,15 +131,11 @@ export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterabl
  * @param visit what it returns is waited for before the next
  */
 export async function readSnapshot(path: string, visit: (chunk: unknown) => Promise<void> | undefined): Promise<void> {
-  const { decode } = bound(await codec());
+  const { decode } = bound(await chunkCodec());
   const fd = openSync(path, "r");
   try {
     const size = fstatSync(fd).size;
-    const header = readAt(fd, 0, HEADER);
-    if (header.length < HEADER || !magic.every((b, i) => header[i] === b)) throw new CorruptFile(path, 0, "not a snapshot (wrong magic)");
-    const headerView = viewOf(header);
-    if (crc32c(header, 0, 12) !== headerView.getUint32(12, true)) throw new CorruptFile(path, 8, "checksum of the header");
-    refuseNewer(path, headerView.getUint32(8, true), FORMAT_VERSION);
+    checkSnapshotHeader(path, readAt(fd, 0, HEADER));
     let count = 0;
     for (let at = HEADER; ; count++) {
       if (at + CHUNK_HEADER > size) throw new CorruptFile(path, at, "the file ends early");
@@ -156,6 +156,14 @@ export async function readSnapshot(path: string, visit: (chunk: unknown) => Prom
   } finally {
     closeSync(fd);
   }
+}
+
+/** Throws CorruptFile, or an Error if a newer version wrote it. */
+export function checkSnapshotHeader(path: string, header: Uint8Array): void {
+  if (header.length < HEADER || !magic.every((b, i) => header[i] === b)) throw new CorruptFile(path, 0, "not a snapshot (wrong magic)");
+  const view = viewOf(header);
+  if (crc32c(header, 0, 12) !== view.getUint32(12, true)) throw new CorruptFile(path, 8, "checksum of the header");
+  refuseNewer(path, view.getUint32(8, true), FORMAT_VERSION);
 }
 
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);

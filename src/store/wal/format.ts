@@ -70,6 +70,11 @@ export class CorruptFile extends Error {
   }
 }
 
+/** Segments or entries are missing from a log. */
+export class IncompleteLog extends Error {
+  override name = "IncompleteLog";
+}
+
 export const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 function putNumber(view: DataView, at: number, n: number): void {

@@ -28,10 +28,18 @@ export interface ScanResult {
  * Visits the records of a segment in order.
  *
  * @param last whether this is the newest segment, the only one that may end torn
+ * @param from the offset of the frame that `firstFrame` numbers
  * @throws CorruptFile for anything else that doesn't check
  */
-export function scanSegment(file: string, bytes: Uint8Array, firstFrame: number, last: boolean, visit: RecordVisitor): ScanResult {
-  let at = SEGMENT_HEADER;
+export function scanSegment(
+  file: string,
+  bytes: Uint8Array,
+  firstFrame: number,
+  last: boolean,
+  visit: RecordVisitor,
+  from = SEGMENT_HEADER,
+): ScanResult {
+  let at = from;
   let sequence = firstFrame;
   while (at < bytes.length) {
     const header = decodeFrameHeader(bytes, at);
@@ -63,7 +71,7 @@ function checkFrame(bytes: Uint8Array, at: number, h: FrameHeader, sequence: num
 }
 
 /** A whole frame after this point means that the broken one had been acknowledged. */
-function findFrame(bytes: Uint8Array, after: number, sequence: number): number | undefined {
+export function findFrame(bytes: Uint8Array, after: number, sequence: number): number | undefined {
   for (let at = after + 8; at + FRAME_HEADER <= bytes.length; at += 8) {
     if (bytes[at] !== 0x4b || bytes[at + 1] !== 0x46) continue;
     const h = decodeFrameHeader(bytes, at);

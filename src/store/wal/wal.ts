@@ -13,6 +13,7 @@ import {
   frameBytes,
   type HardState,
   type Identity,
+  IncompleteLog,
   SEGMENT_HEADER,
 } from "./format.ts";
 import { scanSegment } from "./scan.ts";
@@ -127,13 +128,15 @@ export class Wal {
       const header = decodeSegmentHeader(path, bytes);
       if (header.segment !== number) throw new CorruptFile(path, 16, `says it is segment ${header.segment}`);
       const before = found[i - 1];
-      if (before && number !== before.number + 1) throw new Error(`${path}: segment ${before.number + 1} before it is missing`);
+      if (before && number !== before.number + 1) throw new IncompleteLog(`${path}: segment ${before.number + 1} before it is missing`);
       if (frame !== undefined && header.firstFrame !== frame) {
         throw new CorruptFile(before!.path, end, `ends before frame ${header.firstFrame}, with which the next segment starts`);
       }
       const had = Math.max(lastIndex, options.after);
       if (header.firstIndex > had + 1) {
-        throw new Error(`${dir}: entries ${had + 1} to ${header.firstIndex - 1} are missing; the newest snapshot is at ${options.after}`);
+        throw new IncompleteLog(
+          `${dir}: entries ${had + 1} to ${header.firstIndex - 1} are missing; the newest snapshot is at ${options.after}`,
+        );
       }
       version = header.version;
       if (i === 0) this.version = version;

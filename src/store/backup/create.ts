@@ -1,0 +1,86 @@
+// Creates the data directory of a new member from a state in memory.
+import { randomUUID } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { syncDirectory } from "../../platform/files.ts";
+import { DEFAULT_PEER_URL } from "../member/cluster-options.ts";
+import { type NewCluster, newCluster } from "../membership/bootstrap.ts";
+import type { Version } from "../mvcc/types.ts";
+import { snapshotOf } from "../snapshot/content.ts";
+import { writeSnapshot } from "../snapshot/file.ts";
+import { StateMachine } from "../state/machine.ts";
+import type { Identity } from "../wal/format.ts";
+import { Wal } from "../wal/wal.ts";
+
+/** Added to the revision of a store that went back in time, so that it exceeds all that clients have seen, and they list again. */
+export const REVISION_BUMP = 1_000_000_000;
+
+/** Seconds that a lease gets whose TTL is not known. */
+export const UNKNOWN_TTL = 3600;
+
+/** The keys that exist now, in order. */
+export function currentVersions({ mvcc }: StateMachine): Version[] {
+  const versions: Version[] = [];
+  mvcc.keys.scan({ start: "", end: undefined }, ({ latest }) => {
+    if (latest.version !== 0) versions.push(latest);
+    return true;
+  });
+  return versions;
+}
+
+/**
+ * A state without history.
+ *
+ * @param versions one for each key, in any order
+ * @param revision the current one, and the compacted one
+ */
+export function stateOf(versions: readonly Version[], revision: number, leases: Iterable<{ id: bigint; ttl: number }> = []): StateMachine {
+  const state = new StateMachine();
+  const now = performance.now();
+  for (const { id, ttl } of leases) state.lessor.grant(id, ttl, now);
+  for (const { lease } of versions) if (lease !== 0n && !state.lessor.has(lease)) state.lessor.grant(lease, UNKNOWN_TTL, now);
+  state.mvcc.restore(
+    revision,
+    versions.toSorted((a, b) => (a.text < b.text ? -1 : 1)),
+    [],
+  );
+  return state;
+}
+
+/** Its random ID keeps members of the cluster that the data came from away. */
+export const clusterOfOne = (name: string, peerUrls: readonly string[] = [DEFAULT_PEER_URL]): NewCluster =>
+  newCluster(name, new Map([[name, peerUrls]]), randomUUID());
+
+export async function writeStateSnapshot(dataDir: string, state: StateMachine): Promise<void> {
+  const snapDir = join(dataDir, "snap");
+  mkdirSync(snapDir, { recursive: true, mode: 0o700 });
+  const { id, chunks } = snapshotOf(state);
+  await writeSnapshot(snapDir, id, chunks);
+}
+
+/** A log without entries that continues from the snapshot of this state. */
+export function writeEmptyLog(walDir: string, { index, term }: StateMachine, { clusterId, memberId }: Identity): void {
+  const visit = { entry() {}, truncate() {}, hardState() {} };
+  const hardState = { term, vote: 0n, commit: index };
+  Wal.open(walDir, { create: () => ({ clusterId, memberId, hardState }), after: index, visit }).close();
+}
+
+/** @param dataDir absent or empty. It is filled in one step, so that no member starts from half of it. */
+export async function createStore(dataDir: string, state: StateMachine, cluster: NewCluster): Promise<void> {
+  state.membership.restore(cluster.membership);
+  // As if the log had begun with an entry for each member.
+  state.pass(cluster.membership.members.length, 1);
+  mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
+  const aside = mkdtempSync(`${dataDir}.restoring-`);
+  try {
+    await writeStateSnapshot(aside, state);
+    writeEmptyLog(join(aside, "wal"), state, cluster);
+    syncDirectory(aside);
+    if (existsSync(dataDir)) rmdirSync(dataDir);
+    renameSync(aside, dataDir);
+    syncDirectory(dirname(dataDir));
+  } catch (error) {
+    rmSync(aside, { recursive: true, force: true });
+    throw error;
+  }
+}

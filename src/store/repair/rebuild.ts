@@ -1,0 +1,68 @@
+// Replaces a member's damaged files by what was salvaged.
+import { closeSync, copyFileSync, existsSync, fsyncSync, mkdirSync, mkdtempSync, openSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { syncDirectory } from "../../platform/files.ts";
+import { clusterOfOne, currentVersions, REVISION_BUMP, stateOf, writeEmptyLog, writeStateSnapshot } from "../backup/create.ts";
+import { removeOlder, snapshotIdOf } from "../snapshot/file.ts";
+import { listSegments } from "../wal/segments.ts";
+import type { Salvaged } from "./salvage.ts";
+
+const namesIn = (dir: string): string[] => (existsSync(dir) ? readdirSync(dir) : []);
+
+function copyDurably(from: string, to: string): void {
+  mkdirSync(to, { mode: 0o700 });
+  for (const name of namesIn(from).filter((name) => /\.(wal|snap)$/.test(name))) {
+    copyFileSync(join(from, name), join(to, name));
+    const fd = openSync(join(to, name), "r");
+    fsyncSync(fd);
+    closeSync(fd);
+  }
+  syncDirectory(to);
+}
+
+/** Copies the log and the snapshots into a new directory inside `dataDir`, and returns that. */
+export function keepOriginal(dataDir: string, walDir: string = join(dataDir, "wal")): string {
+  const copy = mkdtempSync(join(dataDir, `before-repair-${new Date().toISOString().slice(0, 10)}-`));
+  copyDurably(walDir, join(copy, "wal"));
+  copyDurably(join(dataDir, "snap"), join(copy, "snap"));
+  syncDirectory(copy);
+  syncDirectory(dataDir);
+  return copy;
+}
+
+/**
+ * Makes the directory that of a new cluster with one member. The caller holds its lock, and has kept the original.
+ * If this is interrupted, the new snapshot is there before the old log goes, so a second repair finds the same data.
+ */
+export async function rebuild(
+  dataDir: string,
+  from: Salvaged,
+  walDir: string = join(dataDir, "wal"),
+): Promise<{ keys: number; revision: number }> {
+  const old = from.state;
+  const state = stateOf(currentVersions(old), from.revision + REVISION_BUMP, old.lessor.all());
+  state.auth.restore(old.auth.dump());
+  const own = old.membership.get(from.identity?.memberId ?? 0n) ?? old.membership.members[0];
+  const cluster = clusterOfOne(own?.name || "default", own?.peerUrls);
+  state.membership.restore(cluster.membership);
+  const snapDir = join(dataDir, "snap");
+  state.pass(Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1, old.term + 1);
+  await writeStateSnapshot(dataDir, state);
+  // The log's directory may be a mount point, so its files are replaced and not the directory.
+  const fresh = join(walDir, "repairing");
+  rmSync(fresh, { recursive: true, force: true });
+  writeEmptyLog(fresh, state, cluster);
+  for (const { path } of listSegments(walDir)) rmSync(path);
+  for (const name of readdirSync(fresh)) renameSync(join(fresh, name), join(walDir, name));
+  rmSync(fresh, { recursive: true });
+  syncDirectory(walDir);
+  syncDirectory(dirname(walDir));
+  await removeOlder(snapDir, state);
+  return { keys: state.mvcc.keys.live, revision: state.mvcc.revision };
+}
+
+/** Leaves the directory without data, like that of a member that is yet to join. */
+export function empty(dataDir: string): void {
+  for (const name of ["wal", "snap"]) rmSync(join(dataDir, name), { recursive: true, force: true });
+  syncDirectory(dataDir);
+}

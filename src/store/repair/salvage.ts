@@ -1,0 +1,110 @@
+// The state that a stopped member's files still hold. Reads only.
+import { join } from "node:path";
+import { currentVersions, stateOf, UNKNOWN_TTL } from "../backup/create.ts";
+import { commandAt } from "../consensus/envelope.ts";
+import { decodeBase } from "../membership/members.ts";
+import { decodeCommand } from "../model/codec.ts";
+import { Refused } from "../mvcc/errors.ts";
+import type { TxnRequest, Version } from "../mvcc/types.ts";
+import { decodeConfChange } from "../raft/configuration.ts";
+import { EntryType } from "../raft/entry.ts";
+import { SnapshotLoader, versionsIn } from "../snapshot/content.ts";
+import { chunkCodec } from "../snapshot/file.ts";
+import { StateMachine } from "../state/machine.ts";
+import { BASE, type Entry, type Identity } from "../wal/format.ts";
+import { AfterGap } from "./after-gap.ts";
+import { type Damage, type ScannedSnapshot, scanLog, scanSnapshot } from "./scan.ts";
+
+export interface Salvaged {
+  /** With every entry applied, also those that were not known to be committed. */
+  state: StateMachine;
+  /** Undefined without a readable log. */
+  identity: Identity | undefined;
+  /** At least as high as any revision that the files show. */
+  revision: number;
+  damage: Damage[];
+  /** Ranges of log entries that are gone. */
+  gaps: { first: number; last: number }[];
+  /** Set if the members, users, roles and leases of the snapshot are gone. */
+  headLost: boolean;
+}
+
+export const isIntact = ({ identity, damage, gaps }: Salvaged): boolean => identity !== undefined && damage.length + gaps.length === 0;
+
+async function load(snapshot: ScannedSnapshot): Promise<{ state: StateMachine; headLost: boolean }> {
+  const codec = await chunkCodec();
+  const whole = new StateMachine();
+  const loader = new SnapshotLoader(whole, snapshot);
+  if (snapshot.damage.length === 0) {
+    for (const chunk of snapshot.chunks) loader.add(codec.decode(chunk), performance.now());
+    loader.finish();
+    return { state: whole, headLost: false };
+  }
+  const latest = new Map<string, Version>();
+  let [revision, headLost] = [0, true];
+  for (const bytes of snapshot.chunks) {
+    const chunk = codec.decode(bytes) as object;
+    if ("head" in chunk) {
+      loader.add(chunk, performance.now());
+      headLost = false;
+    }
+    versionsIn(chunk, (version) => {
+      latest.set(version.text, version);
+      revision = Math.max(revision, version.modRevision);
+    });
+  }
+  const live = [...latest.values()].filter(({ version }) => version !== 0);
+  const state = stateOf(live, revision, whole.lessor.all());
+  state.auth.restore(whole.auth.dump());
+  state.membership.restore(whole.membership.state());
+  state.pass(snapshot.index, snapshot.term);
+  return { state, headLost };
+}
+
+function applyCommand(state: StateMachine, { index, term, data }: Entry, afterGap: AfterGap | undefined): void {
+  const command = decodeCommand(data, commandAt(data));
+  const now = performance.now();
+  if (!afterGap) return void state.apply(index, term, command, now);
+  if (command.type === "compact") return;
+  if (command.type !== "txn") return void state.apply(index, term, command, now);
+  for (const op of command.success)
+    if (op.type === "put" && op.lease && !state.lessor.has(op.lease)) state.lessor.grant(op.lease, UNKNOWN_TTL, now);
+  afterGap.replay(command, (txn: TxnRequest) => state.apply(index, term, { type: "txn", by: command.by, ...txn }, now).succeeded);
+}
+
+function apply(state: StateMachine, entry: Entry, afterGap: AfterGap | undefined): void {
+  try {
+    if (entry.type === BASE) state.membership.restore(decodeBase(entry.data));
+    else if (entry.type === EntryType.confChange) state.membership.apply(decodeConfChange(entry.data));
+    else if (entry.type === EntryType.normal) applyCommand(state, entry, afterGap);
+  } catch (error) {
+    // Refused then, refused now.
+    if (!(error instanceof Refused)) throw error;
+  }
+  state.pass(entry.index, entry.term);
+}
+
+/** The caller makes sure that no process writes to the directory. Throws for files of a newer version. */
+export async function salvage(dataDir: string, walDir: string = join(dataDir, "wal")): Promise<Salvaged> {
+  const { identity, entries, damage } = scanLog(walDir);
+  const found = scanSnapshot(join(dataDir, "snap"));
+  const isRedundant = found && found.damage.length > 0 && entries[found.index - 1]?.index === found.index;
+  const snapshot = isRedundant ? undefined : found;
+  const { state, headLost } = snapshot ? await load(snapshot) : { state: new StateMachine(), headLost: false };
+  const gaps: Salvaged["gaps"] = [];
+  let afterGap = snapshot?.damage.length ? new AfterGap(currentVersions(state), 0) : undefined;
+  for (const entry of entries) {
+    if (entry.index <= state.index) continue;
+    if (entry.index > state.index + 1) {
+      gaps.push({ first: state.index + 1, last: entry.index - 1 });
+      afterGap ??= new AfterGap(currentVersions(state), state.mvcc.revision);
+    }
+    apply(state, entry, afterGap);
+  }
+  const revision = Math.max(state.mvcc.revision, afterGap?.highestSeen ?? 0);
+  return { state, identity, revision, damage: [...(found?.damage ?? []), ...damage], gaps, headLost: headLost || gaps[0]?.first === 1 };
+}
+
+/** The member whose log is most up to date. Among a majority, Raft guarantees that it has every acknowledged write. */
+export const mostRecent = <S extends Salvaged>(members: readonly S[]): S | undefined =>
+  members.toSorted((a, b) => b.state.term - a.state.term || b.state.index - a.state.index || Number(isIntact(b)) - Number(isIntact(a)))[0];

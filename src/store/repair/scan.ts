@@ -1,0 +1,139 @@
+// Reads what passes its checksum in a member's files, past any damage, and changes nothing.
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { CHUNK_HEADER, checkSnapshotHeader, HEADER, type SnapshotId, snapshotIdOf } from "../snapshot/file.ts";
+import { crc32c } from "../wal/crc32c.ts";
+import { readWhole } from "../wal/files.ts";
+import {
+  CorruptFile,
+  decodeFrameHeader,
+  decodeSegmentHeader,
+  type Entry,
+  type Identity,
+  SEGMENT_HEADER,
+  type SegmentHeader,
+  viewOf,
+} from "../wal/format.ts";
+import { findFrame, scanSegment } from "../wal/scan.ts";
+import { listSegments } from "../wal/segments.ts";
+
+/** A part of a file that can't be read. */
+export interface Damage {
+  file: string;
+  offset: number;
+  bytes: number;
+  /** Keys of Kubernetes objects that can be made out in it, without any guarantee. */
+  keys: string[];
+}
+
+function damageIn(file: string, bytes: Buffer, offset: number, end: number): Damage {
+  // In a snapshot, a key is followed at once by its value, which may begin with "k8s".
+  const keys = bytes.toString("latin1", offset, end).match(/\/registry\/[\w.:/-]+?(?=k8s[\0:]|[^\w.:/-])/g) ?? [];
+  return { file, offset, bytes: end - offset, keys: [...new Set(keys)] };
+}
+
+export interface ScannedLog {
+  /** Undefined if no segment has a readable header. */
+  identity: Identity | undefined;
+  /** In order; there are gaps where entries are lost. */
+  entries: Entry[];
+  damage: Damage[];
+}
+
+function headerOf(path: string, bytes: Buffer): SegmentHeader | undefined {
+  try {
+    return decodeSegmentHeader(path, bytes);
+  } catch (error) {
+    if (error instanceof CorruptFile) return undefined;
+    throw error;
+  }
+}
+
+/** The torn tail of a crash is no damage. Throws for files of a newer version. */
+export function scanLog(dir: string): ScannedLog {
+  const log: ScannedLog = { identity: undefined, entries: [], damage: [] };
+  const truncate = (from: number) => {
+    while ((log.entries.at(-1)?.index ?? 0) >= from) log.entries.pop();
+  };
+  const entry = (e: Entry) => {
+    truncate(e.index);
+    log.entries.push(e);
+  };
+  const segments = existsSync(dir) ? listSegments(dir) : [];
+  for (const [i, { path }] of segments.entries()) {
+    const bytes = readWhole(path);
+    const header = headerOf(path, bytes);
+    if (header) truncate(header.firstIndex);
+    else log.damage.push(damageIn(path, bytes, 0, Math.min(SEGMENT_HEADER, bytes.length)));
+    log.identity ??= header;
+    for (let at = SEGMENT_HEADER; at < bytes.length; ) {
+      const sequence = (at === SEGMENT_HEADER ? header?.firstFrame : undefined) ?? decodeFrameHeader(bytes, at)?.sequence ?? 0;
+      try {
+        scanSegment(path, bytes, sequence, i === segments.length - 1, { entry, hardState() {} }, at);
+        break;
+      } catch (error) {
+        if (!(error instanceof CorruptFile)) throw error;
+        // The rest of a segment is often zeros that were reserved.
+        const next = findFrame(bytes, error.offset & ~7, sequence);
+        log.damage.push(damageIn(path, bytes, error.offset, next ?? Math.max(error.offset, bytes.findLastIndex((b) => b !== 0) + 1)));
+        at = next ?? bytes.length;
+      }
+    }
+  }
+  return log;
+}
+
+export interface ScannedSnapshot extends SnapshotId {
+  /** The CBOR of those that are intact. */
+  chunks: Uint8Array[];
+  damage: Damage[];
+}
+
+/** Every chunk is a CBOR map with one entry, whose key is a short text. */
+function chunkAt(bytes: Buffer, at: number): Uint8Array | undefined {
+  const start = at + CHUNK_HEADER;
+  if (bytes[start] !== 0xa1 || ((bytes[start + 1] ?? 0) & 0xf8) !== 0x60) return undefined;
+  const view = viewOf(bytes);
+  const end = start + view.getUint32(at, true);
+  return end <= bytes.length && crc32c(bytes, start, end) === view.getUint32(at + 4, true) ? bytes.subarray(start, end) : undefined;
+}
+
+const endMark = Buffer.from("\xa1\x63end", "latin1");
+
+/** The newest snapshot in a directory, if there is one. Throws for a file of a newer version. */
+export function scanSnapshot(dir: string): ScannedSnapshot | undefined {
+  const found = (existsSync(dir) ? readdirSync(dir) : []).flatMap((name) => {
+    const id = snapshotIdOf(name);
+    return id ? [{ ...id, path: join(dir, name) }] : [];
+  });
+  const newest = found.sort((a, b) => a.index - b.index).at(-1);
+  if (!newest) return undefined;
+  const { path, index, term } = newest;
+  const bytes = readWhole(path);
+  const snapshot: ScannedSnapshot = { index, term, chunks: [], damage: [] };
+  try {
+    checkSnapshotHeader(path, bytes.subarray(0, HEADER));
+  } catch (error) {
+    if (!(error instanceof CorruptFile)) throw error;
+    snapshot.damage.push(damageIn(path, bytes, 0, Math.min(HEADER, bytes.length)));
+  }
+  for (let at = HEADER; ; ) {
+    let next = at;
+    while (next < bytes.length && !chunkAt(bytes, next)) next++;
+    const chunk = chunkAt(bytes, next);
+    if (next > at || !chunk) snapshot.damage.push(damageIn(path, bytes, at, Math.max(at, next)));
+    if (!chunk) return snapshot;
+    at = next + CHUNK_HEADER + chunk.length;
+    if (!endMark.equals(chunk.subarray(0, endMark.length))) snapshot.chunks.push(chunk);
+    else {
+      if (at < bytes.length) snapshot.damage.push(damageIn(path, bytes, at, bytes.length));
+      return snapshot;
+    }
+  }
+}
+
+/** By checksums alone, which is much quicker than loading the store. */
+export const findDamage = (dataDir: string): Damage[] => [
+  ...(scanSnapshot(join(dataDir, "snap"))?.damage ?? []),
+  ...scanLog(join(dataDir, "wal")).damage,
+];
