@@ -21,6 +21,15 @@ async function fetchUpstream(): Promise<void> {
   process.env.KUBUN_UPSTREAM = join(dir, "bin");
 }
 
+/** An S3 server from conda-forge, where micromamba is installed. */
+async function fetchMinio(): Promise<void> {
+  if (Bun.which("minio") || !Bun.which("micromamba")) return;
+  const dir = join(root, ".cache/tools/minio");
+  if (!existsSync(join(dir, "bin/minio")))
+    await ok(["micromamba", "create", "-y", "-p", dir, "-c", "conda-forge", "minio-server"], { timeout: 900_000 });
+  process.env.PATH = `${process.env.PATH}:${join(dir, "bin")}`;
+}
+
 export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Promise<void> {
   // scripts/machine has no network, and has installed what it can.
   if (!process.env.KUBUN_MACHINE) installPackages(testPackages);
@@ -32,6 +41,7 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   onDeno();
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream();
+  if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchMinio();
   // Users run the bundle, and each start from it takes a fraction of the CPU time.
   if (!bundleOf(root)) await ok([process.execPath, "scripts/bundle.ts"], { timeout: 600_000 });
 }

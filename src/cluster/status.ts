@@ -5,6 +5,7 @@ import type * as core from "../api/gen/core/v1.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import type { Certificate } from "./certificates/renewal.ts";
+import { backupProblems, readBackupRecord } from "./health/backups.ts";
 import { certificateFileProblems, certificateProblems, diskProblems, stateProblems } from "./health/data-dir.ts";
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
 import { componentProblem, nodeRows } from "./health/report.ts";
@@ -54,6 +55,7 @@ function fileProblems({ dir, cluster, server, certificates }: StatusSources): Pr
   return [
     ...stateProblems(dir, { ...cluster, server }, true, now),
     ...diskProblems(dir),
+    ...backupProblems(cluster, readBackupRecord(dir)),
     ...certificates.flatMap(({ path, expiry }) => certificateProblems(path, expiry, now)),
     ...kubelets.flatMap((path) => certificateFileProblems(path, now)),
   ];

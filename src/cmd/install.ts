@@ -30,7 +30,8 @@ const defaultsOf = (name: string, root: string): Record<string, string> => {
   // The service itself is not started by sudo. Another root file system has other users.
   const user = root === "" ? sudoUser() : undefined;
   const owner: Record<string, string> = user ? { owner: `${user.uid}:${user.gid}` } : {};
-  if (name === "up") return { "data-dir": folderOf(name), kubeconfig: `${SETTINGS}/admin.kubeconfig`, ...owner };
+  if (name === "up")
+    return { "data-dir": folderOf(name), kubeconfig: `${SETTINGS}/admin.kubeconfig`, "backup-schedule": "0 */12 * * *", ...owner };
   if (name === "join") return { "data-dir": folderOf(name) };
   return name === "provisioner" ? { path: `${folderOf(name)}/volumes` } : {};
 };

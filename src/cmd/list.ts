@@ -15,7 +15,7 @@ const describe = ({ name, id, state, path, cluster }: KnownCluster, isCurrent: b
   context: contextName(path, name),
   server: cluster?.server ?? "",
   nodes: cluster && (cluster.runtime === "none" ? 0 : cluster.nodes),
-  controlPlanes: cluster && (cluster.controlPlanes ?? 1),
+  controlPlanes: cluster && (cluster.worker ? 0 : (cluster.controlPlanes ?? 1)),
   dataDir: path,
   kubeconfig: cluster?.kubeconfig ?? "",
   createdAt: cluster?.createdAt ?? "",

@@ -54,6 +54,18 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./logs.ts")).default,
       },
       {
+        name: "backup",
+        needsBun: true,
+        summary: "Saves a running or stopped cluster's objects, keys and settings in one file",
+        load: async () => (await import("./backup.ts")).default,
+      },
+      {
+        name: "restore",
+        needsBun: true,
+        summary: "Creates a cluster from a backup, on this machine or another",
+        load: async () => (await import("./restore.ts")).default,
+      },
+      {
         name: "doctor",
         summary: "Checks whether this machine can run a cluster, and shows how to fix problems",
         load: async () => (await import("./doctor.ts")).default,
@@ -217,6 +229,11 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         name: "store snapshot restore",
         summary: "Creates an etcd data directory from a snapshot",
         load: async () => (await import("./snapshot/restore.ts")).default,
+      },
+      {
+        name: "store repair",
+        summary: "Keeps what is readable of a damaged etcd log or snapshot, beside a copy of the original",
+        load: async () => (await import("./snapshot/repair.ts")).default,
       },
       {
         name: "completion",

@@ -1,5 +1,6 @@
 // `kubun uninstall`: takes away what `install` made, and nothing else.
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
+import { readBackupRecord } from "../cluster/health/backups.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
@@ -26,6 +27,8 @@ async function removeData(root: string, name: string): Promise<string[]> {
     const cluster = dir.read();
     if (cluster) {
       if (cluster.worker && root === "") left.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
+      const backups = readBackupRecord(dir);
+      if (backups?.lastSuccess) left.push(`the scheduled backups in ${backups.to} were kept`);
       left.push(...(await leaveKubeconfigs(dir)));
       left.push(...(await dir.purge()).map((file) => `${dir.file(file)} does not belong to the cluster and was kept`));
     }

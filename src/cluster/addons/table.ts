@@ -57,6 +57,14 @@ export const addons: Readonly<Record<string, Addon>> = {
     afterNodes: async (context) =>
       context.cluster.manifests && (await import("./manifests.ts")).startManifests(context, context.cluster.manifests),
   },
+  backups: {
+    async afterNodes({ dir, cluster, adopt }) {
+      if (!cluster.backupSchedule) return;
+      const schedule = (await import("../backup/schedule.ts")).backupScheduleOf(dir, cluster);
+      adopt(schedule);
+      await schedule.start();
+    },
+  },
   // These two are parts of the controller manager and of the API server, where `controlPlane` leaves them out.
   "load-balancers": {},
   console: {},

@@ -15,10 +15,11 @@ import { Renewal } from "../certificates/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type ComponentStatus, componentRows } from "../processes/status-socket.ts";
+import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
 import type { PlaneFile } from "./several.ts";
-import { planeDir, planeName } from "./several.ts";
+import { planeDir, planeName, planeRunDir } from "./several.ts";
 import { growStore, isGrowing, joinStore } from "./store-growth.ts";
 
 const CLIENTS = 2379;
@@ -129,7 +130,17 @@ export async function startPlane(
     const broken = new Promise<Error>((resolve) => {
       if (store.member) store.member.onBroken = resolve;
     });
-    const running = { broken, stop, rows: () => rowsOf(name, group.members, client) };
+    group.adopt(serveStore(planeRunDir(cluster, plane.index), client));
+    const running = {
+      broken,
+      stop,
+      rows: () =>
+        rowsOf(
+          name,
+          group.members.filter((c) => !c.rows),
+          client,
+        ),
+    };
     if (!(await storeThere(client, ended))) return running;
     const host = plane.hosts[plane.index]!;
     const pki = followApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);

@@ -15,6 +15,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import type { UpOptions } from "../model/up-options.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
+import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
 import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
@@ -87,6 +88,7 @@ export async function startControlPlane(
       }),
     ]);
     const client = store.component.client();
+    group.adopt(serveStore(cluster.runDir, client));
     const { api, transport, standForElection } = await controlPlane(cluster, certificates, client, {
       group,
       dataDir: dir.path,

@@ -1,13 +1,16 @@
 // Examines a cluster from outside, as the user who runs `status` or `doctor`.
 import { accessSync, constants } from "node:fs";
+import { basename } from "node:path";
 import { HttpTransport } from "../../client/http.ts";
 import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
+import { findDamage } from "../../store/repair/scan.ts";
 import { expiryOf } from "../certificates/pki.ts";
 import { Entries } from "../kubeconfig/entries.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
+import { type DataDir, isRunning } from "../model/data-dir.ts";
+import { memberDirs } from "../model/members.ts";
 import { isError, type Problem, problem } from "../model/problems.ts";
 import { type ClusterStatus, fetchStatus } from "../processes/status-socket.ts";
 import { certificateProblems, diskProblems, stateProblems } from "./data-dir.ts";
@@ -55,10 +58,19 @@ export async function examineRunning(dir: DataDir, cluster: ClusterFile & RunSta
   return { ...status, ready: status.ready && !problems.some(isError), problems };
 }
 
+/** Reads the whole store, so only for a cluster that was stopped or failed to start. */
+function damageProblems(dir: DataDir, cluster: ClusterFile): Problem[] {
+  if (isRunning(cluster)) return [];
+  return memberDirs(dir).flatMap((member) => {
+    const [first] = findDamage(member);
+    return first ? [problem("StoreDamaged", member, `${basename(first.file)} at offset ${first.offset}`)] : [];
+  });
+}
+
 /** What the files show, as far as this user may read them. */
 export function examineFiles(dir: DataDir, cluster: ClusterFile): Problem[] {
   try {
-    return [...stateProblems(dir, cluster, false, Date.now()), ...diskProblems(dir)];
+    return [...stateProblems(dir, cluster, false, Date.now()), ...damageProblems(dir, cluster), ...diskProblems(dir)];
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EACCES") throw error;
     return diskProblems(dir);

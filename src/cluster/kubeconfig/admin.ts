@@ -10,6 +10,10 @@ import { kubeconfigToExtend } from "./user-config.ts";
 
 /** The first kubeconfig that `up` wrote which this user can read, and the cluster's context in it. */
 export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Promise<{ file: string; context: string }> {
+  if (cluster.worker)
+    throw new UsageError(
+      "this machine is a worker node, and has no admin credentials: run 'kubun kubeconfig' on a control plane's machine",
+    );
   if (!cluster.server || !cluster.kubeconfig)
     throw new UsageError(`the cluster in ${dir.path} has no kubeconfig yet: 'kubun up' writes it`);
   const failures: string[] = [];
@@ -29,7 +33,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
 async function access(dir: DataDir, cluster: ClusterFile): Promise<ClusterAccess> {
   const { server } = cluster;
   try {
-    if (server) return adminAccess(dir, { ...cluster, server });
+    if (server && !cluster.worker) return adminAccess(dir, { ...cluster, server });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EACCES") throw error;
   }

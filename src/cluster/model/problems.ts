@@ -107,7 +107,19 @@ export const problemKinds = {
     preventsStart: true,
     message: (dir) => `etcd's write-ahead log in ${dir} is missing, and the cluster's objects can't be loaded without it`,
     remedy: (dir) =>
-      `if the cluster still runs, export its objects with kubectl first; then put the files back, or restore a backup (with one control plane: delete ${dir} and run 'kubun store snapshot restore FILE --data-dir=${dir}'), or delete the cluster and its volumes with 'kubun down --purge'`,
+      `if the cluster still runs, export its objects with kubectl first; then put the files back, or keep the last snapshot's objects with 'kubun etcd repair --data-dir=${dir}', or create a cluster from a backup with 'kubun restore', or delete the cluster and its volumes with 'kubun down --purge'`,
+  },
+  StoreDamaged: {
+    severity: "error",
+    preventsStart: true,
+    message: (dir, where) => `etcd's files in ${dir} are damaged: ${where}`,
+    remedy: (dir) =>
+      `keep what is readable with 'kubun etcd repair --data-dir=${dir}', or create a cluster from a backup with 'kubun restore'`,
+  },
+  BackupFailing: {
+    severity: "warning",
+    message: (to, why) => `the scheduled backup to ${to} failed: ${why}`,
+    remedy: () => "fix the cause, or change --backup-to; the backup is tried again every five minutes",
   },
   DiskNearlyFull: {
     severity: "warning",

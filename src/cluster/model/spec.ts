@@ -6,6 +6,7 @@ import { bool, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
 import { gatewayOptions } from "../../gateway/settings.ts";
+import { backupSettings } from "./backup-settings.ts";
 import { bindAddress } from "./bind-address.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
 import { nodeFlags } from "./node-flags.ts";
@@ -54,6 +55,7 @@ export const specSettings = {
   ingressTrustedProxies: setting("gateway.trustedProxies", "restart", gatewayOptions.ingressTrustedProxies),
   ingressMaxHeaderBytes: setting("gateway.maxHeaderBytes", "restart", gatewayOptions.ingressMaxHeaderBytes),
   ingressClientTimeout: setting("gateway.clientTimeoutSeconds", "restart", gatewayOptions.ingressClientTimeout),
+  ...backupSettings,
 };
 
 /** An absent setting has its default, which `withDefaults(specSettings, spec)` fills in. */
@@ -88,6 +90,8 @@ export interface ClusterSpec extends SpecSettings {
   controlPlanes?: number;
   /** Absent for the built-in etcd. */
   etcd?: EtcdSettings;
+  /** Of the keys in the built-in etcd, if they were restored from an external one that had its own. */
+  storePrefix?: string;
   storageMediaType?: StorageMediaType;
   /** Features that are on or off against their default. */
   featureGates?: GivenGates;
@@ -105,12 +109,16 @@ export const isEnabled = ({ disable = [], loadBalancers }: Pick<ClusterSpec, "di
 export const ENCRYPTION_FILE = "pki/encryption.json";
 
 /** How an apiserver of the cluster uses its store. */
-export function storageOptions({ etcd, storageMediaType }: Pick<ClusterSpec, "etcd" | "storageMediaType">): {
+export function storageOptions({
+  etcd,
+  storePrefix = etcd?.prefix,
+  storageMediaType,
+}: Pick<ClusterSpec, "etcd" | "storePrefix" | "storageMediaType">): {
   storePrefix?: string;
   storageMediaType: StorageMediaType;
 } {
   const form = storageMediaType ?? (etcd ? "application/vnd.kubernetes.protobuf" : "application/json");
-  return { storageMediaType: form, ...(etcd ? { storePrefix: etcd.prefix } : {}) };
+  return { storageMediaType: form, ...(storePrefix ? { storePrefix } : {}) };
 }
 
 /** The flag tables of the components are loaded only where these are true. */

@@ -51,7 +51,7 @@ test("what is installed into a file system is gone after its end, and what the u
     "usr/local/lib/kubun/kubun",
   ]);
   expect(readFileSync(join(root, "etc/kubun/up.yaml"), "utf8")).toContain(
-    "data-dir: /var/lib/kubun/cluster\nkubeconfig: /etc/kubun/admin.kubeconfig\nnodes: 3\n",
+    "data-dir: /var/lib/kubun/cluster\nkubeconfig: /etc/kubun/admin.kubeconfig\nbackup-schedule: 0 */12 * * *\nnodes: 3\n",
   );
 
   if (which("systemd-analyze")) {

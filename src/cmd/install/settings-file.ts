@@ -10,13 +10,13 @@ import { at, folderOf, settingsOf } from "./service.ts";
 
 /** As the flag, with what was written for it in place of its value. */
 function written(flag: Flag<unknown>): Flag<unknown> {
-  const isPath = /^(FILE|DIR)$/.test(flag.placeholder ?? "");
+  const isPath = /^(FILE|DIR)(\|URL)?$/.test(flag.placeholder ?? "");
   return {
     ...flag,
     parse(text) {
       const value = flag.parse(text);
       // The service runs in a folder of its own.
-      return [isPath && typeof value === "string" && value !== "" ? resolve(value) : text];
+      return [isPath && typeof value === "string" && value !== "" && !value.includes("://") ? resolve(value) : text];
     },
     merge: flag.merge ? (before, next) => [...(before as string[]), ...(next as string[])] : undefined,
   } as Flag<unknown>;

@@ -82,7 +82,7 @@ export class TestHost implements AsyncDisposable {
   /** The command that runs this one on the host. */
   inside(command: readonly string[]): string[] {
     const namespaces = ["--mount", "--net", "--pid", "--uts", "--ipc", "--cgroup"];
-    const environment = [`HOME=${this.home}`, `PATH=${this.dir}/bin:${process.env.PATH}`];
+    const environment = ["--unset=KUBUN_HOME", `HOME=${this.home}`, `PATH=${this.dir}/bin:${process.env.PATH}`];
     // Entering a cgroup namespace does not move a process into its cgroups.
     const enter = 'for procs in /sys/fs/cgroup/*/cgroup.procs; do echo 0 >"$procs"; done 2>/dev/null; exec "$@"';
     return [

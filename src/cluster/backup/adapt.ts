@@ -1,0 +1,95 @@
+// Fits the record of a backed-up cluster to the machine that it is restored on.
+import { randomBytes } from "node:crypto";
+import { networkInterfaces } from "node:os";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
+import { machineClaims } from "../machine/claims.ts";
+import { neighbours } from "../machine/neighbours.ts";
+import { boundAddress } from "../model/bind-address.ts";
+import { checkPair } from "../model/cidr.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { runDirOf } from "../model/data-dir.ts";
+import { checkIPv6, readPair } from "../model/dual-stack.ts";
+import { podCidrOf } from "../model/node-layout.ts";
+
+export type Networks = Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6">;
+
+const kinds = ["podCidr", "serviceCidr"] as const;
+
+const isOwnAddress = (ip: string): boolean =>
+  Object.values(networkInterfaces()).some((list) => list?.some(({ address }) => address === ip));
+
+/**
+ * A new cluster with the settings of the original, and nothing of its run. It keeps the node's name, by which pods
+ * and volumes belong to the node.
+ */
+export function copyOf(original: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
+  const { pid, startTime, server, kubeconfig, kubeconfigs, path, owner, hostCidr, linkMtu, etcd, joinedControlPlane, ...kept } = original;
+  const id = randomBytes(4).toString("hex");
+  let copy: ClusterFile = { ...kept, id, name, runDir: runDirOf(id), restoredFrom: original.id };
+  if (etcd) {
+    note(`The objects are now in the built-in etcd; the one at ${etcd.servers.join(",")} is not used.`);
+    // An encrypted value is bound to its key.
+    if (etcd.prefix !== "/registry") copy.storePrefix = etcd.prefix;
+  }
+  if (copy.nodeIp !== undefined && !isOwnAddress(copy.nodeIp)) {
+    note(`This machine does not have the address ${copy.nodeIp}, so the node uses that of the default route.`);
+    copy = { ...copy, nodeIp: undefined };
+  }
+  const bound = boundAddress(copy);
+  if (bound !== undefined && !isOwnAddress(bound)) {
+    note(`This machine does not have the address ${bound}, so the API server listens locally; 'kubun up --bind-address' changes that.`);
+    copy = { ...copy, bindAddress: "local" };
+  }
+  return copy;
+}
+
+/** The same prefix length in a random unique local network (RFC 4193). */
+function otherV6(cidr: string): string {
+  const network = parseNetwork(cidr);
+  const global = BigInt(`0xfd${randomBytes(5).toString("hex")}`);
+  return formatNetwork({ ...network, base: (global << 80n) | (network.base & ((1n << 80n) - 1n)) });
+}
+
+/** The cluster's own networks, except those that would keep it from starting on this machine now. */
+function freeNetworks(cluster: ClusterFile, given: Partial<Record<(typeof kinds)[number], string>>): Networks {
+  const claims = machineClaims(undefined);
+  const ofNodes = Array.from({ length: cluster.nodes ?? 1 }, (_, i) => podCidrOf(cluster.podCidr, i));
+  const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr };
+  let ipv4 = own;
+  try {
+    checkNetworks(own, given.podCidr ? [] : ofNodes, claims);
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error;
+    const stays = (kind: (typeof kinds)[number]) => given[kind] || !claims.some(({ cidr }) => overlaps(cidr, parseNetwork(own[kind])));
+    const staying = kinds.filter(stays);
+    // What the user chose may overlap a cluster that is stopped before this one starts.
+    const others = claims.filter(({ cidr }) => !staying.some((kind) => overlaps(cidr, parseNetwork(own[kind]))));
+    const { podCidr, serviceCidr } = chooseNetworks(Object.fromEntries(staying.map((kind) => [kind, own[kind]])), others);
+    ipv4 = { podCidr, serviceCidr };
+  }
+  if (!cluster.ipv6) return ipv4;
+  const used = neighbours().flatMap(({ ipv6 }) => kinds.flatMap((kind) => ipv6?.[kind] ?? []));
+  const free = (cidr = "") => (used.some((other) => overlaps(parseNetwork(other), parseNetwork(cidr))) ? otherV6(cidr) : cidr);
+  return { ...ipv4, ipv6: { podCidr: free(cluster.ipv6.podCidr), serviceCidr: free(cluster.ipv6.serviceCidr) } };
+}
+
+/**
+ * @param flags the values of --pod-cidr and --service-cidr
+ * @throws UsageError for networks that the cluster can't have
+ */
+export function networksFor(cluster: ClusterFile, flags: { podCidr?: string | undefined; serviceCidr?: string | undefined }): Networks {
+  const [pods, services] = kinds.map((kind) => (flags[kind] ? readPair(flags[kind]) : undefined));
+  if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
+    throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
+  const given = { podCidr: pods?.ipv4, serviceCidr: services?.ipv4 };
+  // Without a node it has its networks in name only.
+  const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr, ipv6: cluster.ipv6 };
+  const networks = cluster.runtime === "none" ? own : freeNetworks(cluster, given);
+  checkPair(networks.podCidr, networks.serviceCidr);
+  if (!networks.ipv6) return networks;
+  const ipv6 = { podCidr: pods?.ipv6 ?? networks.ipv6.podCidr, serviceCidr: services?.ipv6 ?? networks.ipv6.serviceCidr };
+  checkIPv6(ipv6, []);
+  return { ...networks, ipv6 };
+}

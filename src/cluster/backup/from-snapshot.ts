@@ -1,0 +1,72 @@
+// The state of a cluster from an etcd snapshot, and a copy of files from its data directory.
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import type * as core from "../../api/gen/core/v1.ts";
+import type * as networking from "../../api/gen/networking/v1.ts";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { formatNetwork, networkOf, parseAddress } from "../../api/rules/ip.ts";
+import { Codec } from "../../apiserver/storage/codec.ts";
+import { protobufForm } from "../../apiserver/stored-form.ts";
+import { currentVersions } from "../../store/backup/create.ts";
+import { openSnapshot } from "../../store/backup/file.ts";
+import { loadBackend } from "../../store/backup/load.ts";
+import { StateMachine } from "../../store/state/machine.ts";
+import { defaultNetworks } from "../machine/choose-networks.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { objectsOf } from "./read-objects.ts";
+import { headerOf, readFiles } from "./read-state.ts";
+import { type Part, prefixOf } from "./state.ts";
+
+/** bbolt's magic number, in its first page. */
+export const isSnapshot = (start: Uint8Array): boolean => start.length >= 20 && Buffer.from(start).readUInt32LE(16) === 0xed0cdaed;
+
+/** What the objects show of the cluster.json that was not kept. */
+function inferCluster(state: StateMachine): ClusterFile {
+  const codec = new Codec(protobufForm, "application/json");
+  const below = <T>(prefix: string): T[] =>
+    currentVersions(state)
+      .filter(({ text }) => text.startsWith(`/registry/${prefix}`))
+      .map((version) => codec.decode(version) as T);
+  const nodes = below<core.Node>("minions/").filter(({ metadata }) => !metadata.annotations?.["kwok.x-k8s.io/node"]);
+  const [first] = nodes.map(({ metadata }) => metadata.name!).sort((a, b) => a.length - b.length);
+  const podAddress = parseAddress(nodes.find(({ metadata }) => metadata.name === first)?.spec.podCIDR?.split("/")[0] ?? "");
+  const [services] = below<networking.ServiceCIDR>("servicecidrs/kubernetes");
+  const [serviceCidr = defaultNetworks.serviceCidr, serviceCidrV6] = services?.spec.cidrs ?? [];
+  if (serviceCidrV6)
+    throw new UsageError("the snapshot is of a dual-stack cluster: add --files with a directory that has its cluster.json");
+  const podCidr = podAddress ? formatNetwork(networkOf(podAddress, 16)) : defaultNetworks.podCidr;
+  const shape = first ? { nodeName: first, nodes: nodes.length } : { runtime: "none" as const };
+  return {
+    format: 1,
+    id: "snapshot",
+    runDir: "",
+    createdAt: new Date().toISOString(),
+    clusterDomain: "cluster.local",
+    podCidr,
+    serviceCidr,
+    ...shape,
+  };
+}
+
+/** @param files a directory with any of cluster.json, pki/ and nodeN/volumes/ */
+export async function* stateOfSnapshot(path: string, files: string | undefined, note: (line: string) => void): AsyncGenerator<Part> {
+  const has = (name: string) => files !== undefined && existsSync(join(files, name));
+  if (files !== undefined && !has("cluster.json") && !has("pki"))
+    throw new UsageError(`--files ${files} has neither cluster.json nor pki/`);
+  const state = new StateMachine();
+  {
+    using snapshot = openSnapshot(path);
+    snapshot.checkHash();
+    loadBackend(snapshot.db, state, performance.now());
+  }
+  const cluster = has("cluster.json")
+    ? (JSON.parse(readFileSync(join(files!, "cluster.json"), "utf8")) as ClusterFile)
+    : inferCluster(state);
+  if (!has("cluster.json"))
+    note("Without cluster.json, the nodes and CIDRs were taken from the objects, and all other settings have their defaults.");
+  if (!has("pki"))
+    note("Without pki/, the cluster gets new keys: earlier kubeconfigs and tokens stop working, and encrypted Secrets can't be read.");
+  yield headerOf(cluster, true);
+  yield* objectsOf(state, prefixOf(cluster));
+  if (files !== undefined) yield* readFiles(files, true);
+}

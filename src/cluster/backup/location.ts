@@ -1,0 +1,123 @@
+// Where backup files are: a directory, or a prefix in an S3 bucket.
+import { randomBytes } from "node:crypto";
+import { createReadStream, existsSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { basename, dirname, join, resolve } from "node:path";
+import { parseEnv } from "node:util";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { syncDirectory } from "../../platform/files.ts";
+import { realPath } from "../../platform/real-path.ts";
+import { Bucket, type S3Settings } from "../../platform/runtime/s3.ts";
+import { readTextFile } from "../../platform/text-file.ts";
+import { isS3, parseBackupLocation } from "../model/backup-settings.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { makeDirectories, sudoUser } from "../model/owner.ts";
+
+export interface Location {
+  /** The path or URL of a file in it. */
+  describe(name: string): string;
+  /** The file appears whole, or not at all. */
+  write(name: string, content: AsyncIterable<Uint8Array>): Promise<void>;
+  read(name: string): AsyncIterable<Uint8Array>;
+  list(): Promise<string[]>;
+  delete(name: string): Promise<void>;
+}
+
+const PARTIAL = /\.[0-9a-f]{8}\.partial$/;
+
+function directory(dir: string): Location {
+  return {
+    describe: (name) => join(dir, name),
+    async write(name, content) {
+      const path = realPath(join(dir, name));
+      if (existsSync(path) && !statSync(path).isFile()) throw new UsageError(`${path} is not a regular file; use - for standard output`);
+      const partial = `${path}.${randomBytes(4).toString("hex")}.partial`;
+      await using file = await open(partial, "wx", 0o600);
+      try {
+        // So that whoever ran sudo can copy it to another machine.
+        const user = sudoUser();
+        if (user && statSync(dirname(path)).uid === user.uid) await file.chown(user.uid, user.gid);
+        for await (const piece of content) await file.writeFile(piece);
+        await file.sync();
+        renameSync(partial, path);
+        syncDirectory(dirname(path));
+      } finally {
+        rmSync(partial, { force: true });
+      }
+    },
+    read: (name) => createReadStream(join(dir, name), { highWaterMark: 2 ** 20 }),
+    list: async () => readdirSync(dir),
+    delete: async (name) => rmSync(join(dir, name), { force: true }),
+  };
+}
+
+/** The variables of the AWS CLI, from a file of NAME=VALUE lines or else from the environment. */
+function s3Settings(configFile: string | undefined): S3Settings {
+  const env = { ...process.env, ...(configFile ? parseEnv(readTextFile(configFile)) : {}) };
+  if (!env.AWS_ACCESS_KEY_ID || !env.AWS_SECRET_ACCESS_KEY)
+    throw new UsageError(
+      `S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, in ${configFile ?? "the environment (which sudo resets) or in an S3 configuration file"}`,
+    );
+  return {
+    accessKeyId: env.AWS_ACCESS_KEY_ID,
+    secretAccessKey: env.AWS_SECRET_ACCESS_KEY,
+    sessionToken: env.AWS_SESSION_TOKEN,
+    region: env.AWS_REGION ?? env.AWS_DEFAULT_REGION,
+    endpoint: env.AWS_ENDPOINT_URL_S3 ?? env.AWS_ENDPOINT_URL,
+  };
+}
+
+function s3(bucketName: string, prefix: string, configFile: string | undefined): Location {
+  const bucket = new Bucket(bucketName, s3Settings(configFile));
+  const describe = (name: string) => `s3://${bucketName}/${prefix}${name}`;
+  const explain = (name: string) => (error: Error & { code?: string }) => {
+    throw error.name === "S3Error" ? new Error(`${describe(name)}: ${error.message} (${error.code})`) : error;
+  };
+  return {
+    describe,
+    write: (name, content) => bucket.put(prefix + name, content).catch(explain(name)),
+    async *read(name) {
+      try {
+        yield* bucket.get(prefix + name);
+      } catch (error) {
+        explain(name)(error as Error);
+      }
+    },
+    list: async () => (await bucket.list(prefix).catch(explain(""))).map((key) => key.slice(prefix.length)),
+    delete: (name) => bucket.delete(prefix + name).catch(explain(name)),
+  };
+}
+
+/**
+ * Splits a path or an s3:// URL. There is no name if it is a directory, a bucket, or ends with a slash.
+ *
+ * @param creates a directory that ends with a slash is created if it is missing
+ */
+export function openLocation(text: string, s3Config: string | undefined, creates = false): { location: Location; name?: string } {
+  parseBackupLocation(text);
+  if (isS3(text)) {
+    const [bucket = "", ...path] = text.slice("s3://".length).split("/");
+    const name = path.pop();
+    return { location: s3(bucket, path.map((part) => `${part}/`).join(""), s3Config), ...(name ? { name } : {}) };
+  }
+  const path = resolve(text);
+  if (creates && text.endsWith("/")) makeDirectories(path);
+  if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return { location: directory(path) };
+  if (!existsSync(creates ? dirname(path) : path)) throw new UsageError(`${creates ? dirname(path) : path} does not exist`);
+  return { location: directory(dirname(path)), name: basename(path) };
+}
+
+/** Sorts by time among a cluster's backups. */
+export const backupName = ({ name = "kubun", id }: ClusterFile, now: Date): string =>
+  `${name}-${id}-${now.toISOString().replace(/[-:]|\.\d+/g, "")}.backup`;
+
+/** What to delete so that `keep` backups of this cluster remain: never another cluster's, and never `newest`. */
+export function surplus(names: readonly string[], { id }: Pick<ClusterFile, "id">, newest: string, keep: number): string[] {
+  const timeOf = (name: string) => new RegExp(`^[^/]+-${id}-(\\d{8}T\\d{6}Z)\\.backup$`).exec(name)?.[1] ?? "";
+  const others = names.filter((name) => name !== newest && timeOf(name) !== "").sort((a, b) => timeOf(b).localeCompare(timeOf(a)));
+  // Left by a backup that was killed.
+  const partial = names.filter(
+    (name) => PARTIAL.test(name) && timeOf(name.replace(PARTIAL, "")) !== "" && timeOf(name.replace(PARTIAL, "")) < timeOf(newest),
+  );
+  return [...others.slice(keep - 1), ...partial];
+}

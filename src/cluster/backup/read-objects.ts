@@ -1,0 +1,102 @@
+// All objects of a cluster at one revision, from wherever its store is.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { prefixEnd } from "../../apiserver/storage/prefix.ts";
+import { type KeyValue, StoreError } from "../../client/etcd.ts";
+import { currentVersions } from "../../store/backup/create.ts";
+import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
+import type { StateMachine } from "../../store/state/machine.ts";
+import { DirectoryLocked } from "../../store/wal/lock.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { lockMembers, memberDirs } from "../model/members.ts";
+import { etcdTls } from "../model/store-choice.ts";
+import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
+import { type Objects, prefixOf, type StoredObject } from "./state.ts";
+
+/** Pages are small, because an API server that shares a thread with the store waits for each. */
+const PAGE_BYTES = 2 ** 20;
+const MAX_PAGE = 500;
+const FIRST_PAGE = 16;
+
+const stored = ({ key, value, createRevision, modRevision, version, lease }: KeyValue): StoredObject => ({
+  key,
+  value,
+  createRevision,
+  modRevision,
+  version,
+  isLeased: BigInt(lease) !== 0n,
+});
+
+/** The first read is linearizable, so the pages have every write that was acknowledged before. */
+export async function* readPages(store: StoreReader, prefix: string): AsyncGenerator<Objects> {
+  const end = prefixEnd(prefix);
+  let [key, limit, revision]: [Uint8Array, number, number] = [Buffer.from(prefix), FIRST_PAGE, 0];
+  for (;;) {
+    const { kvs, more, revision: now } = await store.range(key, { end, limit, revision });
+    revision ||= now;
+    yield { type: "objects", revision, objects: kvs.map(stored) };
+    const last = kvs.at(-1);
+    if (!more || !last) return;
+    key = Buffer.concat([last.key, Buffer.of(0)]);
+    const bytes = kvs.reduce((sum, { value }) => sum + value.length, 1);
+    limit = Math.max(1, Math.min(MAX_PAGE, 2 * limit, Math.floor((limit * PAGE_BYTES) / bytes)));
+  }
+}
+
+export function* objectsOf(state: StateMachine, prefix: string): Generator<Objects> {
+  const { revision } = state.mvcc;
+  let [objects, bytes]: [StoredObject[], number] = [[], 0];
+  for (const version of currentVersions(state).filter(({ text }) => text.startsWith(prefix))) {
+    objects.push(stored(version));
+    bytes += version.valueLength;
+    if (bytes < PAGE_BYTES) continue;
+    yield { type: "objects", revision, objects };
+    [objects, bytes] = [[], 0];
+  }
+  yield { type: "objects", revision, objects };
+}
+
+async function readFiles(dir: DataDir, note: (line: string) => void): Promise<StateMachine> {
+  const dirs = memberDirs(dir).filter((member) => existsSync(join(member, "wal")));
+  if (dirs.length === 0)
+    throw new Error(`${dir.path} has no etcd data; back up a machine that runs a control plane, after its first start`);
+  using _locks = lockMembers(dirs);
+  const members: Salvaged[] = [];
+  for (const member of dirs) members.push(await salvage(member));
+  const intact = members.filter(isIntact);
+  const best = mostRecent(intact);
+  if (!best || intact.length <= dirs.length / 2)
+    throw new Error(`etcd's files are damaged: run 'kubun etcd repair --data-dir=${dir.path}' first`);
+  if (intact.length <= best.state.membership.size / 2)
+    note("This control plane is stopped, so the backup lacks whatever the others have written since; back up one that runs.");
+  return best.state;
+}
+
+/** The first control plane that has a quorum. */
+async function answering(readers: readonly StoreReader[], prefix: string): Promise<StoreReader> {
+  return Promise.any(readers.map((reader) => reader.range(Buffer.from(prefix), { countOnly: true }).then(() => reader)));
+}
+
+/** @param note gets lines for the user */
+export async function* readObjects(dir: DataDir, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<Objects> {
+  const prefix = prefixOf(cluster);
+  const running = await answering(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
+  if (!(running instanceof AggregateError)) return yield* readPages(running, prefix);
+  if (cluster.etcd) {
+    const { EtcdClient } = await import("../../client/etcd-grpc.ts");
+    const client = new EtcdClient({ endpoints: cluster.etcd.servers, tls: etcdTls(cluster.etcd) });
+    try {
+      return yield* readPages(client, prefix);
+    } finally {
+      await client.close();
+    }
+  }
+  const state = await readFiles(dir, note).catch((error: unknown) => {
+    if (!(error instanceof DirectoryLocked)) throw error;
+    const why =
+      running.errors.find((failure) => failure instanceof StoreError)?.message ?? "it is starting, or an earlier version of kubun runs it";
+    throw new Error(`the cluster's etcd is running but can't be read (${why}): try again, or stop the cluster with 'kubun down' first`);
+  });
+  yield* objectsOf(state, prefix);
+}

@@ -1,0 +1,38 @@
+// Reads the state of a running or stopped cluster.
+import { existsSync } from "node:fs";
+import { VERSION } from "../../platform/version.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { readableNames } from "../model/state-dir.ts";
+import { readObjects } from "./read-objects.ts";
+import { TreeReader } from "./read-tree.ts";
+import { type Data, type Entry, type Header, isCopied, isInVolume, type Part, settingsDirs } from "./state.ts";
+
+export interface ReadOptions {
+  /** Include the contents of this machine's volumes of the default StorageClass. */
+  volumes: boolean;
+  /** Gets lines for the user. */
+  note(line: string): void;
+}
+
+export const headerOf = (cluster: ClusterFile, hasVolumes: boolean): Header => ({
+  type: "header",
+  version: VERSION,
+  takenAt: new Date().toISOString(),
+  cluster,
+  hasVolumes,
+});
+
+/** The keys, the files that the spec names, and the volumes in a directory laid out like a data directory. */
+export function* readFiles(root: string, volumes: boolean): Generator<Entry | Data> {
+  const reader = new TreeReader((path) => isCopied(path) && (volumes || !isInVolume(path)));
+  const nodes = readableNames(root).filter((name) => /^node\d*$/.test(name) && existsSync(`${root}/${name}/volumes`));
+  for (const name of [...settingsDirs, ...nodes]) yield* reader.read(Buffer.from(`${root}/${name}`), Buffer.from(name));
+}
+
+/** Objects come first, so that every volume they refer to exists by the time volumes are read. */
+export async function* readState(dir: DataDir, cluster: ClusterFile, { volumes, note }: ReadOptions): AsyncGenerator<Part> {
+  yield headerOf(cluster, volumes);
+  yield* readObjects(dir, cluster, note);
+  yield* readFiles(dir.path, volumes);
+}

@@ -1,0 +1,98 @@
+// Reads files as parts. Pods may change a volume meanwhile, so it is walked by descriptors and no link in it is followed.
+import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readlinkSync, statSync } from "node:fs";
+import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
+import { readAt } from "../../store/wal/files.ts";
+import { type Data, type Entry, type EntryContent, isInVolume } from "./state.ts";
+
+const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
+const SEEK_DATA = 3;
+const SEEK_HOLE = 4;
+const PIECE = 2 ** 20;
+
+const below = (dir: Uint8Array | string, name: Uint8Array): Buffer => Buffer.concat([Buffer.from(dir), Buffer.from("/"), name]);
+
+/** Deleted or replaced since it was listed. */
+const isGone = ({ code = "", syscall }: NodeJS.ErrnoException): boolean =>
+  (["ENOENT", "ELOOP", "ENXIO"].includes(code) && syscall !== "read") || (code === "EINVAL" && syscall === "readlink");
+
+/** The next range that is no hole; all the rest where the file system can't tell. */
+function nextExtent(fd: number, from: number, size: number): [start: number, end: number] {
+  const start = Number(libc().lseek(fd, BigInt(from), SEEK_DATA));
+  if (start < 0) return [errno() === Errno.ENXIO ? size : from, size];
+  const end = Number(libc().lseek(fd, BigInt(start), SEEK_HOLE));
+  return [start, end > start ? Math.min(end, size) : size];
+}
+
+function* readData(fd: number, size: number): Generator<Data> {
+  for (let at = 0; at < size; ) {
+    const [start, end] = nextExtent(fd, at, size);
+    for (let offset = start; offset < end; offset += PIECE)
+      yield { type: "data", offset, bytes: readAt(fd, offset, Math.min(PIECE, end - offset)) };
+    at = end;
+  }
+}
+
+/** SELinux labels belong to the machine's policy. */
+function xattrsOf(path: Uint8Array): Entry["xattrs"] {
+  const names = listXattrs(path).filter((name) => name !== "security.selinux");
+  return names.map((name) => [name, getXattr(path, name) ?? new Uint8Array(0)]);
+}
+
+/** Undefined for a socket, which is of no use without its server. */
+function specialContent(place: Buffer, stats: BigIntStats): EntryContent | undefined {
+  if (stats.isSymbolicLink()) return { kind: "symlink", target: readlinkSync(place, "buffer") };
+  if (stats.isFIFO()) return { kind: "fifo" };
+  if (!stats.isCharacterDevice() && !stats.isBlockDevice()) return undefined;
+  const { rdev } = stats;
+  const [major, minor] = [(rdev >> 8n) & 0xfffn, (rdev & 0xffn) | ((rdev >> 12n) & 0xffffff00n)];
+  return { kind: stats.isBlockDevice() ? "block" : "char", major: Number(major), minor: Number(minor) };
+}
+
+export class TreeReader {
+  /** The first path of each file that has several. */
+  readonly #linked = new Map<string, Uint8Array>();
+  readonly #includes: (path: string) => boolean;
+
+  /** @param includes is asked for each path; a directory that is left out is not entered */
+  constructor(includes: (path: string) => boolean) {
+    this.#includes = includes;
+  }
+
+  /**
+   * @param place where it is on this machine
+   * @param path what its entry is called
+   */
+  *read(place: Buffer, path: Buffer): Generator<Entry | Data> {
+    if (!this.#includes(path.toString("latin1"))) return;
+    let fd: number | undefined;
+    try {
+      // Down to each volume, a link is the administrator's, such as one to a larger disk.
+      const follows = !isInVolume(path.toString("latin1"));
+      let stats = (follows ? statSync : lstatSync)(place, { bigint: true });
+      if (stats.isFile() || stats.isDirectory()) {
+        fd = openSync(place, O_RDONLY | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
+        stats = fstatSync(fd, { bigint: true });
+      }
+      const content = this.#contentOf(place, stats);
+      if (!content) return;
+      const owner = { mode: Number(stats.mode & 0o7777n), uid: Number(stats.uid), gid: Number(stats.gid) };
+      yield { type: "entry", path, ...content, ...owner, modified: stats.mtimeNs, xattrs: xattrsOf(place) };
+      if (content.kind === "file" && stats.nlink > 1n) this.#linked.set(`${stats.dev}:${stats.ino}`, path);
+      if (content.kind === "file") yield* readData(fd!, content.size);
+      if (content.kind !== "directory") return;
+      const dir = `/proc/self/fd/${fd}`;
+      for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) yield* this.read(below(dir, name), below(path, name));
+    } catch (error) {
+      if (!isGone(error as NodeJS.ErrnoException)) throw error;
+    } finally {
+      if (fd !== undefined) closeSync(fd);
+    }
+  }
+
+  #contentOf(place: Buffer, stats: BigIntStats): EntryContent | undefined {
+    if (stats.isDirectory()) return { kind: "directory" };
+    if (!stats.isFile()) return specialContent(place, stats);
+    const target = stats.nlink > 1n ? this.#linked.get(`${stats.dev}:${stats.ino}`) : undefined;
+    return target ? { kind: "hardlink", target } : { kind: "file", size: Number(stats.size) };
+  }
+}

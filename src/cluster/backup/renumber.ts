@@ -1,0 +1,100 @@
+// Moves the addresses in stored objects to other networks. A core.
+import {
+  type Address,
+  contains,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  parseAddress,
+  parseNetwork,
+  sizeOf,
+} from "../../api/rules/ip.ts";
+import { protobufForm } from "../../apiserver/stored-form.ts";
+import type { StoredObject } from "./state.ts";
+
+/** From a CIDR to another of the same family. */
+export type Move = readonly [from: string, to: string];
+
+/** Below the store's prefix: what the cluster writes addresses into, and what selects by them. */
+const WITH_ADDRESSES =
+  /^(services\/(specs|endpoints)|endpointslices|ipaddresses|servicecidrs|minions|pods|ingress(es)?|networkpolicies|(crd\.projectcalico\.org|gateway\.networking\.k8s\.io)\/[^/]+)\//;
+/** Calico's allocations are named after their addresses, and describe pods that no longer run. */
+const OBSOLETE = /^crd\.projectcalico\.org\/(ipamblocks|ipamhandles|blockaffinities)\//;
+/** A JSON string that is an address or a CIDR, also within another string. */
+const LITERAL = /(?<=")(\d+\.\d+\.\d+\.\d+|[0-9a-f]*:[0-9a-f:]+)(?:\/(\d+))?(?=\\?")/g;
+
+export class CannotRenumber extends Error {}
+
+/** An address keeps its offset in the network. If the new network is too small for that, it gets a free one. */
+class Mapping {
+  readonly from: Network;
+  readonly to: Network;
+  readonly #taken = new Set<bigint>();
+  readonly #moved = new Map<bigint, bigint>();
+
+  constructor([from, to]: Move) {
+    [this.from, this.to] = [parseNetwork(from), parseNetwork(to)];
+  }
+
+  /** To be called for every address before `map`. */
+  reserve({ value }: Address): void {
+    this.#taken.add(value - this.from.base);
+  }
+
+  map({ family, value }: Address, isNetwork: boolean): Address {
+    const [offset, size] = [value - this.from.base, sizeOf(this.to)];
+    if (offset < size - 1n) return { family, value: this.to.base + offset };
+    if (isNetwork || this.#taken.size > size / 2n)
+      throw new CannotRenumber(`${formatNetwork(this.to)} is too small for the addresses in ${formatNetwork(this.from)}`);
+    if (!this.#moved.has(offset)) {
+      // The lowest addresses are for the API and for DNS.
+      let free = size - 2n;
+      while (this.#taken.has(free)) free--;
+      this.#taken.add(free);
+      this.#moved.set(offset, free);
+    }
+    return { family, value: this.to.base + this.#moved.get(offset)! };
+  }
+}
+
+function jsonOf(name: string, value: Uint8Array): string {
+  const bytes = Buffer.from(value);
+  const start = bytes.toString("latin1", 0, 8);
+  if (start === "k8s:enc:") throw new CannotRenumber(`${name} is encrypted`);
+  // The API server reads JSON whichever form it writes.
+  return start.startsWith("k8s\0") ? JSON.stringify(protobufForm.decode(value)) : bytes.toString();
+}
+
+/**
+ * @param prefix of all keys, with its last slash
+ * @throws CannotRenumber
+ */
+export function renumber(objects: readonly StoredObject[], prefix: string, moves: readonly Move[]): StoredObject[] {
+  const mappings = moves.filter(([from, to]) => from !== to).map((move) => new Mapping(move));
+  if (mappings.length === 0) return [...objects];
+  const nameOf = ({ key }: StoredObject) => Buffer.from(key).toString().slice(prefix.length);
+  const mappingOf = (address: Address | undefined) => address && mappings.find(({ from }) => contains(from, address));
+  const kept = objects.filter((object) => !OBSOLETE.test(nameOf(object)));
+  const texts = new Map(kept.filter((o) => WITH_ADDRESSES.test(nameOf(o))).map((o) => [o, jsonOf(nameOf(o), o.value)]));
+  for (const text of texts.values())
+    for (const [, literal] of text.matchAll(LITERAL)) {
+      const address = parseAddress(literal!);
+      mappingOf(address)?.reserve(address!);
+    }
+  const replace = (whole: string, literal: string, bits?: string): string => {
+    const address = parseAddress(literal);
+    const mapping = mappingOf(address);
+    if (!mapping || Number(bits ?? 128) < mapping.from.prefix) return whole;
+    if (Number(bits) === mapping.from.prefix) return formatNetwork(mapping.to);
+    const isNetwork = bits !== undefined && Number(bits) < (address!.family === "IPv4" ? 32 : 128);
+    return formatAddress(mapping.map(address!, isNetwork)) + (bits === undefined ? "" : `/${bits}`);
+  };
+  return kept.map((object) => {
+    const text = texts.get(object);
+    const changed = text?.replace(LITERAL, replace);
+    if (changed === undefined || changed === text) return object;
+    const [, address] = /^ipaddresses\/(.+)$/.exec(nameOf(object)) ?? [];
+    const key = address ? Buffer.from(`${prefix}ipaddresses/${replace(address, address)}`) : object.key;
+    return { ...object, key, value: Buffer.from(changed) };
+  });
+}

@@ -1,0 +1,99 @@
+// Repairs the store of a stopped cluster, or of a standalone etcd member.
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { empty, keepOriginal, rebuild } from "../../store/repair/rebuild.ts";
+import { describeLosses } from "../../store/repair/report.ts";
+import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
+import { planeDir } from "../control-plane/several.ts";
+import { isGrowing, markGrowing } from "../control-plane/store-growth.ts";
+import { DataDir } from "../model/data-dir.ts";
+import { lockMembers, memberDirs } from "../model/members.ts";
+
+export interface Repaired {
+  keys: number;
+  /** What was lost, a line each. */
+  losses: string[];
+  /** Directories with the files as they were. */
+  copies: string[];
+}
+
+export interface RepairOptions {
+  /** Go on alone with a member of several. */
+  forceNewCluster: boolean;
+  walDir?: string | undefined;
+}
+
+/** The cluster that a directory is, or holds a member of. */
+function clusterAt(path: string): DataDir | undefined {
+  const [, root = path] = /^(.*?)(?:\/control-plane\d+)?\/etcd$/.exec(path) ?? [];
+  return [path, root].map((candidate) => new DataDir(candidate)).find((dir) => existsSync(dir.file("cluster.json")));
+}
+
+/** A member that forgets what it acknowledged or voted for could make the others lose writes. */
+function checkAlone({ state, headLost }: Salvaged, dir: DataDir | undefined, path: string): void {
+  const { size } = state.membership;
+  const mayHavePeers = headLost && (dir === undefined || existsSync(dir.file("membership.json")));
+  if (size <= 1 && !mayHavePeers) return;
+  const replace = dir
+    ? "remove this machine with 'kubun machines remove' on another, and join it again"
+    : "remove this member with 'etcdctl member remove', and add it again with an empty data directory";
+  throw new UsageError(
+    `${path} ${size > 1 ? `belongs to one of ${size} members` : "may belong to one of several members"}, and was not changed. The others have all the data: ${replace}. ` +
+      "If there are no others, or they are lost for good, --force-new-cluster makes this one a cluster of its own",
+  );
+}
+
+async function repairMember(
+  path: string,
+  dir: DataDir | undefined,
+  { forceNewCluster, walDir }: RepairOptions,
+): Promise<Repaired | undefined> {
+  using _lock = lockMembers([path]);
+  const salvaged = await salvage(path, walDir);
+  if (isIntact(salvaged)) return undefined;
+  if (salvaged.state.index === 0) throw new Error(`${path} has no readable etcd data, and was not changed: restore a backup`);
+  if (!forceNewCluster) checkAlone(salvaged, dir, path);
+  const [losses, copy] = [describeLosses(salvaged), keepOriginal(path, walDir)];
+  return { ...(await rebuild(path, salvaged, walDir)), losses, copies: [copy] };
+}
+
+/** All members are on this machine: the first gets the best data there is, and the others join it again at the next start. */
+async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<Repaired | undefined> {
+  using _locks = lockMembers(paths);
+  const members: Salvaged[] = [];
+  for (const path of paths) members.push(await salvage(path));
+  const intact = members.filter(isIntact);
+  // They differ after a repair that was interrupted.
+  const clusterIds = new Set(intact.map(({ identity }) => identity!.clusterId));
+  const toJoin = isGrowing(dir) ? members.filter(({ state, damage }) => state.index === 0 && damage.length === 0) : [];
+  if (intact.length + toJoin.length === members.length && clusterIds.size === 1) return undefined;
+  const hasMajority = intact.length > members.length / 2;
+  const best = mostRecent(hasMajority ? intact : members)!;
+  if (best.state.index === 0) throw new Error(`${dir.path} has no readable etcd data, and was not changed: restore a backup`);
+  const losses = hasMajority ? [] : ["most members are damaged, so the latest writes may be lost", ...describeLosses(best)];
+  const copies = paths.map((path) => keepOriginal(path));
+  const { keys } = await rebuild(paths[0]!, best);
+  markGrowing(dir, planeDir(0));
+  for (const path of paths.slice(1)) empty(path);
+  return { keys, losses, copies };
+}
+
+/**
+ * Undefined if nothing is damaged.
+ *
+ * @param path a cluster's data directory, or an etcd member's
+ * @throws DirectoryLocked while a member runs
+ */
+export async function repairStore(path: string, options: RepairOptions): Promise<Repaired | undefined> {
+  const dir = clusterAt(path);
+  const etcd = dir?.read()?.etcd;
+  if (etcd) throw new UsageError(`the cluster in ${dir.path} keeps its objects in the etcd at ${etcd.servers.join(",")}: repair that one`);
+  const paths = dir ? memberDirs(dir) : [path].filter(() => ["wal", "snap"].some((name) => existsSync(join(path, name))));
+  if (paths.length === 0) throw new UsageError(`${path} has no etcd data of kubun's: restore a backup`);
+  // A cluster that was restored or is about to grow still has one store.
+  if (!dir || paths[0] === dir.file("etcd")) return repairMember(paths[0]!, dir, options);
+  const replicas = Array.from({ length: dir.read()?.controlPlanes ?? 1 }, (_, i) => dir.file(planeDir(i), "etcd"));
+  for (const replica of replicas) mkdirSync(replica, { recursive: true, mode: 0o700 });
+  return repairReplicas(dir, replicas);
+}

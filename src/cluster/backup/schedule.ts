@@ -1,0 +1,131 @@
+// Takes backups on a schedule. Each is a `kubun backup` process, so that it costs the cluster's own no memory.
+import { execFile } from "node:child_process";
+import { join } from "node:path";
+import { withDefaults } from "../../api/options/settings.ts";
+import { parseSchedule, type Schedule } from "../../api/validation/cron.ts";
+import { type Clock, realClock, type Timer } from "../../client/clock.ts";
+import type { Component, ComponentStatus } from "../../platform/component.ts";
+import { writeAtomic } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import { selfCommand } from "../../platform/program.ts";
+import { BACKUP_RECORD, type BackupRecord, readBackupRecord } from "../health/backups.ts";
+import { backupSettings } from "../model/backup-settings.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { StateSubdir, stateDir } from "../model/state-dir.ts";
+
+const log = logger("kubun");
+const MINUTE = 60_000;
+/** Milliseconds after which a failed backup is tried again, and that one may take. */
+const RETRY = 5 * MINUTE;
+const TIMEOUT = 360 * MINUTE;
+
+export interface BackupPlan {
+  schedule: Schedule;
+  /** Where it stands; `since` 0 asks for a backup at once. */
+  record: BackupRecord;
+  take(signal: AbortSignal): Promise<void>;
+  save(record: BackupRecord): void;
+}
+
+export class BackupSchedule implements Component {
+  readonly name = "backups";
+  readonly #plan: BackupPlan;
+  readonly #clock: Clock;
+  readonly #stopped = new AbortController();
+  #record: BackupRecord;
+  #timer: Timer | undefined;
+  #taking: Promise<void> | undefined;
+
+  constructor(plan: BackupPlan, clock: Clock = realClock) {
+    this.#plan = plan;
+    this.#clock = clock;
+    this.#record = plan.record;
+  }
+
+  /** A backup that fell due while the cluster was stopped is taken now. */
+  async start(): Promise<void> {
+    this.#save(this.#record);
+    this.#tick();
+  }
+
+  /** A failure is a warning in `status`: the cluster itself works. */
+  notReady(): undefined {}
+
+  async rows(): Promise<ComponentStatus[]> {
+    return [];
+  }
+
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    this.#timer?.cancel();
+    await this.#taking;
+  }
+
+  /** Looks at the wall clock every minute, since timers stand still while the machine sleeps. */
+  #tick(): void {
+    if (this.#stopped.signal.aborted) return;
+    const now = this.#clock.now();
+    // The clock was set back.
+    if (this.#record.since > now) this.#save({ ...this.#record, since: now });
+    const { since, error } = this.#record;
+    const due = Math.min(this.#plan.schedule.next(since) ?? Number.POSITIVE_INFINITY, error ? since + RETRY : Number.POSITIVE_INFINITY);
+    if (due > now) this.#timer = this.#clock.after(Math.min(due - now, MINUTE), () => this.#tick());
+    else this.#taking = this.#take().then(() => this.#tick());
+  }
+
+  async #take(): Promise<void> {
+    const { to, lastSuccess } = this.#record;
+    try {
+      await this.#plan.take(this.#stopped.signal);
+      this.#save({ to, since: this.#clock.now(), lastSuccess: this.#clock.now() });
+    } catch (error) {
+      if (this.#stopped.signal.aborted) return;
+      log.error("Failed to take a scheduled backup", error, { to });
+      this.#save({ to, since: this.#clock.now(), lastSuccess, error: (error as Error).message });
+    }
+  }
+
+  #save(record: BackupRecord): void {
+    this.#record = record;
+    try {
+      this.#plan.save(record);
+    } catch (error) {
+      log.error("Failed to record the state of scheduled backups", error);
+    }
+  }
+}
+
+function runBackup(args: readonly string[], signal: AbortSignal): Promise<void> {
+  const [program, ...rest] = selfCommand("backup", ...args);
+  return new Promise((resolve, reject) => {
+    execFile(program!, rest, { signal, timeout: TIMEOUT, killSignal: "SIGKILL", cwd: "/" }, (error, stdout, stderr) => {
+      if (!error) return resolve(log.info("Took a scheduled backup", { result: stdout.trim() }));
+      reject(new Error(/^kubun: (.*)/m.exec(stderr)?.[1] ?? (error.signal ? `the process was ended by ${error.signal}` : error.message)));
+    });
+  });
+}
+
+/** Outside the data directory, so that backups outlive `down --purge`. */
+export const defaultBackupDir = (): string => join(stateDir(), StateSubdir.backups);
+
+export function backupScheduleOf(dir: DataDir, cluster: ClusterFile): BackupSchedule {
+  const { backupSchedule, backupTo, backupKeep, backupVolumes, backupS3Config } = withDefaults(backupSettings, cluster);
+  const to = (backupTo ?? defaultBackupDir()).replace(/\/*$/, "/");
+  const args = [
+    `--data-dir=${dir.path}`,
+    `--keep=${backupKeep}`,
+    `--volumes=${backupVolumes}`,
+    ...(backupS3Config ? [`--s3-config=${backupS3Config}`] : []),
+    to,
+  ];
+  const before = readBackupRecord(dir);
+  // A place that the user chose is tried at once, so that a mistake shows now and not in some hours.
+  const fresh = { to, since: backupTo ? 0 : Date.now() };
+  return new BackupSchedule({
+    schedule: parseSchedule(backupSchedule),
+    record: before?.to !== to ? fresh : before.error ? { ...before, since: 0 } : before,
+    take: (signal) => runBackup(args, signal),
+    save: (record) => writeAtomic(dir.file(BACKUP_RECORD), JSON.stringify(record)),
+  });
+}

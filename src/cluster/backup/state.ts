@@ -1,0 +1,75 @@
+// A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of it,
+// and archive.ts turns it into a file and back.
+import type { ClusterFile } from "../model/cluster-file.ts";
+
+/** The first part. */
+export interface Header {
+  type: "header";
+  /** The version of kubun that read the state. */
+  version: string;
+  /** RFC 3339. */
+  takenAt: string;
+  cluster: ClusterFile;
+  /** Whether the contents of volumes follow. Their top directories always do. */
+  hasVolumes: boolean;
+}
+
+/** A key of the store with its value as stored, which may be encrypted. */
+export interface StoredObject {
+  key: Uint8Array;
+  value: Uint8Array;
+  createRevision: number;
+  modRevision: number;
+  version: number;
+  /** Whether it expires, as Events do. */
+  isLeased: boolean;
+}
+
+/** Some of the objects. All such parts are of one revision. */
+export interface Objects {
+  type: "objects";
+  revision: number;
+  objects: StoredObject[];
+}
+
+export type EntryContent =
+  | { kind: "directory" | "fifo" }
+  | { kind: "file"; size: number }
+  /** A hard link's target is the path of an earlier entry. */
+  | { kind: "symlink" | "hardlink"; target: Uint8Array }
+  | { kind: "char" | "block"; major: number; minor: number };
+
+/** Something in the data directory. A directory comes before what is in it. */
+export type Entry = EntryContent & {
+  type: "entry";
+  /** Relative to the data directory. Bytes, because a name need not be UTF-8. */
+  path: Uint8Array;
+  mode: number;
+  uid: number;
+  gid: number;
+  /** Nanoseconds since the epoch. */
+  modified: bigint;
+  xattrs: [name: string, value: Uint8Array][];
+};
+
+/** Of the file that came last. What no such part covers is a hole. */
+export interface Data {
+  type: "data";
+  offset: number;
+  bytes: Uint8Array;
+}
+
+export type Part = Header | Objects | Entry | Data;
+
+/** Directories of a data directory that are copied whole. etcd's own CA is left out, since a restored store has other members. */
+export const settingsDirs = ["pki", "spec-files"] as const;
+
+/** What entries may be: those directories, and each node's volumes. */
+export const isCopied = (path: string): boolean =>
+  /^((pki|spec-files|node\d*\/volumes)(\/|$)|node\d*$)/.test(path) && !/^pki\/etcd(\/|$)/.test(path);
+
+/** Whether it is something that a pod may have written. */
+export const isInVolume = (path: string): boolean => /^node\d*\/volumes\/[^/]+\//.test(path);
+
+export const prefixOf = ({ etcd, storePrefix = "/registry" }: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
+  `${(etcd?.prefix ?? storePrefix).replace(/\/$/, "")}/`;

@@ -1,0 +1,55 @@
+// What a state holds and what it leaves out, for people.
+import { type Part, prefixOf } from "./state.ts";
+
+const plural = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? "" : "s"}`;
+
+const some = (names: readonly string[]): string => `${names.slice(0, 3).join(", ")}${names.length > 3 ? ", …" : ""}`;
+
+export class Summary {
+  #objects = 0;
+  #hasVolumes = false;
+  /** Names of all PersistentVolumes, and of those with a directory in the data directory. */
+  readonly #volumes: string[] = [];
+  readonly #local = new Set<string>();
+
+  /** Passes the parts on. */
+  async *count(parts: AsyncIterable<Part>): AsyncGenerator<Part> {
+    let volumePrefix = "";
+    for await (const part of parts) {
+      if (part.type === "header") [this.#hasVolumes, volumePrefix] = [part.hasVolumes, `${prefixOf(part.cluster)}persistentvolumes/`];
+      if (part.type === "entry" && part.kind === "directory") {
+        const [, name] = /^node\d*\/volumes\/([^/]+)$/.exec(Buffer.from(part.path).toString()) ?? [];
+        if (name) this.#local.add(name);
+      }
+      if (part.type === "objects") {
+        this.#objects += part.objects.length;
+        for (const key of part.objects.map(({ key }) => Buffer.from(key).toString()))
+          if (key.startsWith(volumePrefix)) this.#volumes.push(key.slice(volumePrefix.length));
+      }
+      yield part;
+    }
+  }
+
+  describe(): string {
+    return `${plural(this.#objects, "object")}${this.#hasVolumes ? ` and ${plural(this.#local.size, "volume")}` : ""}`;
+  }
+
+  #elsewhere(): string[] {
+    const names = this.#volumes.filter((name) => !this.#local.has(name));
+    const where = "it is outside this data directory, such as on a joined machine or with a CSI driver";
+    return names.length > 0
+      ? [`The data of ${plural(names.length, "volume")} is not in the backup, because ${where}: ${some(names)}.`]
+      : [];
+  }
+
+  backupNotes(isRunning: boolean): string[] {
+    const left = `The data of ${plural(this.#local.size, "volume")} is not in the backup; --volumes includes it.`;
+    const live = "Volumes were copied file by file while pods ran; for a consistent copy of a database, stop its pods first.";
+    return [...(this.#local.size === 0 ? [] : !this.#hasVolumes ? [left] : isRunning ? [live] : []), ...this.#elsewhere()];
+  }
+
+  restoreNotes(): string[] {
+    const empty = `The backup was taken without --volumes, so these volumes are empty: ${some([...this.#local])}.`;
+    return [...(this.#local.size > 0 && !this.#hasVolumes ? [empty] : []), ...this.#elsewhere()];
+  }
+}

@@ -1,0 +1,98 @@
+// Creates the files that entries describe, and nothing outside the directory that it is given.
+import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
+import { mkfifo, mknod, setTime, setXattr } from "../../platform/ffi.ts";
+import { type Data, type Entry, isCopied, isInVolume } from "./state.ts";
+
+const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
+
+export class TreeWriter implements Disposable {
+  /** Names of extended attributes that this file system or user could not set. */
+  readonly lostXattrs = new Set<string>();
+  readonly #root: Buffer;
+  /** The directories from the root to the last entry. Each gets its mode and time once all in it is written. */
+  readonly #directories: Entry[] = [];
+  /** Paths that a hard link may have as its target. */
+  readonly #files = new Set<string>();
+  #file: { entry: Entry; fd: number } | undefined;
+
+  constructor(root: string) {
+    this.#root = Buffer.from(`${root}/`);
+  }
+
+  add(entry: Entry): void {
+    const path = latin1(entry.path);
+    const slash = path.lastIndexOf("/");
+    this.#closeUntil(path.slice(0, Math.max(0, slash)));
+    // Its parent is a directory that was created here, and so no link.
+    const hasParent = slash < 0 || this.#directories.length > 0;
+    if (!hasParent || !isCopied(path) || /^\.{0,2}$/.test(path.slice(slash + 1)))
+      throw new Error(`the backup has an unexpected path: ${JSON.stringify(path)}`);
+    const place = this.#placeOf(entry.path);
+    switch (entry.kind) {
+      case "directory":
+        mkdirSync(place, 0o700);
+        return void this.#directories.push(entry);
+      case "file":
+        this.#file = { entry, fd: openSync(place, "wx", 0o600) };
+        this.#files.add(path);
+        return ftruncateSync(this.#file.fd, entry.size);
+      case "hardlink":
+        if (!this.#files.has(latin1(entry.target))) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
+        return linkSync(this.#placeOf(entry.target), place);
+      case "symlink":
+        // Keys and settings are read by root, and later written.
+        if (!isInVolume(path)) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
+        symlinkSync(Buffer.from(entry.target), place);
+        break;
+      case "fifo":
+        mkfifo(place, 0o600);
+        break;
+      default:
+        mknod(place, entry.kind, 0o600, entry.major, entry.minor);
+    }
+    this.#setMetadata(entry);
+  }
+
+  write({ offset, bytes }: Data): void {
+    if (!this.#file) throw new Error("the backup has data outside a file");
+    for (let at = 0; at < bytes.length; ) at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
+  }
+
+  /** After the last part. */
+  finish(): void {
+    this.#closeUntil("");
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#file) closeSync(this.#file.fd);
+    this.#file = undefined;
+  }
+
+  #placeOf(path: Uint8Array): Buffer {
+    return Buffer.concat([this.#root, path]);
+  }
+
+  #closeUntil(parent: string): void {
+    const file = this.#file?.entry;
+    this[Symbol.dispose]();
+    if (file) this.#setMetadata(file);
+    while (this.#directories.length > 0 && latin1(this.#directories.at(-1)!.path) !== parent) this.#setMetadata(this.#directories.pop()!);
+  }
+
+  /** In this order, because a change of owner clears setuid bits and file capabilities. */
+  #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: Entry): void {
+    const place = this.#placeOf(path);
+    // Keys and settings belong to whoever restores them.
+    if (latin1(path).includes("/volumes/")) lchownSync(place, uid, gid);
+    if (kind !== "symlink") chmodSync(place, mode);
+    for (const [name, value] of xattrs) {
+      try {
+        setXattr(place, name, value);
+      } catch (error) {
+        if (!["ENOTSUP", "EPERM"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+        this.lostXattrs.add(name);
+      }
+    }
+    setTime(place, BigInt(modified));
+  }
+}

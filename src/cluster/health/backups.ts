@@ -1,0 +1,28 @@
+// How scheduled backups have gone, as recorded in the data directory.
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { type Problem, problem } from "../model/problems.ts";
+import { readableJson } from "../model/state-dir.ts";
+
+export const BACKUP_RECORD = "backup-status.json";
+
+/** Times are milliseconds since the epoch. */
+export interface BackupRecord {
+  /** Where the backups go. The rest is about that place alone. */
+  to: string;
+  /** From when the schedule counts: the last attempt, or else when it was set. */
+  since: number;
+  lastSuccess?: number | undefined;
+  /** Why the last attempt failed. */
+  error?: string | undefined;
+}
+
+export const readBackupRecord = (dir: DataDir): BackupRecord | undefined => readableJson(dir.file(BACKUP_RECORD));
+
+export function backupProblems({ backupSchedule }: ClusterFile, record: BackupRecord | undefined): Problem[] {
+  if (!backupSchedule || !record?.error) return [];
+  const last = record.lastSuccess
+    ? `the last that succeeded is from ${new Date(record.lastSuccess).toISOString()}`
+    : "none has succeeded yet";
+  return [problem("BackupFailing", record.to, `${record.error}; ${last}`)];
+}

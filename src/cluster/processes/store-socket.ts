@@ -1,0 +1,81 @@
+// Lets `kubun backup` read the store of a running control plane, which may have no address of its own.
+import { chmodSync, existsSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { type RangeResult, type StoreClient, StoreError } from "../../client/etcd.ts";
+import type { Component } from "../../platform/component.ts";
+import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import { serveHttp } from "../../platform/runtime/serve-http.ts";
+import { readableNames } from "../model/state-dir.ts";
+
+export type StoreReader = Pick<StoreClient, "range">;
+
+/** Milliseconds for one page. */
+const TIMEOUT = 60_000;
+
+const socketIn = (runDir: string): string => join(runDir, "store.sock");
+
+async function codec(): Promise<{ encode(value: unknown): Uint8Array; decode(bytes: Uint8Array): unknown }> {
+  return new (await import("../../platform/cbor.ts")).Encoder({ useRecords: false, tagUint8Array: false });
+}
+
+async function answer(store: StoreReader, request: Request): Promise<Response> {
+  const cbor = await codec();
+  try {
+    const [key, options] = cbor.decode(await request.bytes()) as Parameters<StoreReader["range"]>;
+    const { kvs, ...page } = await store.range(key, options);
+    const plain = kvs.map(({ key, value, createRevision, modRevision, version, lease }) => ({
+      key,
+      value,
+      createRevision,
+      modRevision,
+      version,
+      lease,
+    }));
+    return new Response(cbor.encode({ ...page, kvs: plain }) as Uint8Array<ArrayBuffer>);
+  } catch (error) {
+    return Response.json(
+      { reason: error instanceof StoreError ? error.reason : "invalid", message: (error as Error).message },
+      { status: 500 },
+    );
+  }
+}
+
+/** Serves reads to the user of this process at once. It has no row in `status`. */
+export function serveStore(runDir: string, store: StoreReader): Component {
+  const unix = socketIn(runDir);
+  rmSync(unix, { force: true });
+  const server = serveHttp({ unix }, (request) => answer(store, request));
+  chmodSync(unix, 0o600);
+  return {
+    name: "store socket",
+    start: async () => {},
+    notReady: () => undefined,
+    rows: async () => [],
+    async stop() {
+      void server.stop();
+      rmSync(unix, { force: true });
+    },
+  };
+}
+
+function readerAt(unix: string): StoreReader {
+  return {
+    async range(key, options) {
+      const cbor = await codec();
+      const body = cbor.encode([key, options]) as Uint8Array<ArrayBuffer>;
+      const response = await directFetch("http://kubun/range", { unix, method: "POST", body, signal: AbortSignal.timeout(TIMEOUT) });
+      if (response.ok) return cbor.decode(await response.bytes()) as RangeResult;
+      const { reason, message } = (await response.json()) as StoreError;
+      throw new StoreError(reason, message);
+    },
+  };
+}
+
+/** One for each control plane of a cluster on this machine that runs, or was killed. */
+export function storeReaders(runDir: string): StoreReader[] {
+  const dirs = [runDir, ...readableNames(runDir).flatMap((name) => (/^c\d+$/.test(name) ? join(runDir, name) : []))];
+  return dirs
+    .map(socketIn)
+    .filter((socket) => existsSync(socket))
+    .map(readerAt);
+}

@@ -1,0 +1,39 @@
+// `kubun store repair`: keeps what is readable of a damaged store.
+import { repairStore } from "../../cluster/backup/repair.ts";
+import { DirectoryLocked } from "../../store/wal/lock.ts";
+import { chosenCluster, clusterName, whyMissing } from "../model/find-cluster.ts";
+import { bool, command, optionalText, UsageError } from "../model/flags.ts";
+import { checkMayChange } from "../model/sudo.ts";
+
+export default command({
+  name: "store repair",
+  working: "reading the store",
+  summary: "Keeps what is readable of a damaged etcd log or snapshot, beside a copy of the original",
+  examples: [
+    ["kubun etcd repair --name dev", "Repair the store of the stopped cluster dev"],
+    ["kubun etcd repair --data-dir /var/lib/etcd", "Repair a standalone member"],
+  ],
+  flags: {
+    name: clusterName("name of the cluster"),
+    "data-dir": optionalText("DIR", "data directory of a cluster, or of an etcd member (default: .kubun)"),
+    "wal-dir": optionalText("DIR", "directory of a standalone member's log, if it was started with --wal-dir"),
+    "force-new-cluster": bool(false, "repair a member of several, and make it a cluster of its own; only if the others are lost for good"),
+  },
+  async run(values) {
+    const located = chosenCluster(values);
+    const cluster = located.dir.read();
+    if (!cluster && values["data-dir"] === undefined) throw new UsageError(whyMissing(located));
+    checkMayChange(cluster);
+    const options = { forceNewCluster: values["force-new-cluster"], walDir: values["wal-dir"] };
+    const repaired = await repairStore(located.dir.path, options).catch((error: unknown) => {
+      throw error instanceof DirectoryLocked ? new UsageError(`${error.message}: stop it first, a cluster with 'kubun down'`) : error;
+    });
+    if (!repaired) return void process.stdout.write(`No damage found in ${located.dir.path}; nothing was changed.\n`);
+    const { keys, losses, copies } = repaired;
+    const lost =
+      losses.length > 0 ? ["Damaged or lost:", ...losses.map((line) => `  ${line}`)] : ["No write was lost: most members were intact."];
+    process.stdout.write(
+      `${[`Repaired: ${keys} keys were kept.`, ...lost, `The original files are in ${copies.join(", ")}`].join("\n")}\n`,
+    );
+  },
+});
