@@ -48,7 +48,9 @@ async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachin
   const begin = [
     "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT",
     `PATH=$PATH:"$PWD/bin":${dirname(helm())}`,
-    "export KUBECONFIG=$PWD/.kubun/admin.kubeconfig HOME=$PWD/home",
+    "export HOME=$PWD/home; unset KUBUN_HOME KUBECONFIG",
+    // Pages that start a cluster without a name assume the line that `up` prints.
+    wanted.some(({ text, first }) => /up --name/.test(`${text} ${first}`)) ? "" : "export KUBECONFIG=$PWD/.kubun/admin.kubeconfig",
     // A store that was started in the line before may not be there yet.
     `etcdctl() { for attempt in $(seq 20); do command etcdctl "$@" && return; sleep 0.2; done; return 1; }`,
     // The test is root already, and the real sudo would reset PATH and HOME.
@@ -61,6 +63,8 @@ async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachin
   // The checkout may lie below /tmp itself.
   const ownTmp = 'cd "$1" && mount -t tmpfs tmpfs /tmp && { [ -d "$1" ] || { mkdir -p "$1" && mount --no-canonicalize --rbind . "$1"; }; }';
   await machine.ok(["sh", "-c", ownTmp, "sh", root]);
+  // Named clusters are in /var/lib/kubun, which has to be this machine's own, and on a disk.
+  await machine.ok(["sh", "-c", 'mkdir -p "$1" /var/lib/kubun && mount --bind "$1" /var/lib/kubun', "sh", join(clone.dir, "state")]);
   const { code } = await run(shell, { machine, timeout: 840_000 });
   const stdout = readFileSync(said, "utf8");
   if (code !== 0) throw new Error(`exit code ${code} in ${stdout.slice(stdout.lastIndexOf("\n== ") + 1)}`);
@@ -78,7 +82,9 @@ test("who follows the README and the pages has a cluster that does what they say
     expect(said).toContain("Hello from hello-");
     expect(said).toContain("stopped; the data stays in");
   } finally {
-    await run(["env", "-C", clone.dir, "bin/kubun", "down", "--purge"], { machine });
+    await run(["env", "-C", clone.dir, "-u", "KUBUN_HOME", `HOME=${clone.dir}/home`, "bin/kubun", "down", "--name=dev", "--purge"], {
+      machine,
+    });
   }
 }, 900_000);
 
