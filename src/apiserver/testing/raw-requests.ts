@@ -30,7 +30,7 @@ export interface RawResponse {
 }
 
 export async function send(
-  s: TestApiServer,
+  s: Pick<TestApiServer, "server" | "ca" | "admin">,
   { method, path, body, type = types.json, headers, anonymous }: RawRequest,
 ): Promise<RawResponse> {
   const response = await fetch(s.server + path, {
@@ -51,7 +51,7 @@ const listOf = (items: object, more?: object) => ({ type: "array", items, ...mor
 const named = { type: "object", required: ["name"], properties: { name: string, value: string } };
 
 /** Defines widgets, whose spec has a field of each sort that a schema can describe. */
-export async function defineWidgets(s: TestApiServer): Promise<void> {
+export async function defineWidgets(s: Pick<TestApiServer, "call">): Promise<void> {
   const properties = {
     any: { "x-kubernetes-preserve-unknown-fields": true },
     numbers: listOf({ type: "integer" }),
