@@ -1,5 +1,6 @@
 // Texts in an expression that the function they are given to can never read.
 import type { Expr, Issue } from "./ast.ts";
+import { tokenize } from "./lexer.ts";
 import { regex } from "./library/regex.ts";
 import { parseDuration, parseTimestamp } from "./library/time.ts";
 import { CelError } from "./model/values.ts";
@@ -22,3 +23,7 @@ export function unreadable(e: Expr): Issue | undefined {
     throw error;
   }
 }
+
+/** Field names in backticks are part of CEL, but Kubernetes does not turn them on. */
+export const quotedNames = (source: string): Issue[] =>
+  tokenize(source).flatMap(({ kind, at }) => (kind === "quoted" ? [{ at, message: "unsupported syntax: '`'" }] : []));

@@ -13,7 +13,7 @@ import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
 import { strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
-import { unreadable } from "./literals.ts";
+import { quotedNames, unreadable } from "./literals.ts";
 import { type Functions, merge } from "./model/functions.ts";
 import {
   boolType,
@@ -25,6 +25,7 @@ import {
   list,
   map,
   nullType,
+  optional,
   stringType,
   type Type,
   timestampType,
@@ -83,6 +84,7 @@ const names: Readonly<Record<string, Type>> = Object.fromEntries(
     typeType,
     list(dynType),
     map(dynType, dynType),
+    optional(dynType),
   ].map((t) => [t.name, t]),
 );
 
@@ -97,7 +99,7 @@ export function compileExpression(source: string, environment: Environment): Com
   };
   const result = check(parsed.expr, declarations);
   if ("issues" in result) return { error: formatIssues(source, result.issues) };
-  const misspelt = environment.isNew ? within(parsed.expr).flatMap((e) => unreadable(e) ?? []) : [];
+  const misspelt = environment.isNew ? [...quotedNames(source), ...within(parsed.expr).flatMap((e) => unreadable(e) ?? [])] : [];
   if (misspelt.length > 0) return { error: formatIssues(source, misspelt) };
   const { checked } = result;
   const uses = new Set<string>();

@@ -15,7 +15,6 @@ import {
   noSuchOverload,
   Optional,
   runtimeType,
-  show,
   TypeValue,
   type Value,
 } from "./model/values.ts";
@@ -151,12 +150,12 @@ class Compiler {
         run: (frame) => {
           const target = operand.run(frame);
           const inner = target instanceof Optional ? target.value : target;
-          return inner !== undefined && mapOf(inner, field).get(field) !== undefined;
+          return inner !== undefined && fieldOf(inner, field) !== undefined;
         },
       };
     return this.#step(operand, (target) => {
-      if (target instanceof Optional) return target.value === undefined ? target : new Optional(mapOf(target.value, field).get(field));
-      const found = mapOf(target, field).get(field);
+      if (target instanceof Optional) return target.value === undefined ? target : new Optional(fieldOf(target.value, field));
+      const found = fieldOf(target, field);
       if (found === undefined) throw new CelError(`no such key: ${field}`);
       return found;
     });
@@ -326,7 +325,7 @@ function entries(parts: readonly (Part & { readonly key: Node })[], cost: number
       const at = key.run(frame);
       const found = value.run(frame);
       const kept = optional ? optionalOf(found).value : found;
-      if (kept !== undefined) made.add(at, kept);
+      if (kept !== undefined) made.set(at, kept);
     }
     frame.meter.charge(cost);
     return made;
@@ -370,9 +369,10 @@ function optionalOf(v: Value): Optional {
   throw noSuchOverload();
 }
 
-function mapOf(v: Value, field: string): MapValue {
-  if (typeof v === "object" && v !== null && isMap(v)) return v;
-  throw new CelError(v === null ? `no such key: ${field}` : `unsupported field selection: ${field} of ${show(v)}`);
+/** Null and other scalars have no fields: has() is false for them, not an error. */
+function fieldOf(v: Value, field: string): Value | undefined {
+  if (v instanceof List) throw new CelError("unsupported index type 'string' in list");
+  return isMap(v) ? v.get(field) : undefined;
 }
 
 /** Whether a function that wants this type takes the value. */

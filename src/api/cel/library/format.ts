@@ -123,7 +123,7 @@ function clause(verb: string, precision: number | undefined, v: Value): string {
     }
     case "e": {
       const value = doubleOf(v, "scientific");
-      return unbounded(value) ?? scientific(value, precision ?? FIXED_DIGITS);
+      return unbounded(value)?.padStart(precision ?? FIXED_DIGITS) ?? scientific(value, precision ?? FIXED_DIGITS);
     }
     case "b":
       if (typeof v === "boolean") return v ? "1" : "0";

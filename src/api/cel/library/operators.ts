@@ -38,12 +38,11 @@ import {
   isMap,
   List,
   type MapValue,
-  noSuchOverload,
   Optional,
   show,
   sizeOf,
   type Timestamp,
-  type Uint,
+  Uint,
   uint,
   type Value,
 } from "../model/values.ts";
@@ -97,12 +96,12 @@ const nonZero = (what: string, f: (a: bigint, b: bigint) => bigint) => (a: bigin
 /** The element, or undefined where there is none. */
 export function elementOf(container: Value, index: Value): Value | undefined {
   if (container instanceof List) {
-    const at = typeof index === "bigint" || typeof index === "number" ? Number(index) : undefined;
+    const at =
+      index instanceof Uint ? Number(index.value) : typeof index === "bigint" || typeof index === "number" ? Number(index) : undefined;
     if (at === undefined || !Number.isInteger(at)) throw new CelError(`unsupported index value ${show(index)} in list`);
     return container.items[at];
   }
-  if (isMap(container)) return container.get(index);
-  throw noSuchOverload();
+  return isMap(container) ? container.get(index) : undefined;
 }
 
 export function index(container: Value, at: Value): Value {

@@ -81,7 +81,8 @@ function parseBool(text: string): boolean {
 }
 
 function truncated(value: number, limit: typeof int | typeof uint): Value {
-  if (!Number.isFinite(value)) throw new CelError(limit === int ? "integer overflow" : "unsigned integer overflow");
+  const isTooSmall = limit === int ? value <= -(2 ** 63) : value < 0;
+  if (isTooSmall || !Number.isFinite(value)) throw new CelError(limit === int ? "integer overflow" : "unsigned integer overflow");
   return limit(BigInt(Math.trunc(value)));
 }
 

@@ -162,9 +162,11 @@ export class Entries implements MapValue {
   }
   /** Throws on a key that is there. */
   add(key: Value, value: Value): this {
-    const id = mapKey(key);
-    if (this.#entries.has(id)) throw new CelError(`insert failed: key ${show(key)} already exists`);
-    this.#entries.set(id, [key, value]);
+    if (this.has(key)) throw new CelError(`insert failed: key ${show(key)} already exists`);
+    return this.set(key, value);
+  }
+  set(key: Value, value: Value): this {
+    this.#entries.set(mapKey(key), [key, value]);
     return this;
   }
 }
@@ -217,11 +219,17 @@ export function runeCount(text: string): number {
 const numeric = (v: Value): bigint | number | undefined =>
   typeof v === "bigint" || typeof v === "number" ? v : v instanceof Uint ? v.value : undefined;
 
+/** Beside a double, an integer is rounded to one, as in cel-go. */
+function compareNumbers(a: bigint | number, b: bigint | number): number | undefined {
+  const [x, y] = typeof a === typeof b ? [a, b] : [Number(a), Number(b)];
+  return x < y ? -1 : x > y ? 1 : x <= y ? 0 : undefined;
+}
+
 export function equal(a: Value, b: Value): boolean {
   if (a === b) return true;
   const [x, y] = [numeric(a), numeric(b)];
   // Numbers of different types are equal when their values are: 1 == 1.0.
-  if (x !== undefined && y !== undefined) return x <= y && x >= y;
+  if (x !== undefined && y !== undefined) return compareNumbers(x, y) === 0;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (a instanceof List) return b instanceof List && equalLists(a, b);
   if (a instanceof Uint8Array) return b instanceof Uint8Array && Buffer.compare(a, b) === 0;
@@ -261,7 +269,7 @@ export function concat(a: List, b: List): List {
 /** Negative, 0 or positive; undefined where one of them is no number (NaN). */
 export function compare(a: Value, b: Value): number | undefined {
   const [x, y] = [numeric(a), numeric(b)];
-  if (x !== undefined && y !== undefined) return x < y ? -1 : x > y ? 1 : x <= y ? 0 : undefined;
+  if (x !== undefined && y !== undefined) return compareNumbers(x, y);
   if (typeof a === "string" && typeof b === "string") return Buffer.compare(Buffer.from(a), Buffer.from(b));
   if (typeof a === "boolean" && typeof b === "boolean") return Number(a) - Number(b);
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b);
