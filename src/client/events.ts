@@ -108,8 +108,9 @@ abstract class Writer {
           // What the server refuses it refuses again; only a server that is away is worth another try.
           if (error instanceof StatusError || attempt >= MAX_TRIES || this.#end.signal.aborted) {
             const err = error instanceof Error ? error.message : String(error);
-            // Events of a namespace on its way out have nowhere to go.
-            if (error instanceof StatusError && error.code === 403) this.#log.info("Server rejected event (will not retry!)", { err }, 4);
+            // Events of a namespace that is being deleted, or is gone, have nowhere to go.
+            if (isNotFound(error) || (error instanceof StatusError && error.code === 403))
+              this.#log.info("Server rejected event (will not retry!)", { err }, 4);
             else this.#log.warn("Unable to write event", { err });
             break;
           }

@@ -172,6 +172,9 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         }
         const { onForbidden } = this.#options;
         if (onForbidden && isForbidden(error)) onForbidden(error as StatusError);
+        // Its CRD was deleted.
+        else if (this.#hasSynced && isNotFound(error))
+          this.#log.info("Resource is no longer served; will retry", { resource: this.#target.resource }, 2);
         else this.#log.warn(`Failed ${what}; will retry`, { err: message, in: `${Math.round(delay)}ms` });
         await waitToRetry(this.#clock, delay, signal);
       }

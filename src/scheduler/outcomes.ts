@@ -1,6 +1,6 @@
 // Carries out what was decided of a pod: takes it to its node, or says why it has none, and
 // sees to it that it gets another try.
-import { isConflict, isNotFound } from "../api/status.ts";
+import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
 import type { Clock } from "../client/clock.ts";
 import { type EventSink, referenceTo } from "../client/events.ts";
 import type { Logger } from "../platform/log.ts";
@@ -146,7 +146,7 @@ export class Outcomes {
     } catch (error) {
       this.#takeBack(info, node, attempt);
       // Deleted, or bound by another: the informer says so, if it has not yet.
-      if (isNotFound(error) || isConflict(error)) {
+      if (isNotFound(error) || isConflict(error) || isNamespaceTerminating(error)) {
         this.#parts.metrics.attempt(info.profile.schedulerName, "error", performance.now() - began);
         this.#parts.log.info("Did not bind pod: it was deleted or is already bound", { pod: info.key, err: (error as Error).message }, 2);
         this.#parts.queue.fail(info.key, this.#parts.clock.elapsed());

@@ -1,7 +1,7 @@
 // The volumes of one pod: all set up before its first container, and those
 // that show API objects brought up to date when these change.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { AttachLimitError } from "../volumes/plugin.ts";
+import { AttachLimitError, MissingSourceError } from "../volumes/plugin.ts";
 import { type PodContext, recorder } from "./context.ts";
 
 /** The volumes can't be set up yet; each failure has its event. */
@@ -43,11 +43,13 @@ export class PodVolumes {
     this.#stale = false;
     const failed = await this.#each(pod, (volume) => this.#ctx.volumes.refresh(pod, volume));
     // Running containers go on with what they have.
-    if (failed.size > 0)
-      this.#ctx.log.warn("Failed to refresh pod volumes; containers keep the current contents", {
-        pod: `${pod.metadata.namespace}/${pod.metadata.name}`,
-        volumes: [...failed.keys()],
-      });
+    for (const [volume, error] of failed) {
+      const fields = { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, volume, err: (error as Error).message };
+      const message = "Failed to refresh pod volume; containers keep the current contents";
+      // A deleted Secret or ConfigMap concerns the pod's owner, who has the event, not the node's.
+      if (error instanceof MissingSourceError) this.#ctx.log.info(message, fields, 2);
+      else this.#ctx.log.warn(message, fields);
+    }
   }
 
   /** Returns the errors, by the names of their volumes. */

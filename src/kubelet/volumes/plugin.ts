@@ -27,6 +27,9 @@ export class VolumeError extends Error {
   override name = "VolumeError";
 }
 
+/** The Secret or ConfigMap that a volume shows does not exist. */
+export class MissingSourceError extends VolumeError {}
+
 /** The node can have no more volumes of a driver, though the scheduler thought so: the pod has to go elsewhere. */
 export class AttachLimitError extends VolumeError {
   override name = "AttachLimitError";

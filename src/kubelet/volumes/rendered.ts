@@ -5,7 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type Payload, writeAtomically } from "./atomic-writer.ts";
 import { ensureTmpfs, memorySize } from "./empty-dir.ts";
-import { type MountPlugin, VolumeError, type VolumeHost, type VolumeSource, type VolumeType } from "./plugin.ts";
+import { MissingSourceError, type MountPlugin, VolumeError, type VolumeHost, type VolumeSource, type VolumeType } from "./plugin.ts";
 
 export const DEFAULT_MODE = 0o644;
 
@@ -60,7 +60,7 @@ export async function referred<T>(ref: Keyed, what: string, get: (name: string) 
     if (!isNotFound(error)) throw error;
   }
   if (ref.optional) return undefined;
-  throw new VolumeError(`${what} ${JSON.stringify(ref.name)} not found`);
+  throw new MissingSourceError(`${what} ${JSON.stringify(ref.name)} not found`);
 }
 
 /** Files of all entries, or of those that are asked for. */
