@@ -60,7 +60,9 @@ function definition(i: number, fields: number): object {
 
 /** Creates a pod, and resolves to its UID once its container's state contains `state`. */
 async function runPod({ call }: Target, name: string, state: string, container: object, volumes: object[] = []): Promise<string> {
-  const containers = [{ name: "c", image: "kubun.dev/bun", imagePullPolicy: "IfNotPresent", args: ["-e", "setInterval(() => {}, 1e6)"], ...container }];
+  const containers = [
+    { name: "c", image: "kubun.dev/bun", imagePullPolicy: "IfNotPresent", args: ["-e", "setInterval(() => {}, 1e6)"], ...container },
+  ];
   await call("POST", PODS, { metadata: { name }, spec: { runtimeClassName: "bun", containers, volumes } });
   const reached = async (): Promise<string | undefined> => {
     const { body } = await call("GET", `${PODS}/${name}`);

@@ -50,7 +50,7 @@ const otherSuites = [
   "dynamic",
   "wrappers",
 ];
-const usesMessages = /TestAllTypes|google\.protobuf\.(?!Timestamp$|Duration$)|objectValue|messageType/;
+const USES_MESSAGES = /TestAllTypes|google\.protobuf\.(?!Timestamp$|Duration$)|objectValue|messageType/;
 
 const primitives: Record<string, types.Type> = {
   BOOL: types.boolType,
@@ -116,7 +116,7 @@ const cases = (conformance.suites ?? [])
       ),
     ),
   )
-  .filter((c) => !c.container && !c.checkOnly && !usesMessages.test(JSON.stringify(c)));
+  .filter((c) => !c.container && !c.checkOnly && !USES_MESSAGES.test(JSON.stringify(c)));
 
 /** Where kube-apiserver 1.35 gives another result than the specification, and that result. */
 const asInKubernetes: Readonly<Record<string, string>> = {

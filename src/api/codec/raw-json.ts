@@ -111,12 +111,17 @@ export function textOfJson(value: unknown): string {
   return known.go;
 }
 
+/** With more, little is shared, and the engine writes them faster. */
+const MAX_JOINED_MEMBERS = 256;
+
 /** The text of fields as JSON.stringify writes it. */
 export function fieldsJson(fields: object): string {
   const known = textsOf(fields)?.json;
   if (known !== undefined) return known;
   let text = "";
+  let members = 0;
   for (const name in fields) {
+    if (++members > MAX_JOINED_MEMBERS) return JSON.stringify(fields);
     const below = (fields as Fields)[name];
     const part = typeof below === "object" && below !== null ? fieldsJson(below) : JSON.stringify(below);
     if (part !== undefined) text += `${text && ","}${JSON.stringify(name)}:${part}`;

@@ -1,5 +1,6 @@
 // The steps of a write whose cost grows with the object. Each is a pure function
 // of JSON values, so it runs the same on the main thread and in the worker.
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
@@ -75,7 +76,10 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: Scope & Par
     context: { user, fieldManager, fieldValidation, force },
     input: JSON.stringify(input),
   });
+  // Writing the input and reading the result each take a turn of the event loop to themselves.
+  await nextTurn();
   const result = (await taskThread.run(user.name, message)) as TaskResult;
+  await nextTurn();
   context.resumed?.();
   for (const text of result.warnings) context.warn?.(text);
   if ("status" in result) throw new StatusError(result.status);

@@ -5,7 +5,7 @@ import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen
 import type { KubeObject } from "../../../api/object.ts";
 import type { Fresh } from "../../model/object.ts";
 import type { Versions } from "../../registry/versions.ts";
-import { dropNulls, fillDefaults, type Json, prune } from "../schema/fields.ts";
+import { dropNulls, fillDefaults, fits, type Json, prune } from "../schema/fields.ts";
 import { type Ask, Converter } from "./conversion.ts";
 import { schemaOfVersion } from "./schema.ts";
 
@@ -16,9 +16,10 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
   const storage = `${spec.group}/${(spec.versions.find((v) => v.storage) ?? spec.versions[0]!).name}`;
   /** An object as its own version has it today. */
   const current = (stored: KubeObject) => {
+    const schema = schemas.get(stored.apiVersion ?? "");
+    if (schema && stored.metadata.generation && fits(stored as unknown as Json, schema)) return stored;
     const object = copy(stored) as KubeObject;
     object.metadata.generation ??= 1;
-    const schema = schemas.get(stored.apiVersion ?? "");
     fit(object, schema);
     fillDefaults(object as unknown as Json, schema);
     return object;

@@ -97,3 +97,24 @@ function fill(value: Json, schema: JSONSchemaProps | undefined, defaultOf: (sche
     fill(value[name]!, known, defaultOf);
   }
 }
+
+/** True only if pruning, dropping nulls and defaulting would all leave an object as it is. Copies nothing. */
+export const fits = (object: Json, schema: JSONSchemaProps): boolean => fitsValue(object, schema, false, true);
+
+function fitsValue(value: Json, schema: JSONSchemaProps | undefined, keeping: boolean, isResource = false): boolean {
+  if (typeof value !== "object" || value === null) return !isUnwantedNull(value, schema);
+  const keeps = keeping || schema?.["x-kubernetes-preserve-unknown-fields"] === true;
+  if (keeps && !schema) return true;
+  if (Array.isArray(value)) return value.every((item) => fitsValue(item, itemsOf(schema), keeps));
+  const properties = schema?.properties;
+  for (const name in properties) if (properties[name]!.default !== undefined && !Object.hasOwn(value, name)) return false;
+  const hasMeta = isResource || schema?.["x-kubernetes-embedded-resource"] === true;
+  for (const name in value) {
+    const known = schemaOf(schema, name);
+    const isMeta = hasMeta && metaFields.has(name);
+    if (known || isMeta || schema?.additionalProperties === true) {
+      if (!fitsValue(value[name]!, known, isMeta)) return false;
+    } else if (!keeps) return false;
+  }
+  return true;
+}
