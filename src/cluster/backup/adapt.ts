@@ -1,6 +1,8 @@
 // Fits the record of a backed-up cluster to the machine that it is restored on.
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import { isAbsolute } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
@@ -36,6 +38,10 @@ export function copyOf(original: ClusterFile, name: string | undefined, note: (l
   if (copy.nodeIp !== undefined && !isOwnAddress(copy.nodeIp)) {
     note(`This machine does not have the address ${copy.nodeIp}, so the node uses that of the default route.`);
     copy = { ...copy, nodeIp: undefined };
+  }
+  if (copy.manifests !== undefined && !(isAbsolute(copy.manifests) && existsSync(copy.manifests))) {
+    note(`The directory ${copy.manifests} of --manifests is not here, so it is no longer applied; its objects were restored.`);
+    copy = { ...copy, manifests: undefined };
   }
   const bound = boundAddress(copy);
   if (bound !== undefined && !isOwnAddress(bound)) {
