@@ -6,7 +6,7 @@ import { labelMatcher } from "../api/rules/label-matcher.ts";
 import { matchesRequired } from "../api/rules/node-affinity.ts";
 import { claimsOf } from "../api/rules/pod-references.ts";
 import { isTerminal } from "../api/rules/pods.ts";
-import { amount, podRequests } from "../api/rules/resources.ts";
+import { amount, effectiveRequests, podRequests } from "../api/rules/resources.ts";
 import { toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
 import { affinityTerms, mayMean } from "./affinity-terms.ts";
 import type { DeviceEvent } from "./devices/model.ts";
@@ -155,13 +155,20 @@ export function nodeEvents(before: coreV1.Node, node: coreV1.Node): ClusterEvent
   return events;
 }
 
+/** A resize frees resources only when the node has carried it out, which changes the status alone. */
+function hasShrunk(before: coreV1.Pod, pod: coreV1.Pod): boolean {
+  if (pod.metadata.generation === 1) return false;
+  const now = effectiveRequests(pod);
+  return [...effectiveRequests(before)].some(([name, amount]) => (now.get(name) ?? 0) < amount);
+}
+
 /** What news of a pod that has a node, or has ended, may mean to pods that wait. */
 export function podEvents(before: coreV1.Pod | undefined, pod: coreV1.Pod): ClusterEvent[] {
   const event = (change: "added" | "leaving" | "removed" | "resized"): ClusterEvent => ({ resource: "pod", change, pod });
   if (isTerminal(pod)) return before && !isTerminal(before) ? [event("removed")] : [];
   if (!before?.spec.nodeName) return [event("added")];
   const events: ClusterEvent[] = [];
-  if (before.metadata.generation !== pod.metadata.generation) events.push(event("resized"));
+  if (before.metadata.generation !== pod.metadata.generation || hasShrunk(before, pod)) events.push(event("resized"));
   if (!same(before.metadata.labels, pod.metadata.labels)) events.push({ resource: "pod", change: "labels", pod, before });
   if (pod.metadata.deletionTimestamp && !before.metadata.deletionTimestamp) events.push(event("leaving"));
   return events;

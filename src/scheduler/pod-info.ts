@@ -2,7 +2,7 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type HostPort, hostPorts } from "../api/rules/host-ports.ts";
 import { claimsOf } from "../api/rules/pod-references.ts";
-import { podRequests } from "../api/rules/resources.ts";
+import { effectiveRequests } from "../api/rules/resources.ts";
 import { type AffinityTerms, affinityTerms } from "./affinity-terms.ts";
 import type { Columns, Usage } from "./columns.ts";
 import { defaultProfile, type Profile } from "./framework/profile.ts";
@@ -32,7 +32,7 @@ const scored = { cpu: "100m", memory: "200Mi" };
 export const podKey = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
 
 export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProfile): PodInfo {
-  const requests = podRequests(pod.spec);
+  const requests = effectiveRequests(pod);
   requests.set("pods", 1);
   const slots: [number, number][] = [];
   const others: [string, number][] = [];
@@ -42,7 +42,7 @@ export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProf
     if (slot === undefined) others.push([name, amount]);
     else slots.push([slot, amount]);
   }
-  const floors = podRequests(pod.spec, scored);
+  const floors = effectiveRequests(pod, scored);
   return {
     pod,
     key: podKey(pod),

@@ -101,7 +101,10 @@ export const podRequests = (spec: coreV1.PodSpec, missing?: Readonly<Record<stri
 export const podLimits = (spec: coreV1.PodSpec): Amounts => amounts(limitsOfPod(containerLimits(spec), spec));
 
 /** What a pod takes until a resize is done: of each container the most of what it wants, was given and has (KEP-1287). */
-export function taken({ spec, status }: coreV1.Pod): { requests: Quantities; limits: Quantities } {
+export function taken(
+  { spec, status }: coreV1.Pod,
+  missing?: Readonly<Record<string, string>>,
+): { requests: Quantities; limits: Quantities } {
   const refused = status?.conditions?.find(({ type }) => type === "PodResizePending")?.reason === "Infeasible";
   const lasting = new Set([...spec.containers, ...(spec.initContainers ?? []).filter(isSidecar)].map(({ name }) => name));
   const known = new Map([...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].map((c) => [c.name, c]));
@@ -111,8 +114,15 @@ export function taken({ spec, status }: coreV1.Pod): { requests: Quantities; lim
     if (!has?.resources || !lasting.has(container.name)) return wanted;
     return greatest(refused ? undefined : wanted, has.resources[what], what === "requests" ? has.allocatedResources : undefined);
   };
-  return { requests: ofPod(together(spec, most("requests")), spec), limits: limitsOfPod(together(spec, most("limits")), spec) };
+  const requests = together(spec, (container) => ({ ...missing, ...most("requests")(container) }));
+  return { requests: ofPod(requests, spec), limits: limitsOfPod(together(spec, most("limits")), spec) };
 }
+
+/** What a pod counts as on its node. Only one whose spec has changed can have other resources than it asks for. */
+export const effectiveRequests = (pod: coreV1.Pod, missing?: Readonly<Record<string, string>>): Amounts =>
+  (pod.metadata.generation ?? 0) === 1 || !pod.status?.containerStatuses
+    ? podRequests(pod.spec, missing)
+    : amounts(taken(pod, missing).requests);
 
 function greatest(...lists: readonly ResourceList[]): Record<string, string> {
   const most: Record<string, string> = {};
