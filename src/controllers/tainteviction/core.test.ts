@@ -21,6 +21,9 @@ describe("a NoExecute taint", () => {
     expect(seconds(undefined, pod("p", for300), [taint("a")])).toBe(300);
     expect(seconds(undefined, pod("p", { ...for300, tolerationSeconds: -5 }), [taint("a")])).toBe(0);
     expect(seconds(undefined, pod("p", { operator: "Exists" }), [taint("a")])).toBeUndefined();
+    // The first toleration that matches decides.
+    expect(seconds(undefined, pod("p", { operator: "Exists" }, for300), [taint("a")])).toBeUndefined();
+    expect(seconds(undefined, pod("p", for300, { ...for300, tolerationSeconds: 5 }), [taint("a")])).toBe(300);
     expect(seconds(undefined, pod("p"), [taint("a", { effect: "NoSchedule" })])).toBeUndefined();
   });
 

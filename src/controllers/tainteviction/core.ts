@@ -28,10 +28,11 @@ export function nextEviction(
   let seconds: number | undefined;
   for (const taint of taints) {
     if (taint.effect !== "NoExecute") continue;
-    const matching = (pod.spec.tolerations ?? []).filter((t) => tolerates(t, taint));
-    if (matching.length === 0) return { uid, at: now };
-    for (const t of matching)
-      if (t.tolerationSeconds !== undefined) seconds = Math.min(seconds ?? Number.POSITIVE_INFINITY, Math.max(0, t.tolerationSeconds));
+    // Only the first toleration that matches counts.
+    const toleration = pod.spec.tolerations?.find((t) => tolerates(t, taint));
+    if (!toleration) return { uid, at: now };
+    const limit = toleration.tolerationSeconds;
+    if (limit !== undefined) seconds = Math.min(seconds ?? Number.POSITIVE_INFINITY, Math.max(0, limit));
   }
   if (seconds === undefined) return undefined;
   const at = now + seconds * 1000;
