@@ -1,11 +1,26 @@
 import { describe, expect, test } from "bun:test";
 import { makePod } from "../testing/pods.ts";
-import { inheritedDns, kernelHostname, parseResolvConf, podDns } from "./dns.ts";
+import { inheritedDns, kernelHostname, parseResolvConf, podDns, withinDnsLimits } from "./dns.ts";
 import { hostsFile } from "./hosts-file.ts";
 
 const host = parseResolvConf("# c\nnameserver 192.0.2.53\nsearch corp.example. lan\noptions edns0\n");
 const settings = { clusterDns: ["10.96.0.10"], clusterDomain: "cluster.local", host };
 const clusterSearch = ["ns.svc.cluster.local", "svc.cluster.local", "cluster.local", "corp.example", "lan"];
+
+test("a pod gets at most three name servers, and a search line that resolvers can read", () => {
+  const fitting = {
+    servers: ["192.0.2.1", "192.0.2.2", "192.0.2.3"],
+    searches: Array.from({ length: 8 }, () => "a".repeat(253)),
+    options: [],
+  };
+  expect(withinDnsLimits(fitting)).toEqual({ config: fitting, warnings: [] });
+  const searches = ["b".repeat(254), ...fitting.searches, "c".repeat(20)];
+  expect(withinDnsLimits({ ...fitting, servers: [...fitting.servers, "192.0.2.4"], searches })).toEqual({
+    config: fitting,
+    warnings: [expect.stringMatching(/^Nameserver limits .* 192.0.2.3$/), expect.stringMatching(/^Search Line limits/)],
+  });
+  expect(withinDnsLimits({ ...fitting, searches: Array.from({ length: 33 }, (_, i) => `s${i}`) }).config.searches).toHaveLength(32);
+});
 
 describe("podDns", () => {
   test("ClusterFirst asks the cluster, with its search path and five dots", () => {

@@ -76,6 +76,28 @@ export function podDns(pod: coreV1.Pod, settings: DnsSettings): DnsConfig {
   };
 }
 
+const MAX_NAMESERVERS = 3;
+const MAX_SEARCHES = 32;
+const MAX_SEARCH_LENGTH = 253;
+const MAX_SEARCH_LINE = 2048;
+
+/** Leaves out what resolvers cannot take; `warnings` are the messages of upstream's events about it. */
+export function withinDnsLimits(config: DnsConfig): { config: DnsConfig; warnings: string[] } {
+  const servers = config.servers.slice(0, MAX_NAMESERVERS);
+  const searches = config.searches.slice(0, MAX_SEARCHES).filter((search) => search.length <= MAX_SEARCH_LENGTH);
+  while (searches.join(" ").length > MAX_SEARCH_LINE) searches.pop();
+  const warnings: string[] = [];
+  if (servers.length < config.servers.length)
+    warnings.push(
+      `Nameserver limits were exceeded, some nameservers have been omitted, the applied nameserver line is: ${servers.join(" ")}`,
+    );
+  if (searches.length < config.searches.length)
+    warnings.push(
+      `Search Line limits were exceeded, some search paths have been omitted, the applied search line is: ${searches.join(" ")}`,
+    );
+  return { config: { ...config, servers, searches }, warnings };
+}
+
 /** The host name of a pod, and its domain where it has one. */
 export function podHostname(pod: coreV1.Pod, clusterDomain: string): { hostname: string; domain: string } {
   const name = pod.spec.hostname || (pod.metadata.name ?? "");

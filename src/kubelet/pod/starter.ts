@@ -16,7 +16,7 @@ import { utf8 } from "../model/utf8.ts";
 import { containerMounts } from "../volumes/mount-list.ts";
 import { containerConfig, containerLogPath, podLogDirectory, sandboxConfig } from "./config.ts";
 import { type PodContext, podTitle, recorder } from "./context.ts";
-import { podDns } from "./dns.ts";
+import { podDns, withinDnsLimits } from "./dns.ts";
 import { environment } from "./env.ts";
 import { Grace } from "./grace.ts";
 import { hostsFile } from "./hosts-file.ts";
@@ -44,7 +44,9 @@ export async function runtimeHandler(ctx: PodContext, pod: coreV1.Pod): Promise<
 /** What a pod's sandbox is made from. Throws, with the event written, where its spec has something that no sandbox could. */
 export function makeSandboxConfig(ctx: PodContext, pod: coreV1.Pod, attempt: number): SandboxConfig {
   try {
-    return sandboxConfig(pod, attempt, podDns(pod, ctx.dns()), ctx.node);
+    const { config, warnings } = withinDnsLimits(podDns(pod, ctx.dns()));
+    for (const warning of warnings) recorder(ctx, pod)("Warning", "DNSConfigForming", warning);
+    return sandboxConfig(pod, attempt, config, ctx.node);
   } catch (error) {
     recorder(ctx, pod)("Warning", "FailedCreatePodSandBox", `Failed to create pod sandbox: ${rpcMessage(error)}`);
     throw error;
