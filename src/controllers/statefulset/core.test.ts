@@ -56,6 +56,10 @@ describe("a StatefulSet", () => {
   const cases: [name: string, Partial<appsV1.StatefulSetSpec>, pods: string, todo: string][] = [
     ["makes its pods in order", { replicas: 3 }, "0:v2", "+1:v2"],
     ["may want any number of them", { replicas: 2 ** 31 - 1 }, "0:v2", "+1:v2"],
+    ["replaces a parallel pod that a bad template broke", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v1!", "-2"],
+    ["and the next once that is ready", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v2", "-1"],
+    ["but not before", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v2!", ""],
+    ["nor while it is missing", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1!", "+2:v2"],
     ["waits for one that is not ready", { replicas: 3 }, "0:v2!", ""],
     ["makes all at once where they are parallel", { replicas: 3, podManagementPolicy: "Parallel" }, "1:v2!", "+0:v2 +2:v2"],
     ["begins at its first ordinal", { replicas: 2, ...from(5) }, "", "+5:v2"],

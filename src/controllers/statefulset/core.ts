@@ -117,14 +117,24 @@ function replaceOld(input: StatefulInput, replicas: Replicas, plan: StatefulPlan
   if (updateStrategy?.type === "OnDelete") return;
   // The partition counts from the first pod, whatever its ordinal.
   const { partition = 0, maxUnavailable = 1 } = updateStrategy?.rollingUpdate ?? {};
-  const healthy = [...replicas.values()].filter((pod) => isHealthy(input, pod)).length;
-  let room = Math.max(1, scaled(maxUnavailable, wanted, false)) - (wanted - healthy);
-  for (const [index, pod] of [...replicas].sort(([a], [b]) => b - a)) {
-    if (index < partition || room <= 0) return;
-    if (pod.metadata.deletionTimestamp || pod.metadata.labels?.[REVISION_LABEL] === input.update.name) continue;
-    plan.remove.push(pod);
-    room--;
+  const highestFirst = [...replicas].sort(([a], [b]) => b - a).filter(([index]) => index >= partition);
+  const isOld = (pod: coreV1.Pod): boolean =>
+    !pod.metadata.deletionTimestamp && pod.metadata.labels?.[REVISION_LABEL] !== input.update.name;
+  if (maxUnavailable === 1) {
+    // One at a time, and only pods above it have to be healthy: so a new template replaces a pod that a bad one broke.
+    const next = highestFirst.find(([, pod]) => isOld(pod) || !isHealthy(input, pod));
+    const above = highestFirst.filter(([index]) => next !== undefined && index > next[0]);
+    if (next && isOld(next[1]) && above.length === wanted - 1 - next[0]) plan.remove.push(next[1]);
+    return;
   }
+  const healthy = [...replicas.values()].filter((pod) => isHealthy(input, pod)).length;
+  const room = Math.max(1, scaled(maxUnavailable, wanted, false)) - (wanted - healthy);
+  plan.remove.push(
+    ...highestFirst
+      .map(([, pod]) => pod)
+      .filter(isOld)
+      .slice(0, Math.max(0, room)),
+  );
 }
 
 const isRunning = (pod: coreV1.Pod) => pod.status?.phase === "Running";

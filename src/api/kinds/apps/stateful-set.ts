@@ -73,9 +73,10 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     const spec = s.spec;
     spec.podManagementPolicy ||= "OrderedReady";
     spec.updateStrategy ??= {};
+    // Not for a type that is given: a later change to OnDelete would be refused for the leftover.
+    if (!spec.updateStrategy.type) spec.updateStrategy.rollingUpdate ??= {};
     spec.updateStrategy.type ||= "RollingUpdate";
-    if (spec.updateStrategy.type === "RollingUpdate") {
-      spec.updateStrategy.rollingUpdate ??= {};
+    if (spec.updateStrategy.type === "RollingUpdate" && spec.updateStrategy.rollingUpdate) {
       spec.updateStrategy.rollingUpdate.partition ??= 0;
       spec.updateStrategy.rollingUpdate.maxUnavailable ??= 1;
     }
