@@ -3,6 +3,7 @@
 import { expect, test } from "bun:test";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer } from "../../testing/api-server.ts";
+import { until } from "../../testing/until.ts";
 
 const stored = (plural: string, kind: string, schema: object) => ({
   kind: "CustomResourceDefinition",
@@ -46,4 +47,24 @@ test("definitions of an older version are served, also those that would be refus
     "Established=True",
     "NonStructuralSchema=True",
   ]);
+});
+
+test("a dry run answers with what the stored version would make of the object", async () => {
+  await using s = await startApiServer();
+  const version = (name: string, properties: object) => ({
+    name,
+    served: true,
+    storage: name === "v1",
+    schema: { openAPIV3Schema: { type: "object", properties: { spec: { type: "object", properties } } } },
+  });
+  const text = { type: "string" };
+  const versions = [version("v1", { policy: { ...text, default: "keep" } }), version("v2", { policy: text, only2: text })];
+  const spec = { group: "example.com", names: { plural: "jugs", kind: "Jug" }, scope: "Cluster", versions };
+  await s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", { metadata: { name: "jugs.example.com" }, spec });
+  const path = "/apis/example.com/v2/jugs";
+  await until("jugs to be served", async () => (await s.call("GET", path)).code === 200);
+  for (const query of ["?dryRun=All", ""])
+    expect((await s.call("POST", path + query, { metadata: { name: "a" }, spec: { only2: "x" } })).body.spec).toEqual({ policy: "keep" });
+  const patched = await s.call("PATCH", `${path}/a?dryRun=All`, { spec: { policy: null, only2: "y" } }, "application/merge-patch+json");
+  expect(patched.body.spec).toEqual({ policy: "keep" });
 });

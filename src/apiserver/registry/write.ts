@@ -112,7 +112,7 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
       if (context.dryRun) {
         const existing = await storage.get(bucket, key);
         if (existing && !isPlaceholder(existing.object)) throw alreadyExists(named(resource), object.metadata.name!);
-        return viewed(resource, new Entry(key, 0, attempt));
+        return viewed(resource, new Entry(key, 0, await toStore(resource, attempt)));
       }
       // As with upstream, whose store asks this: what is wrong in the object is said first, and a dry run never gets here.
       if (Number(attempt.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
@@ -215,7 +215,7 @@ export async function update(
       }
       if (context.dryRun) {
         await ending.along();
-        answer = new Entry(key, current.revision, next);
+        answer = new Entry(key, current.revision, await toStore(resource, next));
         return { keep: true };
       }
       const claim = options.subresource ? undefined : await hookOf(registry, resource)?.update?.(next, old, context);
