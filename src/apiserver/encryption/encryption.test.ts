@@ -100,6 +100,10 @@ test("secrets lie encrypted, are read with an old key, and written again with th
     await again("old");
   }
   expect((await s.call("GET", `${SECRETS}/new`)).body.data).toEqual({ a: "bmV3" });
+  // A server without the keys must not pass them off as deleted.
+  expect((await plain.call("GET", `${SECRETS}/new`)).code).toBe(500);
+  expect((await plain.call("GET", SECRETS)).headers.get("warning")).toContain("the list lacks 2 stored object(s)");
+  expect((await plain.call("GET", "/api/v1/namespaces/other/secrets")).headers.get("warning")).toBeNull();
 });
 
 test("with identity as the first provider, encrypted secrets are read and written again in plain text", async () => {

@@ -77,6 +77,14 @@ function decodeToken(text: string): Place {
   return { rv: rv!, start: start.replace(/^\//, "") };
 }
 
+/** Upstream fails the whole list for one such object. Here the others are served, and the client is told. */
+export function unreadableWarning({ bucket }: Resource, namespace: string | undefined): string | undefined {
+  if (bucket.unreadable.size === 0) return undefined;
+  const count = [...bucket.unreadable].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
+  if (count === 0) return undefined;
+  return `the list lacks ${count} stored object(s) that cannot be decrypted or decoded: check the encryption configuration; the API server's log has their keys`;
+}
+
 /** A collection, or a page of it. */
 export async function list(resource: Resource, namespace: string | undefined, options: ListOptions, name?: string): Promise<ListResult> {
   const selection = select(resource, namespace, options.labelSelector, options.fieldSelector, name);

@@ -27,6 +27,8 @@ export const spanOf = (namespace: string | undefined): Span =>
 
 export class Bucket {
   readonly prefix: string;
+  /** Keys whose values could not be decrypted or decoded, and that lists therefore lack. */
+  readonly unreadable = new Set<string>();
   readonly #rows = new Map<string, Row>();
   readonly #sorted = new Rows();
   /** Rows whose object is deleted, and that a list of an earlier revision may still want. */

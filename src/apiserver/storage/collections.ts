@@ -68,8 +68,9 @@ export class Collections {
       const entries: Entry[] = [];
       const from = `${this.#prefix}${bucket.prefix}/`;
       const revision = await this.#source.visit(from, (kv) => {
-        const object = this.#read(kv);
-        if (object) entries.push(new Entry(Buffer.from(kv.key).toString("utf8", from.length), kv.modRevision, object));
+        const key = Buffer.from(kv.key).toString("utf8", from.length);
+        const object = this.#read(bucket, key, kv);
+        if (object) entries.push(new Entry(key, kv.modRevision, object));
       });
       // Everything was loaded anew meanwhile, and the collection with it or after it.
       if (this.#joining.get(bucket)?.events !== events) return;
@@ -93,9 +94,10 @@ export class Collections {
 
   async #load(): Promise<number> {
     const found = new Map([...this.#buckets.values()].map((bucket): [Bucket, Entry[]] => [bucket, []]));
+    for (const bucket of found.keys()) bucket.unreadable.clear();
     const revision = await this.#source.visit(this.#prefix, (kv) => {
       const at = this.#locate(this.#pathOf(kv.key));
-      const object = at && this.#read(kv);
+      const object = at && this.#read(at.bucket, at.key, kv);
       if (object) found.get(at.bucket)?.push(new Entry(at.key, kv.modRevision, object));
     });
     for (const [bucket, entries] of found) {
@@ -108,10 +110,11 @@ export class Collections {
   }
 
   /** One value that somebody spoilt keeps no other object from being served: it is left out, and told of. */
-  #read(kv: KeyValue): KubeObject | undefined {
+  #read(bucket: Bucket, key: string, kv: KeyValue): KubeObject | undefined {
     try {
       return this.#codec.decode(kv);
     } catch (error) {
+      bucket.unreadable.add(key);
       log.error("Failed to decode an object in etcd; skipping it until it is rewritten", error, {
         key: Buffer.from(kv.key).toString(),
       });
@@ -148,7 +151,9 @@ export class Collections {
       const path = this.#pathOf(event.kv.key);
       const at = this.#locate(path);
       if (!at || this.#joining.get(at.bucket)?.events.takes(event) === false) continue;
-      at.bucket.apply(at.key, event.kv.modRevision, event.type === "put" ? this.#read(this.#own(path, event.kv)) : undefined, now);
+      const { bucket, key } = at;
+      bucket.unreadable.delete(key);
+      bucket.apply(key, event.kv.modRevision, event.type === "put" ? this.#read(bucket, key, this.#own(path, event.kv)) : undefined, now);
     }
   }
 

@@ -15,7 +15,7 @@ import type { Attributes, Decision, RequestContext } from "../model/request.ts";
 import { admitted } from "../registry/admit.ts";
 import type { Body } from "../registry/body.ts";
 import { type Deleted, type DeleteOptions, remove, removeCollection } from "../registry/delete.ts";
-import { get, type ListResult, list } from "../registry/read.ts";
+import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { checkNamespace, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
@@ -185,7 +185,10 @@ export class Api {
     if (wait) await wait;
     const virtual = this.virtual(target);
     if (virtual?.list) return virtual.list(options, target);
-    return list(this.resource(target), target.namespace, options, target.name);
+    const resource = this.resource(target);
+    const warning = unreadableWarning(resource, target.namespace);
+    if (warning) context.warn?.(warning);
+    return list(resource, target.namespace, options, target.name);
   }
 
   async watch(context: RequestContext, target: Target, options: WatchOptions): Promise<Watcher> {
