@@ -38,6 +38,8 @@ const FILES_PER_PROCESS = 24;
 
 /** End-to-end files that the runtime makes no difference to, or that choose it themselves. */
 const runtimeIndependent: readonly string[] = [
+  "join",
+  "join-problems",
   "bad-input",
   "certificates",
   "components",

@@ -8,6 +8,7 @@ import { internalError, StatusError, timeout, unauthorized } from "../api/status
 import { HealthResults } from "../platform/health-results.ts";
 import { logger } from "../platform/log.ts";
 import { METRICS_CONTENT_TYPE } from "../platform/metrics.ts";
+import { TUNNEL_PATH } from "../rpc/tunnel.ts";
 import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
@@ -29,6 +30,7 @@ import { handleResource } from "./http/resources.ts";
 import type { StallMonitor } from "./http/stalls.ts";
 import { Warnings } from "./http/warnings.ts";
 import type { Connect } from "./kubelet/connect.ts";
+import { acceptTunnel, checkKubelet } from "./kubelet/tunnel-endpoint.ts";
 import { anonymous, type UserInfo } from "./model/request.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
 import { type Api, unknownPath } from "./verbs/api.ts";
@@ -193,6 +195,7 @@ export class App {
     const { target, query } = asked;
     const server = aggregation.serverOf(asked.path);
     if (server) return aggregation.upgrade(server, { incoming, user, ...asked });
+    if (asked.path === TUNNEL_PATH) return acceptTunnel(this.#options.api.registry.resources, user);
     if (wantsMessages(incoming, asked)) {
       const reply = await this.#route(incoming, user, asked);
       if (!(reply instanceof Reply) || typeof reply.payload !== "function") return reply;
@@ -255,6 +258,7 @@ export class App {
       app.get(`/${path}`, async (c) => found(await health(c.env.path, c.env.query, this.#options.health, results)));
       app.get(`/${path}/:check`, async (c) => found(await health(c.env.path, c.env.query, this.#options.health, results)));
     }
+    app.get(TUNNEL_PATH, (c) => checkKubelet(this.#options.api.registry.resources, c.env.user));
     app.get("/version", () => documents.version());
     app.get("/metrics", () => this.#metricsText());
     app.get("/metrics/slis", () => new Reply(200, prometheus, results.text()));

@@ -296,7 +296,11 @@ export class ApiServer implements Component {
           metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#sizes },
           stalls: this.#stalls,
           aggregation: new AggregationProxy(this.#api, this.#clientTls.proxy),
-          connect: new Connect(this.#api, new KubeletClient({ tls: this.#clientTls.kubelet }), this.#options.mayReach),
+          connect: new Connect(
+            this.#api,
+            new KubeletClient({ tls: this.#clientTls.kubelet, tunnels: this.#registry.resources.tunnels }),
+            this.#options.mayReach,
+          ),
         }),
     );
     return this.#app;
@@ -482,6 +486,7 @@ export class ApiServer implements Component {
     // Requests that wait for a store that has gone would hold everybody up, and come to nothing.
     const stored = listeners.length === 0 || (await this.#storages.main.check(STORE_ANSWERS)) === undefined;
     await Promise.all(listeners.map((l) => l.close(stored ? requestTimeout : CUT_OFF)));
+    this.#registry.resources.tunnels.close();
     for (const compactor of this.#compactors) compactor.stop();
     await this.#audit?.close();
     this.#options.encryption?.close();

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { contains, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { Nft } from "../network/nft.ts";
-import type { NetworkCluster, PodNetwork } from "../network/pod-network.ts";
+import type { NetworkCluster, PodNetwork, Uplink } from "../network/pod-network.ts";
 import { calicoPlugins } from "./cni/plugin.ts";
 import { install } from "./install.ts";
 import { CalicoNode } from "./node/node.ts";
@@ -59,6 +59,15 @@ export const reservedIn = ({ family, base }: Network): Network[] =>
       ];
 
 export const calicoNetwork: PodNetwork = {
+  betweenMachines: {
+    ports: [
+      { protocol: "tcp", port: 179 },
+      { protocol: "udp", port: 4789 },
+    ],
+    isRouted: true,
+    requirement:
+      "Calico needs TCP port 179 (BGP) between the machines; across a router or in a cloud also vxlanMode: Always in the IPPool, and UDP port 4789",
+  },
   hasOwnIpam: true,
   sysctls: {},
   lacking: async () => undefined,
@@ -70,18 +79,24 @@ export const calicoNetwork: PodNetwork = {
     await install(api, { podNetworks: networks.map(formatNetwork), reserved: networks.flatMap(reservedIn).map(formatNetwork) });
   },
   async join(node) {
-    const { clusterId, name, podCidrV6, runDir, uplink } = node;
+    const { clusterId, name, podCidrV6, runDir } = node;
     const transport = node.transport();
-    const daemon = new CalicoNode({
-      ...{ transport, nodeName: name, uplink, controlSocket: join(runDir, "calico.ctl") },
-      overlay: { links: linksOf(clusterId), tableName: tableOf(clusterId), vni: vniOf(clusterId), uplinkMtu: node.mtu },
-      protocol: protocolFor(clusterId, networksOf(node), await routesHere()),
-    });
+    const protocol = protocolFor(clusterId, networksOf(node), await routesHere());
+    let current: CalicoNode | undefined;
+    const daemon = ({ link, address }: Uplink): CalicoNode => {
+      current = new CalicoNode({
+        ...{ transport, nodeName: name, uplink: link, address, protocol, controlSocket: join(runDir, "calico.ctl") },
+        overlay: { links: linksOf(clusterId), tableName: tableOf(clusterId), vni: vniOf(node.networkId), uplinkMtu: node.mtu },
+        // Network namespaces reach the first node's address by their default route, and other machines need one of Calico.
+        announced: address && !node.hasJoined ? node.address : undefined,
+      });
+      return current;
+    };
     const linkPrefix = prefixOf(clusterId);
     return {
       daemon,
       plugins: () => [{ type: "calico", ipam: { type: "calico-ipam", assign_ipv6: String(podCidrV6 !== undefined) } }],
-      programs: calicoPlugins({ transport, nodeName: name, linkPrefix, mtu: () => daemon.mtu }),
+      programs: calicoPlugins({ transport, nodeName: name, linkPrefix, mtu: () => current?.mtu ?? node.mtu }),
       translates: true,
       podLinks: `${linkPrefix}*`,
     };

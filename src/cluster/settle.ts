@@ -1,7 +1,9 @@
 // Looks at the machine before anything starts, and puts on record which networks
 // and port the cluster gets there.
+
 import { existsSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
+import { bridgeName } from "../network/bridge.ts";
 import { reservedBy } from "./catalog/catalog.ts";
 import { stateProblems } from "./health/data-dir.ts";
 import { faultsFile } from "./hosts/faults.ts";
@@ -47,8 +49,10 @@ function settleNetworks(options: UpOptions, stored: ClusterFile | undefined, giv
   }
   const own = { podCidr: stored.podCidr, serviceCidr: stored.serviceCidr };
   const ofNodes = Array.from({ length: nodes }, (_, i) => podCidrOf(own.podCidr, i));
+  // Routes to the pods of other machines stay with the bridge, and look like anybody's.
+  const isInPlace = existsSync(`/proc/sys/net/ipv4/conf/${bridgeName(stored.id)}`);
   // Without a node it has its networks in name only.
-  return { ...own, notes: options.controlPlaneOnly ? [] : checkNetworks(own, ofNodes, claims) };
+  return { ...own, notes: options.controlPlaneOnly ? [] : checkNetworks(own, isInPlace ? [] : ofNodes, claims) };
 }
 
 /** Returns what is not as usual, a line each. Throws a UsageError for what can't be, before anything is made. */

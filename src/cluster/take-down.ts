@@ -3,6 +3,7 @@
 // or had only half started; a second call finds nothing to do.
 
 import { UsageError } from "../api/options/usage-error.ts";
+import { Firewall } from "../network/firewall/firewall.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { removeBridge } from "./machine/bridge.ts";
@@ -12,7 +13,7 @@ import { removeShutdownUnit } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
-import { cgroupRootOf, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
+import { cgroupRootOf, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { type Ending, endPrograms } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { endGroup } from "./processes/process-group.ts";
@@ -42,6 +43,7 @@ export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boole
       import("../platform/linux/cgroup.ts"),
     ]);
     await proxy.cleanup(proxyTable(cluster.id));
+    await new Firewall(machinesTag(cluster.id)).close();
     await felix.cleanup(policyTable(cluster.id));
     await removeBridge(cluster.id);
     await (await podNetwork(cluster)).remove({

@@ -1,7 +1,7 @@
 // The host-gw backend: a plain route to each host on the same link, whose packets nothing stands around.
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
+import { carryOut, linksTo } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
-import { carryOut, linksTo } from "../network/kernel/host.ts";
 import { type ListedRoute, type Route, routeChanges } from "../network/kernel/routes.ts";
 import { peersOf } from "./model/peers.ts";
 import { PROTOCOL } from "./model/protocol.ts";

@@ -9,7 +9,7 @@ import { bridge, bridgePlugin, prepareBridge } from "../network/bridge.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
 import { Nft } from "../network/nft.ts";
-import type { PodNetwork } from "../network/pod-network.ts";
+import { type BetweenMachines, overUdp, type PodNetwork, type Uplink } from "../network/pod-network.ts";
 import { Flannel } from "./flannel.ts";
 import type { TableNames } from "./masquerade.ts";
 import { PROTOCOL } from "./model/protocol.ts";
@@ -54,8 +54,19 @@ const needs: Record<BackendType, { what: string; module: string; look(): Promise
   "host-gw": undefined,
 };
 
+const betweenMachines: Record<BackendType, BetweenMachines> = {
+  vxlan: overUdp(8472),
+  udp: overUdp(8285),
+  "host-gw": {
+    ports: [],
+    isRouted: true,
+    requirement: "Flannel's host-gw backend needs all machines in one subnet that lets packets with pod addresses through",
+  },
+};
+
 export function flannelNetwork(backend: BackendType): PodNetwork {
   return {
+    betweenMachines: betweenMachines[backend],
     sysctls: bridge.sysctls,
     links: (clusterId) => (backend === "host-gw" ? [] : Object.values(devicesOf(clusterId))),
     // The daemon makes them.
@@ -67,20 +78,21 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
     },
     async join(node) {
       await prepareBridge(node);
-      const { clusterId, clusterPodCidr, clusterPodCidrV6, name, transport, uplink, runDir } = node;
+      const { clusterId, clusterPodCidr, clusterPodCidrV6, name, transport, runDir } = node;
       const subnetFile = join(runDir, "flannel/subnet.env");
-      const Backend = { Type: backend, ...(backend === "vxlan" ? { VNI: vniOf(clusterId) } : {}) };
+      const Backend = { Type: backend, ...(backend === "vxlan" ? { VNI: vniOf(node.networkId) } : {}) };
       const ipv6 = clusterPodCidrV6 ? { EnableIPv6: true, IPv6Network: clusterPodCidrV6 } : {};
       const netConf = { text: JSON.stringify({ Network: clusterPodCidr, ...ipv6, Backend }) };
-      const daemon = new Flannel({
-        subnets: new NodeSubnetManager({ transport: transport(), nodeName: name, netConf }),
-        interface: { names: [uplink] },
-        subnetFile,
-        names: { devices: devicesOf(clusterId), tables: tablesOf(clusterId) },
-        // The proxy masquerades what leaves the cluster, and opens firewalls. It takes hosts for a part of the cluster; their
-        // packets have another way than pods', and where both are mixed the answer would come from where nobody was asked.
-        traffic: { masquerade: true, forward: false },
-      });
+      const daemon = ({ link, address }: Uplink) =>
+        new Flannel({
+          subnets: new NodeSubnetManager({ transport: transport(), nodeName: name, netConf }),
+          interface: { names: [address ?? link] },
+          subnetFile,
+          names: { devices: devicesOf(clusterId), tables: tablesOf(clusterId) },
+          // The proxy masquerades what leaves the cluster, and opens firewalls. It takes hosts for a part of the cluster; their
+          // packets have another way than pods', and where both are mixed the answer would come from where nobody was asked.
+          traffic: { masquerade: true, forward: false },
+        });
       return {
         daemon,
         plugins: () => {

@@ -1,10 +1,11 @@
 // The network of a cluster whose hosts share a link: pods of a node hang on its
-// bridge, and hosts have routes to each other's pods.
+// bridge, and hosts have routes to each other's pods. Between machines those lead through an overlay.
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import type { CniPlugin } from "./cni.ts";
 import { IpRoute } from "./iproute.ts";
-import type { NetworkNode, PodNetwork } from "./pod-network.ts";
+import { OVERLAY_OVERHEAD, OVERLAY_PORT, overlayLink, removeOverlay, syncOverlay } from "./machine-overlay.ts";
+import { type NetworkNode, overUdp, type PodNetwork } from "./pod-network.ts";
 
 /** On each node. The machine has the first node's address there, too, and makes it before there is a pod. */
 export const bridgeName = (clusterId: string) => `kb-${clusterId}`;
@@ -58,14 +59,18 @@ export async function prepareBridge({
 export const bridge: PodNetwork = {
   // Replies between two pods of one bridge must pass conntrack, which rewrites service addresses.
   sysctls: { "net/bridge/bridge-nf-call-iptables": "1" },
+  betweenMachines: { ...overUdp(OVERLAY_PORT), links: (clusterId) => [overlayLink(clusterId)] },
   lacking: async () => undefined,
   links: () => [],
   routes: (others) => others.map(({ podCidr, address }) => ({ to: podCidr, via: address })),
   async join(node) {
     await prepareBridge(node);
-    return { plugins: () => [bridgePlugin(node)] };
+    // Pods of the first machine may be older than the overlay. Their host reports its smaller MTU to them.
+    const mtu = node.mtu - (node.hasJoined ? OVERLAY_OVERHEAD : 0);
+    return { plugins: () => [bridgePlugin({ ...node, mtu })], connect: (uplink, peers) => syncOverlay(node, uplink, peers) };
   },
-  async remove({ clusterPodCidr }) {
+  async remove({ clusterId, clusterPodCidr }) {
+    await removeOverlay(clusterId);
     const ip = new IpRoute();
     await ip.apply("ip", await leaving(ip, clusterPodCidr));
   },

@@ -29,8 +29,12 @@ export interface NetworkNode {
   ipamDir: string;
   /** Folder of what a restart of the machine may delete. */
   runDir: string;
-  /** The interface that leads to the other hosts. */
-  uplink: string;
+  /** Eight hex digits that all machines of the cluster share, for the numbers of its overlays. */
+  networkId: string;
+  /** The node's InternalIP. */
+  address: string;
+  /** Whether its machine joined another's cluster. */
+  hasJoined: boolean;
   /** Of the links between hosts and to the outside. Pods get it, less any tunnel's overhead. */
   mtu: number;
   /** With the permissions of the node's agent. */
@@ -39,8 +43,10 @@ export interface NetworkNode {
 
 /** What a network does on one node. */
 export interface NodeNetwork {
-  /** What has to run for it, such as flannel's daemon. */
-  readonly daemon?: Component;
+  /** Makes what has to run for it, such as flannel's daemon. Called again when the uplink changes. */
+  daemon?(uplink: Uplink): Component;
+  /** Brings the kernel to what the way to other machines needs, where no daemon does. */
+  connect?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
   /** What connects a pod. Known once the daemon has started. */
   plugins(): readonly CniPlugin[];
   /** Those of them that run in the runtime's process. */
@@ -63,6 +69,35 @@ export interface PodRoute {
   via: string;
 }
 
+/** Another machine with a node. */
+export interface PeerMachine {
+  /** Of its Node. */
+  name: string;
+  /** The IPv4 address at which this machine reaches it. */
+  address: string;
+  podCidrs: readonly string[];
+  /** Other networks that it forwards to. */
+  behind: readonly string[];
+}
+
+/** What a network needs between machines. */
+export interface BetweenMachines {
+  ports: readonly { protocol: "tcp" | "udp"; port: number }[];
+  /** Whether packets of pods arrive on the uplink as they are. */
+  isRouted: boolean;
+  /** Links that exist only while there are other machines. */
+  links?(clusterId: string): readonly string[];
+  /** For a user whose pods don't get through. */
+  requirement: string;
+}
+
+/** Of a network that wraps packets in UDP. */
+export const overUdp = (port: number): BetweenMachines => ({
+  ports: [{ protocol: "udp", port }],
+  isRouted: false,
+  requirement: `the overlay needs UDP port ${port} between the machines, in both directions and without NAT`,
+});
+
 /** What of a cluster matters to its network. */
 export interface NetworkCluster {
   clusterId: string;
@@ -71,6 +106,8 @@ export interface NetworkCluster {
 }
 
 export interface PodNetwork {
+  /** Absent where the user's own plugin connects machines. */
+  readonly betweenMachines?: BetweenMachines;
   /** Whether pods get their addresses without regard to the pod CIDR of their Node. */
   readonly hasOwnIpam?: true;
   /** Kernel settings that every node needs, by their path below /proc/sys. */

@@ -34,7 +34,9 @@ export const API_NAMES_KEY = "apiServerNames";
 /** The ConfigMap whose keys are the nodes that have left. They can't register again without a token. */
 export const departedConfigMap = { namespace: "kube-system", name: "kubun-departed-nodes" } as const;
 
-/** On a Node: the IPv4 address at which other machines reach its machine. */
+/** A label of the Nodes that have MACHINE_ADDRESS. */
+export const MACHINE_LABEL = "kubun.dev/machine";
+/** On a Node: the IPv4 address at which other machines reach its machine, and after a comma any of IPv6. */
 export const MACHINE_ADDRESS = "kubun.dev/machine-address";
 /** On a Node: it asks to be removed from the cluster. */
 export const LEAVING = "kubun.dev/leaving";

@@ -131,7 +131,7 @@ export class AvailabilityController {
     const path = `/apis/${group}/${version}`;
     let url = path;
     try {
-      const place = placeOf(this.#registry.resources, service, this.#client);
+      const place = await placeOf(this.#registry.resources, service, this.#client);
       url = place.origin + path;
       const { code, body } = await this.#get(place, path);
       if (code < 200 || code > 299) throw new Error(`bad status from ${url}: ${code}`);

@@ -60,7 +60,7 @@ export class AggregationProxy {
   async handle(service: RemoteService, request: Forwarded): Promise<Response> {
     const { incoming, user, target, path } = request;
     await this.#authorize(request);
-    const place = this.#placeOf(service);
+    const place = await this.#placeOf(service);
     if (!place) return text(503, "service unavailable\n");
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
     try {
@@ -88,7 +88,7 @@ export class AggregationProxy {
     const { incoming, user } = request;
     await this.#authorize(request);
     const { proxyUpgrade } = await import("../../rpc/remotecommand/mod.ts");
-    const place = this.#placeOf(service);
+    const place = await this.#placeOf(service);
     if (!place) return text(503, "service unavailable\n");
     const passed = passedOn(incoming).filter(([name]) => name !== "content-length");
     const headers = [...passed, ...identityHeaders(user), ...sameRecord(incoming), ["Upgrade", incoming.header("upgrade")!] as const];
@@ -96,10 +96,10 @@ export class AggregationProxy {
     return new Switch((upgrade) => proxyUpgrade(upgrade, { url: place.origin + pathOf(request), tls: place.tls, method }, headers));
   }
 
-  #placeOf(service: RemoteService): Place | undefined {
+  async #placeOf(service: RemoteService): Promise<Place | undefined> {
     if (condition(service, "Available")?.status !== "True") return undefined;
     try {
-      return placeOf(this.#api.registry.resources, service, this.#client);
+      return await placeOf(this.#api.registry.resources, service, this.#client);
     } catch (error) {
       log.error("Failed to resolve the service of an aggregated API server", error, { apiService: service.metadata.name });
       return undefined;

@@ -30,8 +30,8 @@ export interface Place {
  * Where one of its servers is, and how it is to be trusted.
  * @throws {Error} where there is none
  */
-export function placeOf(collections: Collections, { spec }: RemoteService, client: ProxyClient): Place {
-  const { origin, serverName } = endpointOf(collections, spec.service);
+export async function placeOf(collections: Collections, { spec }: RemoteService, client: ProxyClient): Promise<Place> {
+  const { origin, serverName } = await endpointOf(collections, spec.service);
   const ca = Buffer.from(spec.caBundle ?? "", "base64")
     .toString()
     .trim();

@@ -10,7 +10,7 @@ import { components } from "./roles/components.ts";
 import { controllers } from "./roles/controllers.ts";
 import { namespaced } from "./roles/namespaced.ts";
 import { people } from "./roles/people.ts";
-import { ALL, READ, type Rules, rule, WRITE } from "./roles/rule.ts";
+import { ALL, READ, type Rules, rule, urls, WRITE } from "./roles/rule.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
 const METRICS_READER = "system:aggregate-metrics-to-view";
@@ -75,7 +75,7 @@ const nodeAgents: Rules = {
 const own: Rules = {
   ...nodeAgents,
   // NodeRestriction narrows its writes to its own Node and volumes.
-  "system:kubun-agent": [...components["system:node-proxier"]!, ...Object.values(nodeAgents).flat()],
+  "system:kubun-agent": [...components["system:node-proxier"]!, ...Object.values(nodeAgents).flat(), urls("/kubun/v1/tunnel")],
   "system:kubun-join": components["system:node-bootstrapper"]!,
   "system:coredns": [
     rule("list watch", "core", "endpoints services pods namespaces"),

@@ -10,6 +10,7 @@ import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
 import type { RpcHandler } from "../../rpc/server.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
+import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Incoming } from "./incoming.ts";
 import type { Sink } from "./reply.ts";
@@ -55,7 +56,7 @@ export interface ListenerOptions {
 }
 
 /** Requests to become one of these go to the upgrade handler. */
-const protocols = new Set(["websocket", "spdy/3.1"]);
+const protocols = new Set(["websocket", "spdy/3.1", TUNNEL_PROTOCOL]);
 /** What a client may send of a body before it is read: most objects are smaller. */
 const STREAM_WINDOW = 256 * 1024;
 /** Bytes of a request's head, as upstream has it: the commands of exec stand there. */

@@ -1,13 +1,16 @@
 // The apiserver's way to the kubelets: HTTPS with its client certificate.
+
 import { internalError, serviceUnavailable, spoken } from "../../api/status.ts";
 import { trusting } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
+import type { NodeTunnels } from "../model/tunnels.ts";
 import type { KubeletLocation } from "./location.ts";
 
 export interface KubeletClientOptions {
   tls: TlsClientOptions;
+  tunnels?: Pick<NodeTunnels, "route">;
 }
 
 export class KubeletClient {
@@ -21,6 +24,12 @@ export class KubeletClient {
   get tls(): TlsClientOptions {
     const { tls } = this.#options;
     return { ...tls, insecureSkipVerify: tls.insecureSkipVerify ?? tls.ca === undefined };
+  }
+
+  /** The URL to connect to, and whom to expect there. At a tunnel's port on loopback, that is the node's name. */
+  async reach({ origin, path, node }: KubeletLocation): Promise<{ url: string; tls: TlsClientOptions }> {
+    const routed = (await this.#options.tunnels?.route(node, origin)) ?? origin;
+    return { url: routed + path, tls: routed === origin ? this.tls : { ...this.tls, serverName: node! } };
   }
 
   /** The answer to a GET, as a stream. Throws the Status that the kubelet's error stands for. */
@@ -41,18 +50,20 @@ export class KubeletClient {
   /** Joins an upgraded connection to one with the kubelet, until either ends. */
   async upgrade(kind: "exec" | "attach" | "portforward", location: KubeletLocation, upgrade: Upgrade): Promise<void> {
     const { execStreams, proxyExec, proxyPortForward, queryOf } = await import("../../rpc/remotecommand/mod.ts");
-    const target = { url: location.origin + location.path, tls: this.tls, method: "POST" as const };
+    const target = { ...(await this.reach(location)), method: "POST" as const };
     if (kind === "portforward") return proxyPortForward(upgrade, target);
     return proxyExec(upgrade, target, execStreams(queryOf(upgrade)));
   }
 
-  async #fetch({ origin, path, insecure }: KubeletLocation, init: RequestInit): Promise<Response> {
+  async #fetch(location: KubeletLocation, init: RequestInit): Promise<Response> {
+    const { origin, path, insecure } = location;
     try {
-      const { ca, cert, key, insecureSkipVerify } = this.tls;
-      return await directFetch(origin + path, {
+      const { url, tls } = await this.reach(location);
+      const { ca, cert, key, serverName, insecureSkipVerify } = tls;
+      return await directFetch(url, {
         ...init,
         redirect: "manual",
-        tls: { ...trusting(ca, insecureSkipVerify || insecure), cert, key },
+        tls: { ...trusting(ca, insecureSkipVerify || insecure), cert, key, ...(serverName ? { serverName } : {}) },
       });
     } catch (e) {
       if ((e as Error).name === "AbortError") throw e;

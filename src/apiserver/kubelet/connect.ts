@@ -13,7 +13,7 @@ import { admitted } from "../registry/admit.ts";
 import type { Api } from "../verbs/api.ts";
 import type { KubeletClient } from "./client.ts";
 import { type Page, rewrittenLink, rewrittenPage } from "./links.ts";
-import { connectOptions, kubeletOrigin, podLocation } from "./location.ts";
+import { connectOptions, type KubeletLocation, kubeletOrigin, podLocation } from "./location.ts";
 import { isGlobalUnicast, originOf, proxyTarget } from "./proxy-target.ts";
 
 /** A body of up to so many bytes is passed on with its length, a larger one as it comes. */
@@ -75,6 +75,8 @@ function splitTarget({ target }: Incoming): { own: string; query: string } {
   const at = target.indexOf("?");
   return at < 0 ? { own: target, query: "" } : { own: target.slice(0, at), query: target.slice(at) };
 }
+
+type Place = Pick<KubeletLocation, "origin" | "node">;
 
 export interface ConnectRequest {
   readonly incoming: Incoming;
@@ -140,8 +142,10 @@ export class Connect {
     await this.#admit(request, { path: target.rest ?? "" });
     const { own, query } = splitTarget(incoming);
     const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
-    const url = `${kubelet ?? (await this.#originOf(target))}${target.rest ?? "/"}${query}`;
-    const tls = kubelet ? this.#kubelets.tls : { insecureSkipVerify: true };
+    const path = `${target.rest ?? "/"}${query}`;
+    const { url, tls } = kubelet
+      ? await this.#kubelets.reach({ ...kubelet, path })
+      : { url: (await this.#routed(await this.#originOf(target))) + path, tls: { insecureSkipVerify: true } };
     const passed = passedOn(incoming).filter(([name]) => name !== "content-length");
     const headers = [...passed, ["x-forwarded-uri", own], ["Upgrade", incoming.header("upgrade")!]] as const;
     // The backend must see the method that was authorized.
@@ -212,14 +216,19 @@ export class Connect {
     });
     request.headers.set("x-forwarded-uri", own);
     const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? ""];
-    const node = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
-    if (node)
-      return rewritten(await this.#kubelets.proxy({ origin: node, path }, request), { prefix, hosts: [...hosts, new URL(node).host] });
-    const origin = await this.#originOf(target);
-    request.headers.delete("host");
+    const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
+    if (kubelet)
+      return rewritten(await this.#kubelets.proxy({ ...kubelet, path }, request), {
+        prefix,
+        hosts: [...hosts, new URL(kubelet.origin).host],
+      });
+    const place = await this.#originOf(target);
+    const { origin } = place;
+    // Also through a tunnel.
+    request.headers.set("host", new URL(origin).host);
     request.headers.delete("authorization");
     try {
-      const response = await directFetch(origin + path, {
+      const response = await directFetch((await this.#routed(place)) + path, {
         method: request.method,
         headers: request.headers,
         body: request.body,
@@ -234,21 +243,25 @@ export class Connect {
     }
   }
 
+  #routed({ node, origin }: Place): Promise<string> {
+    return this.#api.registry.resources.tunnels.route(node, origin);
+  }
+
   /** Where a node's kubelet is; undefined where another of the node's ports is meant. */
-  async #kubeletOf(text: string): Promise<string | undefined> {
+  async #kubeletOf(text: string): Promise<Place | undefined> {
     const { name, port } = proxyTarget(text);
     const origin = kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node);
-    return !port || port === new URL(origin).port ? origin : undefined;
+    return !port || port === new URL(origin).port ? { origin, node: name } : undefined;
   }
 
   /** "http://10.0.0.5:8080" of a pod, or of one that is ready behind a service. */
-  async #originOf(target: Target): Promise<string> {
+  async #originOf(target: Target): Promise<Place> {
     const { scheme, name, port } = proxyTarget(target.name!);
     if (target.resource === "nodes") {
       const { hostname } = new URL(kubeletOrigin((await this.#find("nodes", undefined, name)) as core.Node));
       const ip = hostname.replace(/^\[|\]$/g, "");
       if (!/^\d{1,5}$/.test(port) || !this.#mayReach(ip)) throw badRequest("address not allowed");
-      return originOf(scheme, ip, port);
+      return { origin: originOf(scheme, ip, port), node: name };
     }
     if (target.resource === "pods") {
       // Whatever else stood there could name another host.
@@ -256,7 +269,8 @@ export class Connect {
       const pod = (await this.#find("pods", target.namespace, name)) as core.Pod;
       const ip = pod.status?.podIP ?? "";
       if (!this.#mayReach(ip)) throw badRequest("address not allowed");
-      return originOf(scheme, ip, port || String(pod.spec.containers.flatMap((c) => c.ports ?? [])[0]?.containerPort ?? 80));
+      const first = pod.spec.containers.flatMap((c) => c.ports ?? [])[0]?.containerPort ?? 80;
+      return { origin: originOf(scheme, ip, port || String(first)), node: pod.spec.nodeName };
     }
     const service = (await this.#find("services", target.namespace, name)) as core.Service;
     const ports = service.spec.ports ?? [];
@@ -272,8 +286,9 @@ export class Connect {
       if (!to) continue;
       // Whoever writes an endpoint may name any address: one of a pod is meant.
       const pods = await Promise.all((subset.addresses ?? []).map((a) => this.#isPods(a, target.namespace!)));
-      const ips = (subset.addresses ?? []).map((a) => a.ip).filter((_, i) => pods[i]);
-      if (ips.length > 0) return originOf(scheme, ips[Math.floor(Math.random() * ips.length)]!, String(to.port));
+      const usable = (subset.addresses ?? []).filter((_, i) => pods[i]);
+      const chosen = usable[Math.floor(Math.random() * usable.length)];
+      if (chosen) return { origin: originOf(scheme, chosen.ip, String(to.port)), node: chosen.nodeName };
     }
     throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(name)}`);
   }

@@ -8,6 +8,8 @@ export type PodStream = "log" | "exec" | "attach" | "portforward";
 export interface KubeletLocation {
   /** "https://10.0.0.1:10250" */
   origin: string;
+  /** Its name, if the kubelet may be reached through its tunnel. */
+  node?: string | undefined;
   /** Path and query. */
   path: string;
   /** Whoever asks for a log takes it also from a kubelet whose certificate is not in order. */
@@ -109,6 +111,7 @@ export function podLocation(
   return {
     ...(kind === "log" && on(query.get("insecureSkipTLSVerifyBackend")) && { insecure: true }),
     origin: kubeletOrigin(node),
+    node: node.metadata.name,
     path: `/${root}/${pod.metadata.namespace}/${pod.metadata.name}${container}${text ? `?${text}` : ""}`,
   };
 }

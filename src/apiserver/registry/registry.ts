@@ -9,6 +9,7 @@ import type { Target } from "../../client/transport.ts";
 import type { ControllerMetrics } from "../model/controller-metrics.ts";
 import type { ApiObject, Fresh, GuardedWrite, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
+import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Bucket } from "../storage/bucket.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
@@ -37,6 +38,8 @@ export interface Registry {
 
 /** The resources that are served. */
 export interface Resources {
+  /** How to reach what runs on the Nodes among them. */
+  readonly tunnels: NodeTunnels;
   /** Kinds of Kubernetes that no client gets at. The server itself goes on using those that it finds. */
   readonly off: ReadonlySet<Kind>;
   find(group: string, version: string, plural: string): Resource | undefined;

@@ -7,6 +7,7 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
 import { isSwitchedOff, type RuntimeConfig, runtimeConfigWarnings } from "../model/runtime-config.ts";
+import { NodeTunnels } from "../model/tunnels.ts";
 import type { Index } from "../storage/lookups.ts";
 import type { Storages } from "../storage/storages.ts";
 import type { Resource, Resources, Strategy } from "./registry.ts";
@@ -19,6 +20,7 @@ const indexesOf = ({ fields, indexes }: Kind): Record<string, Index> =>
 const pathOf = ({ group, version, plural }: Kind): string => `${group}/${version}/${plural}`;
 
 export class ResourceTable implements Resources {
+  readonly tunnels = new NodeTunnels();
   readonly #storages: Storages;
   readonly #byPath = new Map<string, Resource>();
   /** The same by plural, made when it is needed: a request looks for a dozen resources, and putting their paths together cost more than finding them. */

@@ -32,11 +32,11 @@ const CACHED = "0";
 
 /** Reads the counters of a node's kubelet. */
 function reader(resources: Resources, tls: TlsClientOptions): (node: string) => Promise<Points | undefined> {
-  const client = import("../kubelet/client.ts").then(({ KubeletClient }) => new KubeletClient({ tls }));
+  const client = import("../kubelet/client.ts").then(({ KubeletClient }) => new KubeletClient({ tls, tunnels: resources.tunnels }));
   return async (name) => {
     try {
       const node = (await get(resources.need("", "v1", "nodes"), undefined, name, CACHED)).object as core.Node;
-      const location = { origin: kubeletOrigin(node), path: "/metrics/resource" };
+      const location = { origin: kubeletOrigin(node), node: name, path: "/metrics/resource" };
       const response = await (await client).get(location, AbortSignal.timeout(PATIENCE));
       return readPoints(await response.text(), Date.now());
     } catch (error) {

@@ -1,10 +1,12 @@
 // Asks a webhook: at its URL, or behind a Service, with the authority that vouches for it.
+
 import { parseExact } from "../../api/codec/exact.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as discovery from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
 import { trusting } from "../../platform/crypto/trust.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
+import type { NodeTunnels } from "../model/tunnels.ts";
 import type { Resource } from "../registry/registry.ts";
 import { objectKey } from "../storage/keys.ts";
 
@@ -18,6 +20,7 @@ export interface WebhookAddress {
 
 /** Where Services and what stands behind them are found. */
 export interface Collections {
+  readonly tunnels?: Pick<NodeTunnels, "route">;
   need(group: string, version: string, plural: string): Pick<Resource, "bucket">;
 }
 
@@ -38,7 +41,7 @@ export async function askWebhook(collections: Collections, address: WebhookAddre
   const shown = `Post "${named}${named.includes("?") ? "&" : "?"}timeout=${seconds}s"`;
   const asked = new URL(named);
   asked.searchParams.set("timeout", `${seconds}s`);
-  const endpoint = service && endpointOf(collections, service);
+  const endpoint = service && (await endpointOf(collections, service));
   const target = endpoint ? endpoint.origin + asked.pathname + asked.search : asked;
   const tls = { ...trusting(ca), ...(endpoint ? { serverName: endpoint.serverName } : {}) };
   let response: Response;
@@ -86,7 +89,10 @@ const withSlash = (path = "/") => (path.startsWith("/") ? path : `/${path}`);
  * One that is ready, of those that stand behind a port of a Service.
  * @throws {Error} where there is none
  */
-export function endpointOf(collections: Collections, { namespace, name, port = 443 }: NonNullable<WebhookAddress["service"]>): Endpoint {
+export async function endpointOf(
+  collections: Collections,
+  { namespace, name, port = 443 }: NonNullable<WebhookAddress["service"]>,
+): Promise<Endpoint> {
   const serverName = `${name}.${namespace}.svc`;
   const found = collections.need("", "v1", "services").bucket.get(objectKey(namespace, name))?.object as core.Service | undefined;
   if (!found) throw new Error(`service ${JSON.stringify(name)} not found`);
@@ -98,9 +104,12 @@ export function endpointOf(collections: Collections, { namespace, name, port = 4
     const slice = object as discovery.EndpointSlice;
     const to = slice.ports?.find((p) => (p.name ?? "") === (wanted.name ?? ""))?.port;
     if (serviceOf(slice) !== `${namespace}/${name}` || to === undefined) return [];
-    const ready = (slice.endpoints ?? []).filter((e) => e.conditions?.ready !== false).flatMap((e) => e.addresses);
-    return ready.map((ip) => `https://${ip.includes(":") ? `[${ip}]` : ip}:${to}`);
+    const ready = (slice.endpoints ?? []).filter((e) => e.conditions?.ready !== false);
+    return ready.flatMap(({ addresses, nodeName }) =>
+      addresses.map((ip) => ({ nodeName, origin: `https://${ip.includes(":") ? `[${ip}]` : ip}:${to}` })),
+    );
   });
   if (origins.length === 0) throw new Error(`no endpoints available for service ${JSON.stringify(name)}`);
-  return { origin: origins[Math.floor(Math.random() * origins.length)]!, serverName };
+  const { nodeName, origin } = origins[Math.floor(Math.random() * origins.length)]!;
+  return { origin: (await collections.tunnels?.route(nodeName, origin)) ?? origin, serverName };
 }

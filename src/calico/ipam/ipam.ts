@@ -2,7 +2,16 @@
 // given by one compare and swap of its block, so however many nodes ask at once,
 // nobody gets one that another has.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Address, type Family, formatAddress, formatNetwork, type Network, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import {
+  type Address,
+  contains,
+  type Family,
+  formatAddress,
+  formatNetwork,
+  type Network,
+  overlaps,
+  parseNetwork,
+} from "../../api/rules/ip.ts";
 import { type Clock, realClock } from "../../client/clock.ts";
 import { namespaces, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -103,6 +112,12 @@ export class Ipam {
   async releaseAllocations(block: Network, which: readonly { address: Address; attribute: Attribute }[]): Promise<void> {
     const keys = new Set(which.map(({ address, attribute }) => `${address.value} ${JSON.stringify(attribute)}`));
     await this.#release(block, (attribute, { value }) => keys.has(`${value} ${JSON.stringify(attribute)}`));
+  }
+
+  /** Makes the block of an address the node's, unless it is in no pool, or another node's. */
+  async claimBlockOf(address: Address, node: string): Promise<void> {
+    const pool = (await this.#store.list(ipPools)).map(poolOf).find(({ network }) => contains(network, address));
+    if (pool) await this.#blocks.claim(blockOf(pool, address.value), node, false);
   }
 
   /** Gives up the blocks of a node, which others keep their addresses in. */

@@ -13,9 +13,10 @@ const PREFIX = "projectcalico.org/";
 export type HostAddresses = Readonly<Partial<Record<Family, string>>>;
 
 /** Those of an interface, also while nothing hangs on it. Throws an Error where it has none. */
-export async function addressesOf(link: string): Promise<HostAddresses> {
+export async function addressesOf(link: string, preferred?: string): Promise<HostAddresses> {
   const [listed] = await new IpRoute().list<ListedAddresses>("ip", [`address show dev ${link}`]);
   const all = (listed!.rows[0]?.addr_info ?? []).filter(({ scope }) => scope === "global");
+  all.sort((a, b) => Number(b.local === preferred) - Number(a.local === preferred));
   const of = (family: "inet" | "inet6") => all.filter((a) => a.family === family).map((a) => `${a.local}/${a.prefixlen}`)[0];
   const [v4, v6] = [of("inet"), of("inet6")];
   if (!v4 && !v6) throw new Error(`the interface ${link}, which leads to the other hosts, has no address`);

@@ -1,6 +1,8 @@
 // What calico/node is on a host, without its policies: the node's address, the
 // speaker of BGP, and addresses that were never given back.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { parseAddress } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type Clock, realClock, wait } from "../../client/clock.ts";
 import { Informer } from "../../client/informer.ts";
@@ -21,6 +23,10 @@ export interface CalicoNodeOptions {
   nodeName: string;
   /** The interface that leads to the other hosts. */
   uplink: string;
+  /** Which of its IPv4 addresses; by default the first. */
+  address?: string | undefined;
+  /** An address of the host in a pool. The node claims its block, so that other hosts have a route to it. */
+  announced?: string | undefined;
   /** Where commands reach the speaker; "" for none. */
   controlSocket: string;
   /** Marks the speaker's routes in the kernel. */
@@ -68,10 +74,11 @@ export class CalicoNode implements Component {
   }
 
   async start(): Promise<void> {
-    const { transport, uplink } = this.#o;
+    const { transport, nodeName, uplink, address, announced } = this.#o;
     const node = await this.#registered();
     if (!node) return;
-    const { IPv4 = null, IPv6 = null } = await addressesOf(uplink);
+    const { IPv4 = null, IPv6 = null } = await addressesOf(uplink, address);
+    if (announced) await this.#ipam.claimBlockOf(parseAddress(announced)!, nodeName);
     await annotate(transport, node, { IPv4Address: IPv4, IPv6Address: IPv6 });
     await Promise.all([this.#bgp.start(), this.#overlay.start()]);
     this.#trouble = undefined;

@@ -1,4 +1,5 @@
 // Starts the node of a worker machine from its data directory alone.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { nodes, pods } from "../../client/resources.ts";
@@ -7,6 +8,7 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
 import { startFetch } from "../../platform/runtime/start-fetch.ts";
+import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
 import { certificateProblems, diskProblems } from "../health/data-dir.ts";
 import { nodeProblems } from "../health/nodes.ts";
 import { componentProblem, nodeRows } from "../health/report.ts";
@@ -24,6 +26,7 @@ import { Progress } from "../progress/progress.ts";
 import { fetchSettings } from "../tokens/published.ts";
 import { checkVersion } from "./discovery.ts";
 import type { NodeIdentity } from "./identity.ts";
+import { ApiTunnel } from "./tunnel.ts";
 import { chooseAddress, nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
 
 const log = logger("kubun");
@@ -86,6 +89,17 @@ async function statusOf(dir: DataDir, cluster: WorkerFile, identity: NodeIdentit
   };
 }
 
+/** Reports what a firewall or NAT keeps from working. The node runs pods all the same. */
+async function checkPorts(node: RunningNode, { agent }: NodeIdentity, progress: Progress): Promise<void> {
+  const [name, started] = ["pod network", performance.now()];
+  progress.step({ name, state: "starting", note: "", took: 0 });
+  const problem = await node.checkNetwork();
+  progress.step({ name, state: problem ? "failed" : "ready", note: problem ?? "", took: performance.now() - started });
+  const { kubelet, reachable } = (await agent.raw(TUNNEL_PATH).catch(() => ({}))) as { kubelet?: string; reachable?: boolean };
+  const note = `a firewall or NAT blocks TCP ${kubelet}; logs, exec and port-forward work through the node's own connection, but nothing else can scrape the kubelet`;
+  if (reachable === false) progress.step({ name: "kubelet port", state: "failed", note, took: 0 });
+}
+
 /** Resolves when the node is Ready, or once it is clear that the API server is down: the node then connects later. */
 export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Progress): Promise<RunningWorker> {
   await startFetch();
@@ -111,6 +125,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
   try {
     await group.start(identity);
     session.servers.follow(identity.agent);
+    await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
     const current = await orStored(
       checkVersion(identity.agent).then(() => fetchSettings(identity.agent)),
       null,
@@ -121,6 +136,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
       await progress.run(`node ${identity.nodeName}`, () =>
         waitFor(identity.kubelet, nodes, identity.nodeName, isReady, { timeout: READY_TIMEOUT }),
       );
+      await checkPorts(node!, identity, progress);
     } else {
       const note = `${cluster.server} does not answer; running pods are not affected, and the node connects when it is back`;
       progress.step({ name: "API server", state: "failed", note, took: 0 });

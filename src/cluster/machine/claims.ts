@@ -28,7 +28,7 @@ export interface Route {
 /** A route for more than a /8 is a default route in parts, as VPNs set it. */
 const WIDEST = 8;
 
-const CLUSTER_LINK = /^k[bnf]\d*-([0-9a-f]{8})$/;
+const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
 
 /** What leads somewhere in particular. */
 export function claimsOfRoutes(routes: readonly Route[]): Claim[] {

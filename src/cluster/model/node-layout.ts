@@ -43,6 +43,9 @@ export const firstNodeAddress = ({ nodeIp, podCidr }: Pick<ClusterFile, "nodeIp"
 /** The proxy's table in nftables, and the comment of the cluster's rules in others' tables. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;
 
+/** The comment of the firewall rules that let other machines in. */
+export const machinesTag = (clusterId: string) => `kubun-machines-${clusterId}`;
+
 /** The tables of network policies. */
 export const policyTable = (clusterId: string) => `kubun-felix-${clusterId}`;
 

@@ -25,6 +25,8 @@ import { hasNodeArguments, isEnabled } from "../model/spec.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
+import { MachineLinks } from "./machine-links.ts";
+import { NetworkDaemon } from "./network-daemon.ts";
 import { kubeletPaths } from "./paths.ts";
 import { obtainPodCidrs } from "./registration.ts";
 import { makeRuntime } from "./runtime.ts";
@@ -32,7 +34,9 @@ import { makeRuntime } from "./runtime.ts";
 export interface RunningNode {
   name: string;
   runtimeEndpoint: string;
-  components: Component[];
+  readonly components: Component[];
+  /** Resolves once the pod network is seen to lead to the other machines, or with why it does not. */
+  checkNetwork(): Promise<string | undefined>;
   /** Containers keep running. */
   stop(): Promise<void>;
 }
@@ -52,18 +56,25 @@ export async function startNode(
   for (const dir of new Set([host.dir, host.runtimeDir])) makePrivateDirectory(dir);
   const group = new ComponentGroup(progress);
   interrupt?.addEventListener("abort", () => void group.stop());
-  const runtimeEndpoint = await group.rollBackOnError(() => startComponents(group, credentials, host, settings, progress));
-  return { name: credentials.nodeName, runtimeEndpoint, components: group.members, stop: () => group.stop() };
+  const { runtimeEndpoint, links } = await group.rollBackOnError(() => startComponents(group, credentials, host, settings, progress));
+  return {
+    name: credentials.nodeName,
+    runtimeEndpoint,
+    get components() {
+      return group.members.filter((member) => member !== links || links.isActive);
+    },
+    checkNetwork: async () => links?.check(),
+    stop: () => group.stop(),
+  };
 }
 
-/** Returns the runtime's endpoint. */
 async function startComponents(
   group: ComponentGroup,
   credentials: NodeCredentials,
   host: Host,
   settings: NodeSettings,
   progress: Progress,
-): Promise<string> {
+): Promise<{ runtimeEndpoint: string; links: MachineLinks | undefined }> {
   const { nodeName, ca, agent, serving } = credentials;
   const { cluster } = settings;
   const podCidrs = host.podCidrs ?? (await obtainPodCidrs(credentials, host, settings));
@@ -81,7 +92,9 @@ async function startComponents(
     clusterPodCidrV6: cluster.ipv6?.podCidr,
     ipamDir: join(host.dir, "cni/ipam"),
     runDir: host.runDir,
-    uplink: host.uplink.link,
+    networkId: cluster.clusterId,
+    address: host.address,
+    hasJoined: host.index === 0 && !host.podCidrs,
     mtu: host.mtu,
     transport: () => agent,
   });
@@ -164,6 +177,16 @@ async function startComponents(
     },
   };
   const proxy = new KubeProxy(own?.proxy(proxyOptions) ?? proxyOptions);
+  const between = host.uplinkTo && podNet.betweenMachines;
+  const kubeletPort = () => Number(URL.parse(kubelet.address ?? "")?.port ?? 10250);
+  const links = between && new MachineLinks({ transport: agent, nodeName, podCidrs, host, cluster, between, network, kubeletPort });
+  if (links) {
+    // Not a step of the start: it works in the background.
+    group.adopt(links);
+    await links.start();
+  }
+  const follow = links?.followUplink.bind(links);
+  const daemon = network.daemon && new NetworkDaemon({ make: network.daemon, uplink: host.uplink, follow, started: connectPods });
   const startRuntime = async (): Promise<void> => {
     if (!runtime.component) return progress.step({ name: "container runtime", state: "ready", note: runtime.endpoint, took: 0 });
     await group.start(runtime.component, () => `--runtime ${runtime.kind}`);
@@ -175,9 +198,9 @@ async function startComponents(
     startRuntime().then(() => group.start(kubelet)),
     ...[...keepers, proxy, ...(isOurs ? [felix] : []), ...addons].map((component) => group.start(component)),
     // It waits for the node that the kubelet registers.
-    network.daemon && group.start(network.daemon).then(connectPods),
+    daemon && group.start(daemon),
   ]);
-  return runtime.endpoint;
+  return { runtimeEndpoint: runtime.endpoint, links };
 }
 
 /** What --kubelet-arg and --proxy-arg say, of the cluster and of this machine. */

@@ -54,8 +54,8 @@ function joinObjection(node: string, { groups = [] }: Spec, facts: ClusterFacts)
   return isApiName(node, facts) ? `${node} is a name of the API server: choose another with --node-name` : undefined;
 }
 
-const addressesOf = ({ metadata, status }: core.Node): (string | undefined)[] => [
-  metadata.annotations?.[MACHINE_ADDRESS],
+const addressesOf = ({ metadata, status }: core.Node): string[] => [
+  ...(metadata.annotations?.[MACHINE_ADDRESS]?.split(",") ?? []),
   ...(status?.addresses ?? []).map(({ address }) => address),
 ];
 

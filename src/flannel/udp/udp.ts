@@ -4,8 +4,8 @@
 import { closeSync, writeFileSync } from "node:fs";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type Address, type Family, parseAddress, widthOf } from "../../api/rules/ip.ts";
+import { carryOut } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
-import { carryOut } from "../../network/kernel/host.ts";
 import { addressChanges, blackholeChanges, type ListedAddresses, type ListedRoute, routeChanges } from "../../network/kernel/mod.ts";
 import { type DatagramSocket, openDatagramSocket, socketAddress } from "../../platform/linux/datagram-socket.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";

@@ -3,8 +3,8 @@
 // the other host's device; a neighbour entry has its MAC address, and the
 // forwarding database the host that frames to it go to.
 import { type Family, formatAddress, formatNetwork } from "../../api/rules/ip.ts";
+import { carryOut, linksTo } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
-import { carryOut, linksTo } from "../../network/kernel/host.ts";
 import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
 import {
   canonical,

@@ -53,6 +53,31 @@ export interface Match {
   peer: string;
 }
 
+/** Packets for the machine itself, from an address or a network. */
+export interface Incoming {
+  source: string;
+  destination?: string | undefined;
+  protocol?: string | undefined;
+  port?: number | undefined;
+}
+
+/** As a peer: "from 10.0.0.2 udp 8472", or "from 10.0.0.2 to 10.244.0.1". */
+export const incoming = ({ source, destination, protocol, port }: Incoming): string =>
+  `from ${source}${destination ? ` to ${destination}` : ""}${protocol ? ` ${protocol} ${port}` : ""}`;
+
+/** Undefined for a peer that is a link or a network. */
+export function incomingOf(peer: string): Incoming | undefined {
+  const [, source, destination, protocol, port] = /^from (\S+)(?: to (\S+))?(?: (\w+) (\d+))?$/.exec(peer) ?? [];
+  return source === undefined ? undefined : { source, destination, protocol, port: port === undefined ? undefined : Number(port) };
+}
+
+/** The comment of a rule. Tools print a port in many ways, so such a rule has its text there. */
+export const commentOf = (tag: string, { peer }: Match): string => (incomingOf(peer) ? `${tag} ${peer}` : tag);
+
+/** The text of a rule that has it in its comment. */
+export const textIn = (comment: string | undefined, tag: string): string | undefined =>
+  comment?.startsWith(`${tag} from `) ? `in ${comment.slice(tag.length + 1)}` : undefined;
+
 /** No link has a slash in its name. */
 export const isNetwork = (peer: string): boolean => peer.includes("/");
 const familyOf = (network: string): Family => (network.includes(":") ? "IPv6" : "IPv4");
@@ -63,8 +88,12 @@ const familyOf = (network: string): Family => (network.includes(":") ? "IPv6" : 
  * others may only pass through: the machine itself is not theirs.
  */
 function matches(peers: readonly string[], { hook, families }: Pick<FirewallChain, "hook" | "families">): Match[] {
+  const applies = (peer: string): boolean => {
+    if (incomingOf(peer)) return hook === "input" && families.includes(familyOf(peer));
+    return !isNetwork(peer) || (hook === "forward" && families.includes(familyOf(peer)));
+  };
   return peers
-    .filter((peer) => !isNetwork(peer) || (hook === "forward" && families.includes(familyOf(peer))))
+    .filter(applies)
     .flatMap((peer) => [
       ...(hook === "output" ? [] : [{ direction: "in" as const, peer }]),
       ...(hook === "input" ? [] : [{ direction: "out" as const, peer }]),
@@ -93,4 +122,11 @@ export function changeOf(chain: FirewallChain, peers: readonly string[]): Change
   if (wanted.every((m) => early.includes(textOf(m)))) return undefined;
   const before = chain.rules[stop];
   return { remove: chain.rules.filter((r) => r.ours !== undefined), add: wanted, ...(before ? { before } : {}) };
+}
+
+/** As `changeOf`, and removes our rules for other peers. */
+export function exactChangeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
+  const wanted = new Set(matches(peers, chain).map(textOf));
+  const remove = chain.rules.filter(({ ours }) => ours !== undefined && !wanted.has(ours));
+  return changeOf(chain, peers) ?? (remove.length > 0 ? { remove, add: [] } : undefined);
 }

@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { run as runProgram } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { type Change, changeOf, type FirewallChain, isNetwork } from "./chains.ts";
+import { type Change, changeOf, exactChangeOf, type FirewallChain, incomingOf, isNetwork } from "./chains.ts";
 import { callsOf, parseChains } from "./legacy.ts";
 import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, type TableId, withAddressTypes } from "./nftables.ts";
 
@@ -36,6 +36,11 @@ export class Firewall {
   /** Adds what is missing for these links and networks ("10.5.0.0/16"); returns the chains that it changed. */
   open(peers: readonly string[]): Promise<string[]> {
     return this.#change((chain) => changeOf(chain, peers));
+  }
+
+  /** As `open`, and removes the rules of earlier calls that are not needed any more. */
+  openOnly(peers: readonly string[]): Promise<string[]> {
+    return this.#change((chain) => exactChangeOf(chain, peers));
   }
 
   /** Names of chains that would stop what no rule lets through. */
@@ -97,7 +102,7 @@ export class Firewall {
       await this.#run(["nft", "-f", "-"], `${commands.join("\n")}\n`);
     } catch (error) {
       if (!/Operation not permitted/.test((error as Error).message)) throw error;
-      const peers = [...new Set(changes.flatMap(({ change }) => change.add.map((m) => m.peer)))];
+      const peers = [...new Set(changes.flatMap(({ change }) => change.add.map((m) => sourceOf(m.peer))))];
       // Who named them there has followed the advice.
       if (peers.every((peer) => JSON.stringify(listing).includes(`"${peer.split("/")[0]}"`))) return [];
       throw new Error(ownedBy(id, peers), { cause: error });
@@ -126,6 +131,12 @@ export class Firewall {
     if (code !== 0) throw new Error(`${command.slice(0, 4).join(" ")}: ${stderr.trim().split("\n")[0] || `exit code ${code}`}`);
     return stdout;
   }
+}
+
+/** The link or the network that a peer's packets come from. */
+function sourceOf(peer: string): string {
+  const source = incomingOf(peer)?.source;
+  return source === undefined || isNetwork(source) ? (source ?? peer) : `${source}/${source.includes(":") ? 128 : 32}`;
 }
 
 /** What to do about a table whose owner alone may change it (nft(8), flags owner), as firewalld's. */

@@ -1,7 +1,19 @@
 // Chains of the older iptables, which is a firewall of its own beside nftables,
 // as `iptables-legacy -S` prints them.
 import type { Family } from "../../api/rules/ip.ts";
-import { type Change, type Fate, type FirewallChain, type Hook, hooks, isNetwork, type Match, stopsAll } from "./chains.ts";
+import {
+  type Change,
+  commentOf,
+  type Fate,
+  type FirewallChain,
+  type Hook,
+  hooks,
+  incomingOf,
+  isNetwork,
+  type Match,
+  stopsAll,
+  textIn,
+} from "./chains.ts";
 
 interface Line {
   chain: string;
@@ -33,9 +45,10 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
     if (target === "DROP" || target === "REJECT") return "stops";
     return target === "RETURN" || target === "ACCEPT" ? "leaves" : { chain: target };
   };
-  const ours = ({ words }: Line) => {
-    const from = after(words, "-i", "-s");
-    return (from ? `in ${from}` : `out ${after(words, "-o", "-d")}`).replace(/\+$/, "*");
+  const ours = ({ words }: Line): { ours?: string } => {
+    const [comment, from] = [after(words, "--comment"), after(words, "-i", "-s")];
+    const text = comment === tag ? (from ? `in ${from}` : `out ${after(words, "-o", "-d")}`).replace(/\+$/, "*") : textIn(comment, tag);
+    return text === undefined ? {} : { ours: text };
   };
   return lines.flatMap(([verb, name = "", policy]) => {
     const hook = name.toLowerCase() as Hook;
@@ -51,15 +64,21 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
         rules: own.map((r, i) => ({
           at: i + 1,
           stops: stopsAll(fate(r, hook), fates, [name]),
-          ...(after(r.words, "--comment") === tag ? { ours: ours(r) } : {}),
+          ...ours(r),
         })),
       },
     ];
   });
 }
 
-const options = ({ direction, peer }: Match) =>
-  isNetwork(peer) ? [direction === "in" ? "-s" : "-d", peer] : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
+function options({ direction, peer }: Match): string[] {
+  const from = incomingOf(peer);
+  if (from) {
+    const { source, destination, protocol, port } = from;
+    return ["-s", source, ...(destination ? ["-d", destination] : []), ...(protocol ? ["-p", protocol, "--dport", String(port)] : [])];
+  }
+  return isNetwork(peer) ? [direction === "in" ? "-s" : "-d", peer] : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
+}
 
 /** Arguments of iptables, a call each: positions are those that hold once the call before has been made. */
 export function callsOf(chain: string, change: Change, tag: string): string[][] {
@@ -74,7 +93,7 @@ export function callsOf(chain: string, change: Change, tag: string): string[][] 
       "-m",
       "comment",
       "--comment",
-      tag,
+      commentOf(tag, m),
       "-j",
       "ACCEPT",
     ]),

@@ -2,7 +2,19 @@
 // where it is a face of that. Rules that iptables can read are added to both.
 import { isDeepStrictEqual } from "node:util";
 import type { Family } from "../../api/rules/ip.ts";
-import { type Change, type Fate, type FirewallChain, type Hook, hooks, isNetwork, type Match, stopsAll } from "./chains.ts";
+import {
+  type Change,
+  commentOf,
+  type Fate,
+  type FirewallChain,
+  type Hook,
+  hooks,
+  incomingOf,
+  isNetwork,
+  type Match,
+  stopsAll,
+  textIn,
+} from "./chains.ts";
 
 type Expression = Record<string, unknown>;
 
@@ -102,13 +114,15 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
             rules: (rules.get(chain.name) ?? []).map((r) => ({
               at: r.handle,
               stops: stopsAll(fate(r, chain.hook as Hook), fates(chain.hook as Hook), [chain.name]),
-              ...(r.comment === tag ? { ours: oursOf(r) } : {}),
+              ...withText(r.comment === tag ? oursOf(r) : textIn(r.comment, tag)),
             })),
           },
         ]
       : [],
   );
 }
+
+const withText = (ours: string | undefined) => (ours === undefined ? {} : { ours });
 
 /** The text of the match that a rule of ours was made from. */
 function oursOf({ expr }: ListedRule): string {
@@ -126,17 +140,26 @@ interface ListedMatch {
   right?: string | { prefix?: { addr: string; len: number } };
 }
 
-const expression = ({ direction, peer }: Match) =>
-  isNetwork(peer)
-    ? `${peer.includes(":") ? "ip6" : "ip"} ${direction === "in" ? "saddr" : "daddr"} ${peer}`
+function expression({ direction, peer }: Match): string {
+  const ip = peer.includes(":") ? "ip6" : "ip";
+  const from = incomingOf(peer);
+  if (from) {
+    const { source, destination, protocol, port } = from;
+    return [`${ip} saddr ${source}`, destination && `${ip} daddr ${destination}`, protocol && `${protocol} dport ${port}`]
+      .filter(Boolean)
+      .join(" ");
+  }
+  return isNetwork(peer)
+    ? `${ip} ${direction === "in" ? "saddr" : "daddr"} ${peer}`
     : `${direction === "in" ? "iifname" : "oifname"} "${peer}"`;
+}
 
 /** Commands for `nft -f`. */
 export function commandsOf({ family, table }: TableId, chain: string, change: Change, tag: string): string[] {
   const where = `${family} ${table} ${chain}`;
   const at = change.before ? `insert rule ${where} handle ${change.before.at}` : `add rule ${where}`;
   return [
-    ...change.add.map((m) => `${at} ${expression(m)} counter accept comment "${tag}"`),
+    ...change.add.map((m) => `${at} ${expression(m)} counter accept comment "${commentOf(tag, m)}"`),
     ...change.remove.map((r) => `delete rule ${where} handle ${r.at}`),
   ];
 }

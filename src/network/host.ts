@@ -1,6 +1,6 @@
 // What backends ask the kernel, and have it do.
-import type { IpRoute, Program } from "../iproute.ts";
-import { canonical, type ListedRoute } from "./routes.ts";
+import type { IpRoute, Program } from "./iproute.ts";
+import { canonical, type ListedRoute } from "./kernel/routes.ts";
 
 /** Carries out commands, and returns those that succeeded. What failed is added to `wrong`, in words. */
 export async function carryOut(ip: IpRoute, program: Program, commands: readonly string[], wrong: string[]): Promise<string[]> {

@@ -1,0 +1,37 @@
+// What the agent of a node does at the tunnel's path.
+import type * as core from "../../api/gen/core/v1.ts";
+import { badRequest, notFound } from "../../api/status.ts";
+import { canConnect } from "../../platform/can-connect.ts";
+import { NodeChannel } from "../../rpc/remotecommand/node.ts";
+import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
+import { agentOf } from "../auth/node-identity.ts";
+import { json, type Reply, Switch } from "../http/reply.ts";
+import type { UserInfo } from "../model/request.ts";
+import type { Resources } from "../registry/registry.ts";
+import { kubeletOrigin } from "./location.ts";
+import { isGlobalUnicast } from "./proxy-target.ts";
+
+/** The node is that of the certificate, so none can take the traffic of another. */
+function nodeOf(user: UserInfo): string {
+  const node = agentOf(user);
+  if (!node) throw badRequest("only the agent of a node can use its tunnel");
+  return node;
+}
+
+export function acceptTunnel({ tunnels }: Resources, user: UserInfo): Switch {
+  const node = nodeOf(user);
+  return new Switch(async ({ socket, head }) => {
+    socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${TUNNEL_PROTOCOL}\r\n\r\n`);
+    tunnels.accept(node, new NodeChannel(socket, head));
+  });
+}
+
+/** Answers whether this server reaches the node's kubelet without the tunnel. */
+export async function checkKubelet(resources: Resources, user: UserInfo): Promise<Reply> {
+  const name = nodeOf(user);
+  const node = resources.need("", "v1", "nodes").bucket.get(name)?.object as core.Node | undefined;
+  if (!node) throw notFound({ resource: "nodes" }, name);
+  const { host, hostname, port } = new URL(kubeletOrigin(node));
+  const reachable = isGlobalUnicast(hostname) && (await canConnect({ host: hostname, port: Number(port) }));
+  return json(200, { kubelet: host, reachable });
+}

@@ -1,0 +1,144 @@
+// The connections that nodes keep open to this server (rpc/tunnel.ts). Clients reach an address behind one through
+// a port on loopback, since `fetch` can't be given a socket. TLS stays end to end.
+import type { AddressInfo, Server, Socket } from "node:net";
+import { logger } from "../../platform/log.ts";
+import type { ByteChannel } from "../../rpc/model/bytes.ts";
+import { NodeChannel } from "../../rpc/remotecommand/node.ts";
+import { CONNECTED, TunnelEnd } from "../../rpc/tunnel.ts";
+
+const log = logger("kube-apiserver");
+
+/** Idle connections of one node. */
+const MAX_IDLE = 16;
+/** Milliseconds that a node has to connect to the target, and to replace a connection that was used. */
+const ANSWER_TIMEOUT = 5000;
+const REFILL_TIMEOUT = 10_000;
+/** Milliseconds after which an unused port on loopback is closed. */
+const FORWARDER_LIFETIME = 600_000;
+
+class NodePool {
+  readonly #idle: TunnelEnd[] = [];
+  readonly #waiting: ((end: TunnelEnd | undefined) => void)[] = [];
+  #lastAnswer = Number.NEGATIVE_INFINITY;
+
+  /** Also while the node replaces the connections that a burst has used up. */
+  get isOpen(): boolean {
+    return this.#idle.length > 0 || performance.now() - this.#lastAnswer < REFILL_TIMEOUT;
+  }
+
+  add(channel: ByteChannel): void {
+    const drop = (): void => {
+      if (this.#idle.includes(end)) this.#idle.splice(this.#idle.indexOf(end), 1);
+    };
+    const end: TunnelEnd = new TunnelEnd(channel, { line: () => end.close(), closed: drop });
+    const waiter = this.#waiting.shift();
+    if (waiter) waiter(end);
+    else if (this.#idle.push(end) > MAX_IDLE) this.#idle.shift()!.close();
+    end.start();
+  }
+
+  /** Splices the client to the target, which is "HOST PORT". Returns why not. */
+  async connect(client: Socket, target: string): Promise<string | undefined> {
+    for (let end = await this.#take(); end && !client.destroyed; end = await this.#take()) {
+      const answer = await this.#request(end, client, target);
+      if (answer !== undefined) this.#lastAnswer = performance.now();
+      if (answer === CONNECTED) return undefined;
+      end.close();
+      // A connection may have died unnoticed, so the next one is tried.
+      if (answer !== undefined) return answer;
+    }
+    return "the node has no connection to this API server";
+  }
+
+  close(): void {
+    for (const end of this.#idle.splice(0)) end.close();
+    for (const waiter of this.#waiting.splice(0)) waiter(undefined);
+  }
+
+  /** The newest, which is the most likely to be alive. */
+  #take(): Promise<TunnelEnd | undefined> | TunnelEnd {
+    const idle = this.#idle.pop();
+    if (idle) return idle;
+    const { promise, resolve } = Promise.withResolvers<TunnelEnd | undefined>();
+    this.#waiting.push(resolve);
+    const timer = setTimeout(() => {
+      if (this.#waiting.includes(resolve)) this.#waiting.splice(this.#waiting.indexOf(resolve), 1);
+      resolve(undefined);
+    }, REFILL_TIMEOUT);
+    return promise.finally(() => clearTimeout(timer));
+  }
+
+  #request(end: TunnelEnd, client: Socket, target: string): Promise<string | undefined> {
+    const { promise, resolve } = Promise.withResolvers<string | undefined>();
+    const timer = setTimeout(resolve, ANSWER_TIMEOUT);
+    end.events = {
+      line(answer) {
+        if (answer === CONNECTED) end.splice(new NodeChannel(client));
+        resolve(answer);
+      },
+      closed: () => resolve(undefined),
+    };
+    end.stopHeartbeats();
+    end.send(target);
+    return promise.finally(() => clearTimeout(timer));
+  }
+}
+
+interface Forwarder {
+  server: Server;
+  port: Promise<number>;
+  expiry: ReturnType<typeof setTimeout>;
+}
+
+export class NodeTunnels {
+  readonly #pools = new Map<string, NodePool>();
+  readonly #forwarders = new Map<string, Forwarder>();
+
+  /** Takes an upgraded connection of a node that is authenticated. */
+  accept(node: string, channel: ByteChannel): void {
+    if (!this.#pools.has(node)) this.#pools.set(node, new NodePool());
+    this.#pools.get(node)!.add(channel);
+  }
+
+  /** Where to connect for an origin on that node: the origin itself unless the node has a tunnel. */
+  async route(node: string | undefined, origin: string): Promise<string> {
+    const pool = node === undefined ? undefined : this.#pools.get(node);
+    if (!pool?.isOpen) return origin;
+    const { protocol, hostname, port } = new URL(origin);
+    const target = `${hostname.replace(/^\[|\]$/g, "")} ${port || (protocol === "https:" ? 443 : 80)}`;
+    const key = `${node} ${target}`;
+    const forwarder = this.#forwarders.get(key) ?? this.#forward(key, pool, target);
+    forwarder.expiry.refresh();
+    return `${protocol}//127.0.0.1:${await forwarder.port}`;
+  }
+
+  close(): void {
+    for (const pool of this.#pools.values()) pool.close();
+    for (const key of this.#forwarders.keys()) this.#closeForwarder(key);
+  }
+
+  #forward(key: string, pool: NodePool, target: string): Forwarder {
+    const server = process.getBuiltinModule("node:net").createServer({ pauseOnConnect: true, noDelay: true }, async (client) => {
+      client.on("error", () => client.destroy());
+      const failure = await pool.connect(client, target);
+      if (failure === undefined) return;
+      log.info("Failed to connect through a node's tunnel", { target: key, err: failure }, 1);
+      client.destroy();
+    });
+    const port = new Promise<number>((resolve, reject) => {
+      server.on("error", reject).listen(0, "127.0.0.1", () => resolve((server.address() as AddressInfo).port));
+    });
+    port.catch(() => this.#closeForwarder(key));
+    const forwarder = { server, port, expiry: setTimeout(() => this.#closeForwarder(key), FORWARDER_LIFETIME).unref() };
+    this.#forwarders.set(key, forwarder);
+    return forwarder;
+  }
+
+  /** Its connections go on. */
+  #closeForwarder(key: string): void {
+    const forwarder = this.#forwarders.get(key);
+    this.#forwarders.delete(key);
+    clearTimeout(forwarder?.expiry);
+    forwarder?.server.close();
+  }
+}

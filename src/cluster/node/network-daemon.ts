@@ -1,0 +1,87 @@
+// Runs the daemon of a pod network, and replaces it when another interface leads to the other nodes.
+// Pods are not affected: their links and addresses do not depend on the daemon.
+import { realClock, wait } from "../../client/clock.ts";
+import type { Uplink } from "../../network/pod-network.ts";
+import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+
+const log = logger("kubun");
+
+/** Milliseconds between attempts to start a replacement. */
+const RETRY_INTERVAL = 5000;
+
+export interface NetworkDaemonOptions {
+  make(uplink: Uplink): Component;
+  /** The host's own. */
+  uplink: Uplink;
+  /** Absent where the uplink never changes. */
+  follow: ((onChange: (uplink: Uplink) => void) => Promise<Uplink>) | undefined;
+  /** Called after each start of a daemon, which may have chosen another MTU. */
+  started(): void;
+}
+
+export class NetworkDaemon implements Component {
+  readonly name: string;
+  readonly #options: NetworkDaemonOptions;
+  readonly #end = new AbortController();
+  #daemon: Component;
+  #wanted: Uplink;
+  #changes: Promise<unknown> = Promise.resolve();
+  #trouble: string | undefined;
+
+  constructor(options: NetworkDaemonOptions) {
+    this.#options = options;
+    this.#wanted = options.uplink;
+    this.#daemon = options.make(options.uplink);
+    this.name = this.#daemon.name;
+  }
+
+  async start(): Promise<void> {
+    const { follow, make, uplink: own, started } = this.#options;
+    const first = (async () => {
+      const uplink = (await follow?.((next) => this.#change(next))) ?? own;
+      this.#end.signal.throwIfAborted();
+      if (uplink !== own) this.#daemon = make(uplink);
+      await this.#daemon.start();
+      started();
+    })();
+    this.#changes = Promise.allSettled([first]);
+    await first;
+  }
+
+  notReady(): string | undefined {
+    return this.#trouble ?? this.#daemon.notReady();
+  }
+
+  async stop(): Promise<void> {
+    this.#end.abort();
+    await this.#daemon.stop();
+  }
+
+  #change(uplink: Uplink): void {
+    this.#wanted = uplink;
+    this.#changes = this.#changes.then(() => this.#replace(uplink));
+  }
+
+  async #replace(uplink: Uplink): Promise<void> {
+    const { signal } = this.#end;
+    while (uplink === this.#wanted && !signal.aborted) {
+      try {
+        await this.#daemon.stop();
+        signal.throwIfAborted();
+        this.#daemon = this.#options.make(uplink);
+        await this.#daemon.start();
+        this.#options.started();
+        this.#trouble = undefined;
+        return;
+      } catch (error) {
+        if (signal.aborted) return;
+        const { message } = error as Error;
+        if (message !== this.#trouble)
+          log.error("Failed to restart the pod network on another interface; will retry", error, { link: uplink.link });
+        this.#trouble = message;
+        await wait(realClock, RETRY_INTERVAL, signal);
+      }
+    }
+  }
+}

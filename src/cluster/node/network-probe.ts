@@ -1,0 +1,60 @@
+// Finds out whether the pod network leads to another machine. A blocked overlay has no other symptom on
+// the node: it is Ready, and its pods run without DNS.
+
+import { type Clock, realClock, wait } from "../../client/clock.ts";
+import { canConnect } from "../../platform/can-connect.ts";
+import type { Peer } from "./peers.ts";
+
+/** Milliseconds. */
+const intervals = { working: 30_000, failing: 500, broken: 2000 } as const;
+/** Milliseconds of failures before they count: the other machine first has to learn of this one. */
+const GRACE = 20_000;
+
+export class NetworkProbe {
+  readonly #peer: () => Peer | undefined;
+  readonly #requirement: string;
+  readonly #end = new AbortController();
+  #first: PromiseWithResolvers<void> | undefined;
+  #problem: string | undefined;
+
+  /** @param requirement what the pod network needs between machines, in words */
+  constructor(peer: () => Peer | undefined, requirement: string) {
+    this.#peer = peer;
+    this.#requirement = requirement;
+  }
+
+  get problem(): string | undefined {
+    return this.#problem;
+  }
+
+  /** Idempotent. */
+  start(clock: Clock = realClock, reaches: typeof canConnect = canConnect): void {
+    if (this.#first) return;
+    this.#first = Promise.withResolvers();
+    void this.#run(clock, reaches).finally(this.#first.resolve);
+  }
+
+  /** The problem after the first success, or after the grace period. */
+  async outcome(): Promise<string | undefined> {
+    await this.#first?.promise;
+    return this.#problem;
+  }
+
+  stop(): void {
+    this.#end.abort();
+  }
+
+  async #run(clock: Clock, reaches: typeof canConnect): Promise<void> {
+    const { signal } = this.#end;
+    let failingSince: number | undefined;
+    while (!signal.aborted) {
+      const [peer, started] = [this.#peer(), clock.elapsed()];
+      const works = !peer?.probe || (await reaches(peer.probe));
+      failingSince = works ? undefined : (failingSince ?? started);
+      const isBroken = clock.elapsed() - (failingSince ?? Number.POSITIVE_INFINITY) >= GRACE;
+      this.#problem = isBroken ? `pods here cannot reach node ${peer!.name} at ${peer!.address}: ${this.#requirement}` : undefined;
+      if (works || isBroken) this.#first!.resolve();
+      await wait(clock, works ? intervals.working : isBroken ? intervals.broken : intervals.failing, signal);
+    }
+  }
+}

@@ -1,0 +1,80 @@
+// The other machines of a cluster, as their Nodes describe them, and what a firewall must let in from them. A core.
+import type * as core from "../../api/gen/core/v1.ts";
+import { isReady } from "../../api/rules/conditions.ts";
+import { addressIn, formatAddress, formatNetwork, type Network, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
+import { incoming } from "../../network/firewall/chains.ts";
+import type { BetweenMachines, PeerMachine } from "../../network/pod-network.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { rangesOf } from "../model/dual-stack.ts";
+import { podCidrsOf } from "./registration.ts";
+
+export interface Peer extends PeerMachine {
+  addressV6: string | undefined;
+  /** Set for a Ready node whose kubelet listens in the pod network, as the first node's does. */
+  probe: { host: string; port: number } | undefined;
+}
+
+const byAge = ({ metadata: a }: core.Node, { metadata: b }: core.Node): number =>
+  `${a.creationTimestamp} ${a.name}` < `${b.creationTimestamp} ${b.name}` ? -1 : 1;
+
+/** A node writes its annotation itself, so only what parses is used. */
+function addressesOf({ metadata }: core.Node): Partial<Record<"IPv4" | "IPv6", string>> {
+  const addresses = (metadata.annotations?.[MACHINE_ADDRESS] ?? "").split(",").flatMap((text) => parseAddress(text) ?? []);
+  return Object.fromEntries(addresses.map((address) => [address.family, formatAddress(address)]));
+}
+
+/** Oldest first. A pod CIDR outside the cluster's, or in that of this or an older node, is left out. */
+export function peersOf(
+  nodes: readonly core.Node[],
+  self: { name: string; podCidrs: readonly string[] },
+  cluster: ClusterSettings,
+): Peer[] {
+  const ranges = rangesOf(cluster, "podCidr");
+  const taken = self.podCidrs.map(parseNetwork);
+  const isFree = (cidr: Network) =>
+    ranges.map(parseNetwork).some((range) => overlaps(range, cidr) && range.prefix <= cidr.prefix) &&
+    !taken.some((other) => overlaps(other, cidr));
+  return nodes.toSorted(byAge).flatMap((node): Peer[] => {
+    const { IPv4: address, IPv6: addressV6 } = addressesOf(node);
+    const name = node.metadata.name!;
+    if (name === self.name || address === undefined) return [];
+    const own = podCidrsOf(node).map(parseNetwork).filter(isFree);
+    taken.push(...own);
+    const podCidrs = own.map(formatNetwork);
+    const { addresses = [], daemonEndpoints } = node.status ?? {};
+    const [host, port] = [podCidrs[0] && addressIn(podCidrs[0], 1), daemonEndpoints?.kubeletEndpoint?.Port];
+    const listens = host && port && isReady(node) && addresses.some((a) => a.address === host);
+    // More specific routes lead to all other machines.
+    const behind = name === cluster.firstNode && cluster.hasNamespaces && cluster.hostCidr ? [cluster.hostCidr, ...ranges] : [];
+    return [{ name, address, addressV6, podCidrs, behind, probe: listens ? { host, port } : undefined }];
+  });
+}
+
+export interface Openings {
+  network: BetweenMachines;
+  /** Of the names of this machine's links. */
+  hostId: string;
+  kubeletPort: number;
+  /** The cluster's. */
+  podCidrs: readonly string[];
+  /** The node's address, if that is in the pod network. */
+  podAddress: string | undefined;
+}
+
+/** As `Firewall.open` takes them. */
+export function firewallOpenings(peers: readonly Peer[], { network, hostId, kubeletPort, podCidrs, podAddress }: Openings): string[] {
+  if (peers.length === 0) return [];
+  const fromPeers = peers.flatMap(({ address, addressV6 }) => [
+    // For metrics-server and Prometheus.
+    incoming({ source: address, protocol: "tcp", port: kubeletPort }),
+    ...[address, ...(addressV6 && podCidrs.length > 1 ? [addressV6] : [])].flatMap((source) =>
+      network.ports.map((port) => incoming({ source, ...port })),
+    ),
+    // Pods on their host's network use the API and DNS there.
+    ...(network.isRouted && podAddress ? [incoming({ source: address, destination: podAddress })] : []),
+  ]);
+  // Remote pods get what local ones have, whose bridge is trusted.
+  const fromPods = network.isRouted ? podCidrs.flatMap((source) => [source, incoming({ source })]) : [];
+  return [...(network.links?.(hostId) ?? []), ...fromPods, ...fromPeers];
+}

@@ -1,0 +1,90 @@
+// Carries the bridge network between machines in VXLAN. Plain routes would need one subnet, and
+// most clouds drop packets with pod addresses even there.
+import { formatAddress, type Network, parseNetwork } from "../api/rules/ip.ts";
+import { carryOut } from "./host.ts";
+import { IpRoute } from "./iproute.ts";
+import { addressChanges } from "./kernel/addresses.ts";
+import { vtepMac } from "./kernel/mac.ts";
+import { forwardingChanges, type ListedForwarding, type ListedNeighbor, neighborChanges, type Vtep } from "./kernel/neighbors.ts";
+import { type ListedRoute, type Route, routeChanges } from "./kernel/routes.ts";
+import { deviceChanges, type ListedDevice } from "./kernel/vxlan.ts";
+import type { NetworkNode, PeerMachine, Uplink } from "./pod-network.ts";
+
+/** Linux's default, which Flannel uses too. */
+export const OVERLAY_PORT = 8472;
+/** Bytes of the Ethernet, VXLAN, UDP and IPv4 headers. */
+export const OVERLAY_OVERHEAD = 50;
+/** Marks the routes (rtm_protocol); a number that no routing daemon has in iproute2's rt_protos. */
+const PROTOCOL = "106";
+
+export const overlayLink = (clusterId: string): string => `kx-${clusterId}`;
+
+/** Every machine can work it out, so none has to publish its own. */
+const macOf = (nodeName: string): string => vtepMac("0E-4B", nodeName);
+
+/** The address that a machine's end of the overlay has. */
+const gatewayOf = ({ family, base }: Network): string => formatAddress({ family, value: base });
+
+/** What the kernel needs to reach these machines. */
+export function overlayEntries(dev: string, peers: readonly PeerMachine[]): { vteps: Vtep[]; routes: Route[] } {
+  const ends = peers.flatMap((peer) => peer.podCidrs.map((cidr) => ({ peer, own: parseNetwork(cidr) })));
+  return {
+    vteps: ends.map(({ peer, own }) => ({ gateway: gatewayOf(own), mac: macOf(peer.name), host: peer.address })),
+    routes: ends.flatMap(({ peer, own }) =>
+      [own, ...peer.behind.map(parseNetwork).filter(({ family }) => family === own.family)].map((subnet) => ({
+        subnet,
+        via: gatewayOf(own),
+        dev,
+        onlink: true,
+      })),
+    ),
+  };
+}
+
+async function syncDevice(ip: IpRoute, node: NetworkNode, { link, address }: Uplink): Promise<void> {
+  const name = overlayLink(node.clusterId);
+  const [device, lower] = await ip.list<ListedDevice>("ip", [`address show dev ${name}`, `address show dev ${link}`]);
+  const wanted = {
+    name,
+    mac: macOf(node.name),
+    mtu: Math.min(node.mtu, lower!.rows[0]?.mtu ?? node.mtu) - OVERLAY_OVERHEAD,
+    vni: 1 + (Number.parseInt(node.networkId, 16) % 0xfffffe),
+    port: OVERLAY_PORT,
+    gbp: false,
+    learning: false,
+    link,
+    local: address!,
+  };
+  const [found] = device!.rows;
+  const { commands, replaced } = deviceChanges(wanted, parseNetwork(node.podCidr), found);
+  const v6 = node.podCidrV6 ? addressChanges(name, parseNetwork(node.podCidrV6), replaced === undefined ? found : undefined) : [];
+  await ip.must("ip", [...commands, ...v6]);
+}
+
+export async function removeOverlay(clusterId: string): Promise<void> {
+  await new IpRoute().apply("ip", [`link del ${overlayLink(clusterId)}`]);
+}
+
+/** Brings the device and its routes to what these machines need. Without any there is no device, and no open port. */
+export async function syncOverlay(node: NetworkNode, uplink: Uplink, peers: readonly PeerMachine[]): Promise<void> {
+  if (peers.length === 0) return removeOverlay(node.clusterId);
+  const [ip, name] = [new IpRoute(), overlayLink(node.clusterId)];
+  await syncDevice(ip, node, uplink);
+  const [[listedRoutes, neighbors], [forwarding]] = await Promise.all([
+    ip.list("ip", ["route show table all", `neighbour show dev ${name}`]),
+    ip.list<ListedForwarding>("bridge", [`fdb show dev ${name}`]),
+  ]);
+  const { vteps, routes } = overlayEntries(name, peers);
+  const own = (listedRoutes!.rows as ListedRoute[]).filter(({ dev }) => dev === name);
+  const scope = { protocol: PROTOCOL, networks: ["0.0.0.0/0", "::/0"].map(parseNetwork), devices: [name] };
+  const failures: string[] = [];
+  await carryOut(ip, "bridge", forwardingChanges(name, vteps, forwarding!.rows), failures);
+  // Routes come last: the kernel would ask for the gateway's MAC address, which nobody answers.
+  await carryOut(
+    ip,
+    "ip",
+    [...neighborChanges(name, vteps, neighbors!.rows as ListedNeighbor[]), ...routeChanges(routes, own, scope)],
+    failures,
+  );
+  if (failures.length > 0) throw new Error(failures.join("; "));
+}
