@@ -30,6 +30,8 @@ export interface RangeOptions {
   revision?: number;
   keysOnly?: boolean;
   countOnly?: boolean;
+  /** `count` is not needed, and may be too low. At a past revision, counting reads the whole range for every page. */
+  skipCount?: boolean;
   /** Allow a member's own, possibly stale, state. */
   serializable?: boolean;
   /** Leave out pairs that were last changed before this revision; `count` has them all the same. */

@@ -1,5 +1,7 @@
 // `kubun status`: what runs, how it is, and where it can be reached.
 
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, problem } from "../cluster/model/problems.ts";
@@ -78,6 +80,11 @@ export default command({
       return unavailable(
         `the cluster in ${dir.path} is not running; '${upCommand(located, cluster)}' starts it`,
         examineFiles(dir, cluster),
+      );
+    if (cluster.path !== undefined && !existsSync(join(cluster.path, "cluster.json")))
+      return unavailable(
+        `${cluster.path} was moved while its cluster was running: run 'kubun down' and 'kubun up' with --data-dir ${dir.path}`,
+        [],
       );
     const status = await examineRunning(dir, cluster);
     if (!status)

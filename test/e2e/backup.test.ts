@@ -94,7 +94,7 @@ test.skipIf(lacks(...containers, exhaustive))(
     await host.sh("kubun backup big.backup --volumes; kubun restore big.backup --name copy; kubun down --name big --grace-period 0");
     await host.sh("kubun up --name copy --detach");
     expect(await askDatabase(host)).toBe(id);
-    expect((await host.sh("kubun status")).match(/^etcd .* ok /gm)).toHaveLength(3);
+    expect(new Set((await host.sh("kubun status")).match(/^etcd +\S+ +ok /gm)).size).toBe(3);
     await host.sh("kubun down --name copy --purge --grace-period 0");
     await host.sh("printf damaged | dd of=$(echo /var/lib/kubun/clusters/big/control-plane2/etcd/wal/*.wal) bs=1 seek=9000 conv=notrunc");
     expect((await host.run(["kubun", "status", "--name", "big"])).stderr).toContain("StoreDamaged");

@@ -195,6 +195,13 @@ test("pages are of one revision, whatever is written meanwhile", async () => {
   expect(values).toEqual(Array(100).fill("before"));
 });
 
+test("a page at a past revision does not read the rest of the store", async () => {
+  const store = new MemoryStore();
+  for (let i = 100; i < 200; i++) await put(store, `/registry/${i}`, "");
+  const page = await store.range(bytes("/"), { end: bytes("0"), limit: 10, revision: 90, skipCount: true });
+  expect([page.kvs.length, page.more, page.count]).toEqual([10, true, 11]);
+});
+
 test("an etcd snapshot with only the keys beside it becomes a cluster with the snapshot's node and networks", async () => {
   const original = await stoppedCluster();
   await withStore(original.file("etcd"), async (client) => {

@@ -33,7 +33,7 @@ export async function* readPages(store: StoreReader, prefix: string): AsyncGener
   const end = prefixEnd(prefix);
   let [key, limit, revision]: [Uint8Array, number, number] = [Buffer.from(prefix), FIRST_PAGE, 0];
   for (;;) {
-    const { kvs, more, revision: now } = await store.range(key, { end, limit, revision });
+    const { kvs, more, revision: now } = await store.range(key, { end, limit, revision, skipCount: true });
     revision ||= now;
     yield { type: "objects", revision, objects: kvs.map(stored) };
     const last = kvs.at(-1);

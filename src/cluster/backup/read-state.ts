@@ -33,6 +33,7 @@ export function* readFiles(root: string, volumes: boolean): Generator<Entry | Da
 /** Objects come first, so that every volume they refer to exists by the time volumes are read. */
 export async function* readState(dir: DataDir, cluster: ClusterFile, { volumes, note }: ReadOptions): AsyncGenerator<Part> {
   yield headerOf(cluster, volumes);
-  yield* readObjects(dir, cluster, note);
+  // All at once: behind a slow upload, the store would compact the revision away before the last page.
+  yield* await Array.fromAsync(readObjects(dir, cluster, note));
   yield* readFiles(dir.path, volumes);
 }

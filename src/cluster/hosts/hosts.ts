@@ -7,9 +7,7 @@ import { IpRoute } from "../../network/iproute.ts";
 import { Nft } from "../../network/nft.ts";
 import { NftTable, type NftTableId } from "../../network/table.ts";
 import { readJson, writeAtomic } from "../../platform/files.ts";
-import { noClusterIn } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { hostNetwork } from "./addresses.ts";
 import { type Faults, faultChains, faultsFile, forget, isNone, none, queueCommands, type Shaping } from "./faults.ts";
@@ -30,11 +28,8 @@ const tableOf = ({ id }: Cluster): NftTableId => ({ family: "bridge", name: `kub
 
 export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsFile(cluster)) ?? none;
 
-/** The cluster of a data directory, and its hosts. Throws a UsageError where there are none to work with. */
-export function openHosts(dataDir: string): { cluster: ClusterFile; hosts: ClusterHost[] } {
-  const dir = new DataDir(dataDir);
-  const cluster = dir.read();
-  if (!cluster) throw new UsageError(noClusterIn(dir.path));
+/** A cluster and its hosts. Throws a UsageError where there are none to work with. */
+export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: ClusterFile; hosts: ClusterHost[] } {
   if (process.getuid?.() !== 0) throw new UsageError("hosts are network namespaces, which only root can enter: run this with sudo");
   const further = furtherHosts(cluster.id);
   const net = cluster.hostCidr && further.length > 0 ? hostNetwork(cluster.hostCidr) : undefined;

@@ -11,4 +11,4 @@ export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHos
 }
 
 /** For shells, which complete them. */
-export const hostNames = async (): Promise<string[]> => openHosts((await findCluster({})).dir.path).hosts.map(({ name }) => name);
+export const hostNames = async (): Promise<string[]> => openHosts(await findCluster({})).hosts.map(({ name }) => name);

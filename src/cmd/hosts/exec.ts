@@ -19,7 +19,7 @@ export default command({
   words: hostNames,
   async run(values, [name, ...program]) {
     if (name === undefined || program.length === 0) throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
-    const { cluster, hosts } = openHosts((await findCluster(values)).dir.path);
+    const { cluster, hosts } = openHosts(await findCluster(values));
     const { index } = hostCalled(name, hosts);
     // Unlike nsenter, it shows the host's links in /sys.
     const inside = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];

@@ -9,6 +9,6 @@ export default command({
   examples: [["kubun hosts heal", "Restore the network between all hosts"]],
   flags: clusterFlags,
   async run(values) {
-    await heal(openHosts((await findCluster(values)).dir.path).cluster);
+    await heal(openHosts(await findCluster(values)).cluster);
   },
 });

@@ -14,7 +14,7 @@ export default command({
   examples: [["kubun hosts list", "List the hosts and their injected faults"]],
   flags: { ...clusterFlags, output },
   async run(values) {
-    const { cluster, hosts } = openHosts((await findCluster(values)).dir.path);
+    const { cluster, hosts } = openHosts(await findCluster(values));
     const faults = readFaults(cluster);
     const nameOf = (index: number) => hosts.find((h) => h.index === index)?.name ?? String(index);
     const rows = hosts.map(({ index, name, address }) => ({

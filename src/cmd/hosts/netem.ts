@@ -50,7 +50,7 @@ export default command({
   async run(values, [list = ""]) {
     const { delay, jitter, loss, rate } = values;
     const shaping: Shaping = { delay, jitter, loss, rate };
-    const { cluster, hosts } = openHosts((await findCluster(values)).dir.path);
+    const { cluster, hosts } = openHosts(await findCluster(values));
     const affected = hostsOf(list, hosts);
     if (jitter > 0 && delay === 0) throw new UsageError("--jitter has no effect without --delay");
     if (delay + loss + rate === 0) throw new UsageError("at least one of --delay, --loss and --rate is required");

@@ -17,7 +17,7 @@ export default command({
   maxArguments: 2,
   words: hostNames,
   async run(values, [first = "", second]) {
-    const { cluster, hosts } = openHosts((await findCluster(values)).dir.path);
+    const { cluster, hosts } = openHosts(await findCluster(values));
     const from = hostsOf(first, hosts);
     const to = second === undefined ? hosts.filter((h) => !from.includes(h)) : hostsOf(second, hosts);
     const both = to.find((h) => from.includes(h));

@@ -43,7 +43,7 @@ export function rangeOver(keys: Keyspace, request: RangeRequest, now: number): R
     if (!version) return true;
     count++;
     if (found.length < enough) found.push(version);
-    return !(current && found.length >= enough);
+    return !((current || request.skipCount) && found.length >= enough);
   });
   if (current && found.length >= enough) count = keys.count(span);
   const kept = filter ? found.filter(filter) : found;
