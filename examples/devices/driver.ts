@@ -2,8 +2,8 @@
 //
 //   bun examples/devices/driver.ts /dev/fuse /dev/net/tun
 //
-// KUBELET_DIR is the kubelet's root directory (default .kubun/node/kubelet). NODE_NAME is the node (default: the only one).
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+// KUBELET_DIR is the kubelet's root directory (default: that of ./.kubun, or of the cluster dev). NODE_NAME is the node (default: the only one).
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { builtin, Client } from "kubun/client";
 import { DRAPlugin } from "kubun/src/rpc/gen/kubelet/dra_pb.ts";
@@ -16,7 +16,8 @@ const TIMES = 8;
 const CDI_FILE = "/var/run/cdi/files.example.com.json";
 
 const files = process.argv.slice(2);
-const kubelet = resolve(process.env.KUBELET_DIR ?? ".kubun/node/kubelet");
+const dataDir = existsSync(".kubun") ? ".kubun" : "/var/lib/kubun/clusters/dev";
+const kubelet = resolve(process.env.KUBELET_DIR ?? `${dataDir}/node/kubelet`);
 const client = await Client.connect("device-files");
 const nodeName = process.env.NODE_NAME ?? (await client.in(builtin("v1/Node")).list()).items[0]!.metadata.name!;
 

@@ -1,5 +1,5 @@
 // kubun's own directory on a machine: the data of named clusters, an index of all clusters, and scheduled backups.
-import { chmodSync, mkdirSync, readdirSync, rmdirSync, rmSync } from "node:fs";
+import { accessSync, chmodSync, constants, mkdirSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { readText, writeAtomic } from "../../platform/files.ts";
 import { invokingHome, isRoot, makeDirectories, sudoUser } from "./owner.ts";
@@ -51,6 +51,7 @@ function ignoreSystemError(error: unknown): void {
 export function tryMakeStateDir(): string | undefined {
   try {
     makeDirectories(stateDir());
+    accessSync(stateDir(), constants.W_OK);
     return stateDir();
   } catch (error) {
     ignoreSystemError(error);
