@@ -1,0 +1,156 @@
+// The registry's ports: plain HTTP on the loopback for the machine's programs, and HTTPS for the nodes of other machines, which show a
+// client certificate and may only pull.
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { createSecureServer, type Http2SecureServer } from "node:http2";
+import type { AddressInfo, Server, Socket } from "node:net";
+import { pipeline } from "node:stream/promises";
+import type { TLSSocket } from "node:tls";
+import type { Component } from "../platform/component.ts";
+import { logger } from "../platform/log.ts";
+import { type Api, registryApi } from "./api.ts";
+import { RegistryError } from "./errors.ts";
+import { json, type RegistryResponse } from "./http.ts";
+import type { ImageSource } from "./image-source.ts";
+import { Storage } from "./storage.ts";
+
+export interface NodeAccess {
+  /** The address to listen on. The port is the same as on the loopback. */
+  host: string;
+  /** PEM. */
+  ca: string;
+  cert: string;
+  key: string;
+  /** What a client certificate must have among its organizations. */
+  group: string;
+}
+
+export interface RegistryOptions {
+  dir: string;
+  /** 0 picks one. */
+  port: number;
+  source: ImageSource;
+  nodes?: NodeAccess;
+}
+
+/** Milliseconds for which an upload, or a blob that no manifest refers to, may be part of a push. Also between two collections. */
+const GARBAGE_AGE = 3_600_000;
+const LOOPBACK_HOST = /^(?:(?:[\w-]+\.)*localhost|127\.0\.0\.1)(?::\d+)?$/i;
+
+const log = logger("registry");
+
+/** A web page whose domain resolves to 127.0.0.1 could otherwise read and replace images. */
+function checkLocal({ headers: { host = "" } }: IncomingMessage): void {
+  if (!LOOPBACK_HOST.test(host))
+    throw new RegistryError("DENIED", `this registry answers only as localhost, not as ${JSON.stringify(host)}`);
+}
+
+function checkNode({ socket, method }: IncomingMessage, group: string): void {
+  const tls = socket as TLSSocket;
+  if (!tls.authorized || ![tls.getPeerCertificate().subject?.O].flat().includes(group))
+    throw new RegistryError("DENIED", "this port needs the client certificate of a node");
+  if (method !== "GET" && method !== "HEAD") throw new RegistryError("DENIED", "nodes may only pull: push on the registry's own machine");
+}
+
+function failure(error: unknown, { method, url }: IncomingMessage): RegistryResponse {
+  if (!(error instanceof RegistryError)) log.error("Failed to handle request", error, { method, path: url });
+  const { code, status } = error instanceof RegistryError ? error : { code: "UNKNOWN", status: 500 };
+  return { ...json({ errors: [{ code, message: (error as Error).message }] }), status };
+}
+
+async function serve(
+  api: Api,
+  check: (request: IncomingMessage) => void,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const { method = "GET", url = "/", headers } = request;
+  const answer = async () => {
+    check(request);
+    return api({ method, url: new URL(`http://registry${url}`), headers, body: request });
+  };
+  const { status, headers: fields, body } = await answer().catch((error: unknown) => failure(error, request));
+  log.info("Handled request", { method, path: url, status }, 3);
+  const length = typeof body === "function" || status === 204 ? {} : { "content-length": body?.length ?? 0 };
+  response.writeHead(status, { "docker-distribution-api-version": "registry/2.0", ...length, ...fields });
+  if (method === "HEAD" || body === undefined) response.end();
+  else if (typeof body !== "function") response.end(body);
+  else await pipeline(body(), response).catch((error: unknown) => log.info("A download was interrupted", { path: url, err: error }, 2));
+}
+
+export class Registry implements Component {
+  readonly name = "registry";
+  readonly #options: RegistryOptions;
+  readonly #servers: Server[] = [];
+  readonly #sockets = new Set<Socket>();
+  #timer: ReturnType<typeof setInterval> | undefined;
+  #port: number | undefined;
+  #remote: Http2SecureServer | undefined;
+
+  constructor(options: RegistryOptions) {
+    this.#options = options;
+  }
+
+  get address(): string | undefined {
+    return this.#port === undefined ? undefined : `http://localhost:${this.#port}`;
+  }
+
+  notReady(): string | undefined {
+    return this.#port === undefined ? "not listening" : undefined;
+  }
+
+  async start(): Promise<void> {
+    const { dir, source, nodes } = this.#options;
+    const storage = new Storage(dir);
+    const api = registryApi(storage, source);
+    // A large layer may take longer than the default of five minutes.
+    const local = createServer({ requestTimeout: 0 }, (request, response) => void serve(api, checkLocal, request, response));
+    const port = await this.#listen(local, "127.0.0.1", this.#options.port);
+    if (nodes) {
+      const { host, group, ...pem } = nodes;
+      // node:https does not give the client's certificate on Bun. With HTTP/1.1, the requests of node:http2 are those of node:http.
+      const remote = createSecureServer({ ...pem, allowHTTP1: true, requestCert: true, rejectUnauthorized: true });
+      remote.on("request", (request: IncomingMessage, response: ServerResponse) => {
+        void serve(api, (asked) => checkNode(asked, group), request, response);
+      });
+      await this.#listen(remote, host, port);
+      this.#remote = remote;
+    }
+    const collect = () => {
+      try {
+        storage.collectGarbage(Date.now() - GARBAGE_AGE);
+      } catch (error) {
+        log.error("Failed to delete unused blobs", error);
+      }
+    };
+    collect();
+    this.#timer = setInterval(collect, GARBAGE_AGE);
+    this.#port = port;
+  }
+
+  /** Presents another certificate to the nodes' new connections. */
+  useCertificate(pair: Pick<NodeAccess, "cert" | "key">): void {
+    this.#remote?.setSecureContext({ ...pair, ca: this.#options.nodes?.ca });
+  }
+
+  async #listen(server: Server, host: string, port: number): Promise<number> {
+    server.on("connection", (socket: Socket) => {
+      this.#sockets.add(socket);
+      socket.once("close", () => this.#sockets.delete(socket));
+    });
+    await once(server.listen(port, host), "listening").catch(async (error: Error) => {
+      await this.stop();
+      throw new Error(`the registry failed to listen on ${host}:${port}: ${error.message}`, { cause: error });
+    });
+    this.#servers.push(server);
+    return (server.address() as AddressInfo).port;
+  }
+
+  async stop(): Promise<void> {
+    this.#port = undefined;
+    clearInterval(this.#timer);
+    const closed = this.#servers.splice(0).map((server) => new Promise((resolve) => server.close(resolve)));
+    for (const socket of this.#sockets) socket.destroy();
+    await Promise.all(closed);
+  }
+}
