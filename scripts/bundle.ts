@@ -25,7 +25,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
     "{apiserver,controllers,scheduler,store}/mod.ts",
     "apiserver/sockets.ts",
     "controllers/*/{controller,approver,cleaner,signer}.ts",
-    "cluster/addons/{classes,dns}.ts",
+    "cluster/addons/{classes,dns,images}.ts",
     "network/{bridge,firewall/keeper}.ts",
     ...rpc,
   ],

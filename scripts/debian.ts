@@ -1,5 +1,5 @@
 // Debian packages that tests and benchmarks find on the system, beside what a node needs.
-import { cniPlugins, containerd, nodePackages, type SystemPackage } from "../src/cmd/doctor/packages.ts";
+import { buildah, cniPlugins, containerd, nodePackages, type SystemPackage } from "../src/cmd/doctor/packages.ts";
 
 /** Where Debian puts it, by the machine's architecture. */
 export const fakeClocks = ["x86_64", "aarch64"].map((cpu) => `/usr/lib/${cpu}-linux-gnu/faketime/libfaketime.so.1`);
@@ -18,6 +18,8 @@ export const benchPackages = [...nodePackages, cniPlugins, ...peers];
 export const testPackages: readonly SystemPackage[] = [
   ...benchPackages,
   containerd,
+  buildah,
+  { name: "skopeo", why: "an outside client of the registry", files: ["skopeo"] },
   { name: "curl", why: "outside HTTP client", files: ["curl"] },
   { name: "bind9-dnsutils", why: "outside DNS client", files: ["dig"] },
   { name: "netcat-openbsd", why: "UDP through service addresses", files: ["nc.openbsd"] },

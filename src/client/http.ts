@@ -207,6 +207,11 @@ export class HttpTransport implements ApiTransport {
     return response.headers.get("content-type")?.includes("json") ? deepFreeze(JSON.parse(text)) : text;
   }
 
+  /** Posts JSON to a path that is no resource's own, such as one below a proxy subresource. */
+  post(path: string, body: unknown): Promise<unknown> {
+    return this.#json("POST", path, JSON.stringify(body), "application/json", false);
+  }
+
   /** Ends what is under way; the transport is of no use afterwards. */
   close(): void {
     this.#closed.abort();

@@ -12,6 +12,7 @@ type Program = (settings: never) => Component | Promise<Component>;
 const addonPrograms: Readonly<Record<string, () => Promise<{ default: Program }>>> = {
   dns: () => import("../cluster/dns/program.ts"),
   gateway: () => import("../cluster/gateway/program.ts"),
+  registry: () => import("../cluster/images/registry-program.ts"),
 };
 
 function load([name = ""]: readonly string[]): Promise<{ default: Program }> {

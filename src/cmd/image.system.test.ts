@@ -1,7 +1,7 @@
 // `kubun image` as a user runs it, against a running embedded runtime, one
 // that is down, and containerd.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { removeCgroup } from "../platform/linux/cgroup.ts";
@@ -95,6 +95,15 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     expect((await kubun("rm", "kubun.dev/bun", "--data-dir", data)).stderr).toContain("is part of kubun");
   });
 
+  test("prune --all keeps what a container uses, and the built-in image", async () => {
+    await script("kubun image build app -t used:1; mkdir spare; kubun image build spare -t spare:1");
+    const pod = await runPod(host);
+    await ended(host, await startContainer(host, pod, "", { image: { image: "used:1" }, command: [] } as never));
+    const { stdout } = await script("kubun image prune --all >/dev/null; kubun image list");
+    expect(stdout.match(/^\S+/gm)).toEqual(["NAME", "docker.io/library/used:1", "kubun.dev/bun:latest"]);
+    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+  });
+
   test("prunes untagged images that no container uses", () => expectPruning(host, dataDir(join(dir, "data"), host, "embedded")));
 
   test("an archive written by build is imported under another name", async () => {
@@ -109,6 +118,102 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     const json = JSON.parse((await kubun("list", "-o", "json", "--data-dir", data)).stdout) as { names: string[] }[];
     expect(json.some((i) => i.names.includes("test.local/y:2"))).toBe(true);
   });
+
+  /** What a container of the image prints. */
+  async function printedBy(image: string): Promise<string> {
+    const pod = await runPod(host);
+    const id = await startContainer(host, pod, "", { image: { image }, command: [] } as never);
+    await ended(host, id);
+    const log = await logOf(host, id);
+    await host.runtime.removePodSandbox({ podSandboxId: pod.id });
+    return log;
+  }
+
+  /** Runs a shell script in which `kubun` is the command. Its PATH begins with `dir/bin`, and builds keep their cache in `dir`. */
+  function script(text: string, env: Record<string, string> = {}) {
+    const data = dataDir(join(dir, "data"), host, "embedded");
+    const own = { KUBUN_CLUSTER: data, XDG_CACHE_HOME: join(dir, "cache"), PATH: `${join(dir, "bin")}:${process.env.PATH}` };
+    const prelude = `kubun() { "${process.execPath}" "${main}" "$@"; }`;
+    return run(["bash", "-ec", `${prelude}\n${text}`], { cwd: dir, env: { ...process.env, ...own, ...env } });
+  }
+
+  test("an image that is built on one of the runtime's can be saved, and imported from a pipe", async () => {
+    const { stdout, stderr } = await script(`kubun image build app -t saved:1 -t saved:2 -o saved.tar
+cat saved.tar | kubun image import -
+kubun image import <(cat saved.tar) -t piped:1
+echo text | kubun image import - || kubun image import /dev/stdin </dev/null`);
+    expect(stdout).toBe("docker.io/library/saved:1\ndocker.io/library/saved:2\ndocker.io/library/piped:1\n");
+    expect(stderr).toMatch(/^kubun: standard input can't be imported: .*\nkubun: standard input is empty\n$/);
+    expect(await printedBy("piped:1")).toBe("built me");
+  });
+
+  test.skipIf(lacks("buildah"))(
+    "Buildah builds RUN and two stages on an image of the cluster, keeps its cache, and leaves out the cluster's keys",
+    async () => {
+      const [base, project] = [join(dir, "base/bin"), join(dir, "project")];
+      for (const made of [base, join(project, "state/pki")]) mkdirSync(made, { recursive: true });
+      copyFileSync(Bun.which("busybox")!, join(base, "busybox"));
+      for (const applet of ["sh", "cat", "ls"]) symlinkSync("busybox", join(base, applet));
+      dataDir(join(project, "state"), host, "embedded");
+      writeFileSync(
+        join(project, "Dockerfile"),
+        `ARG TAG
+FROM base:$TAG AS build
+RUN cat /proc/sys/kernel/random/uuid >/once
+COPY . /src
+RUN ls /src >/listed
+FROM base:$TAG
+COPY --from=build /once /listed /
+CMD cat /once /listed
+`,
+      );
+      const build = "TAG=1 kubun image build project --builder buildah --build-arg TAG";
+      const { stdout, stderr } = await script(`kubun image build base -t base:1
+${build} -t staged:1
+touch project/new
+${build} -t staged:2`);
+      expect(stdout, stderr).toEndWith("docker.io/library/staged:1\ndocker.io/library/staged:2\n");
+      const [first, second] = [await printedBy("staged:1"), await printedBy("staged:2")];
+      expect(first).toMatch(/^[\da-f-]{36}\s*Dockerfile$/);
+      expect(second.replace(/\s*new$/, "")).toBe(first);
+      const failed = await script(`echo 'RUN exit 3' >>project/Dockerfile; ${build} -t staged:3`);
+      expect([failed.code, failed.stderr]).toEqual([1, expect.stringContaining("kubun: the build with buildah failed")]);
+      expect((await script("kubun image prune --build-cache; ls cache/kubun/build/storage/*-images")).stdout).not.toMatch(/^\w{64}$/m);
+    },
+    120_000,
+  );
+
+  test("under sudo, Docker builds and saves as the calling user, with the cluster's base images", async () => {
+    mkdirSync(join(dir, "bin"));
+    const calls = join(dir, "calls");
+    writeFileSync(calls, "");
+    const docker = `#!/bin/sh
+echo "$(id -u) $*" >>${calls}
+for word; do case $word in *oci-layout://*) layout=\${word##*://}; test -r "\${layout%@*}/index.json" || exit 1 ;; esac; done
+case $1 in save) cat ${dir}/from-docker.tar ;; image) test "$3" != absent ;; esac`;
+    writeFileSync(join(dir, "bin/docker"), docker, { mode: 0o755 });
+    chmodSync(calls, 0o666);
+    chmodSync(dir, 0o755);
+    // Under sudo the cache is in /var/cache.
+    const sudo = (command: string) =>
+      `SUDO_UID=65534 unshare --mount sh -c 'mount -t tmpfs tmpfs /var/cache && exec "$@"' sh "${process.execPath}" "${main}" ${command}`;
+    const { stdout, stderr } = await script(`kubun image build app -t other:1 -o from-docker.tar
+${sudo("image build app -t docker:1 --label a=b,c")}
+${sudo("image load loaded --from docker")}
+${sudo("image load absent --from docker")}`);
+    expect(stdout, stderr).toBe("docker.io/library/docker:1\ndocker.io/library/loaded:latest\n");
+    expect(stderr).toContain("cannot load absent");
+    const made = readFileSync(calls, "utf8").trim().split("\n");
+    expect(made[2]).toMatch(
+      /^65534 buildx build --load .* --build-context=kubun.dev\/bun=oci-layout:.*@sha256:\w{64} --label=a=b,c \S+app$/,
+    );
+    expect(made.slice(5)).toEqual([
+      "65534 image inspect loaded",
+      "65534 save loaded:latest",
+      "65534 image inspect absent",
+      "0 image inspect absent",
+    ]);
+  }, 120_000);
 
   test("works on the store itself while the cluster is down", async () => {
     const data = dataDir(join(dir, "down"), host, "embedded", "/run/kubun/none.sock");
@@ -128,6 +233,7 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
     [["build", "."], "needs a name for the image: -t NAME"],
     [["build", ".", "-t", "Bad Name"], 'invalid value "Bad Name" for flag --tag'],
     [["import", "/no/such/file"], "/no/such/file: no such file"],
+    [["load"], "expected the names of the images to load"],
     [["fly"], 'unknown command "image fly"'],
     [["list", "--data-dir", "/no/such/dir"], "no cluster in /no/such/dir"],
   ])("%j ends with code 2 and says why", async (args, message) => {

@@ -118,6 +118,18 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./image/import.ts")).default,
       },
       {
+        name: "image load",
+        needsBun: true,
+        summary: "Copies images from Docker or Podman into every node",
+        load: async () => (await import("./image/load.ts")).default,
+      },
+      {
+        name: "image pull",
+        needsBun: true,
+        summary: "Pulls images on every node that does not have them",
+        load: async () => (await import("./image/pull.ts")).default,
+      },
+      {
         name: "image list",
         aliases: ["ls"],
         needsBun: true,
@@ -135,6 +147,12 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         needsBun: true,
         summary: "Removes untagged images that no container uses from every node",
         load: async () => (await import("./image/prune.ts")).default,
+      },
+      {
+        name: "image sync",
+        needsBun: true,
+        summary: "Copies the first node's imported images to the nodes that lack them",
+        load: async () => (await import("./image/sync.ts")).default,
       },
     ],
   },

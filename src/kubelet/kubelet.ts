@@ -390,6 +390,7 @@ export class Kubelet implements Component {
       nodeName,
       configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
       requests: this.#requests,
+      imageCalls: this.#options.imageCalls,
       figures: () => ({
         evictions: this.#eviction?.evictions ?? new Map(),
         shutdown: this.#shutdown?.times ?? { start: 0, end: 0 },

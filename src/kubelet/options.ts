@@ -1,6 +1,6 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { Providers } from "./images/manager.ts";
+import type { AroundPull, Providers } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
 import type { Serving } from "./server/serving.ts";
 import type { KubeletSettings } from "./settings.ts";
@@ -11,6 +11,9 @@ type Needed = "containerRuntimeEndpoint" | "rootDir";
 export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, Pick<KubeletSettings, Needed> {
   transport: ApiTransport;
   credentialProviders?: Providers;
+  aroundPull?: AroundPull;
+  /** Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it there is no such endpoint. */
+  imageCalls?: (method: string, args: unknown) => Promise<object>;
   nodeName: string;
   /** Folder of the containers' logs; by default <rootDir>/logs. */
   podLogsDir?: string;

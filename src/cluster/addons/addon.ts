@@ -17,10 +17,14 @@ export interface PlaneContext {
   api: ApiTransport;
   /** The address of the node on this machine. Undefined for a control plane alone. */
   nodeIp: string | undefined;
+  /** The CRI socket of this machine's first node, unless its runtime is external. */
+  runtimeSocket: string | undefined;
   renewal: Renewal;
   progress: Progress;
   /** Shows a component in `status`, and stops it with the cluster. */
   adopt(component: Component): void;
+  /** Stops a component with the cluster, without showing it. */
+  keep(component: Component): void;
   /** Runs idempotent writes to the API. If the API refuses one, resolves to false and retries in the background. */
   setup(name: string, work: () => Promise<unknown>): Promise<boolean>;
 }

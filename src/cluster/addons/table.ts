@@ -1,5 +1,6 @@
 // The add-ons, by the names that `--disable` takes.
 
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { list } from "../../api/options/option.ts";
 import type { Component } from "../../platform/component.ts";
@@ -11,6 +12,8 @@ import type { Addon, NodeContext } from "./addon.ts";
 
 const classes = () => import("./classes.ts");
 const usual = () => import("./usual-objects.ts");
+const images = () => import("./images.ts");
+const withdrawRegistry: NonNullable<Addon["uninstall"]> = async (api) => (await import("./registry-hosting.ts")).withdraw(api);
 
 export const addons: Readonly<Record<string, Addon>> = {
   dns: {
@@ -47,6 +50,17 @@ export const addons: Readonly<Record<string, Addon>> = {
   gateway: {
     withControlPlane: async (context) => context.nodeIp && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
     uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
+  },
+  "image-sync": {
+    afterNodes: async (context) => context.nodeIp && (await images()).startImageSync(context),
+  },
+  registry: {
+    async afterNodes(context) {
+      const { cluster, nodeIp, dir, api, setup } = context;
+      if (nodeIp && cluster.registry) await (await images()).startRegistry(context, nodeIp);
+      else if (existsSync(dir.file("registry"))) await setup("registry-removal", () => withdrawRegistry(api));
+    },
+    uninstall: withdrawRegistry,
   },
   simulation: {
     // Earlier, simulated nodes would be allocated the pod CIDRs of the real ones.

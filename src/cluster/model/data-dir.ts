@@ -40,7 +40,7 @@ const MAX_PATH = 3072;
 
 /** What a cluster keeps in its data directory; all else there is the user's. */
 const OWN =
-  /^(cluster\.json|admin\.kubeconfig(\.lock)?|growing|backup-status\.json|spec-files|runtime-fs(\.img)?|pki|etcd(\.recovering|\.before-recovery)?|membership\.json|servers\.json|log|node\d*|control-plane\d+)(\.\d+\.\d+\.tmp)?$/;
+  /^(cluster\.json|admin\.kubeconfig(\.lock)?|growing|backup-status\.json|spec-files|runtime-fs(\.img)?|pki|etcd(\.recovering|\.before-recovery)?|membership\.json|servers\.json|log|registry|node\d*|control-plane\d+)(\.\d+\.\d+\.tmp)?$/;
 
 /** Begins the name of a directory in which `up` or `doctor` tests the file system for a moment. */
 export const PROBE_PREFIX = ".kubun-probe-";

@@ -7,6 +7,7 @@ import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
 import { gatewayOptions } from "../../gateway/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
+import { registryOptions } from "../../registry/settings.ts";
 import { bindAddress } from "./bind-address.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
 import { nodeFlags } from "./node-flags.ts";
@@ -40,6 +41,8 @@ export const specSettings = {
     ...optionalText("DIR", "directory of YAML and JSON manifests that are applied at the start and whenever they change"),
     isPath: true,
   }),
+  registry: setting("registry.enabled", "restart", registryOptions.registry),
+  registryPort: setting("registry.port", "restart", registryOptions.registryPort),
   loadBalancerAddress: setting("networking.loadBalancerAddress", "restart", {
     ...optionalText(
       "node|IP",

@@ -16,6 +16,8 @@ export interface NodeCredentials {
   readonly kubelet: ApiTransport;
   /** The API as `system:kubun-agent:NAME`, for every other component of the node. */
   readonly agent: ApiTransport;
+  /** The certificate of `agent`, by which the node also pulls from the cluster's registry. */
+  readonly agentCertificate: RenewedCertificate;
   /** Of the kubelet's API, for the node's name and address. */
   readonly serving: RenewedCertificate;
 }
@@ -41,6 +43,14 @@ export function issuedCredentials(
   obtain: (spec: LeafSpec) => Certificate,
 ): NodeCredentials {
   const { kubelet, agent, serving } = certificateSpecs(nodeName, address);
-  const transport = (spec: LeafSpec) => transportWith(obtain(spec), server, ca);
-  return { nodeName, ca, kubelet: transport(kubelet), agent: transport(agent), serving: obtain(serving) };
+  const transport = (certificate: Certificate) => transportWith(certificate, server, ca);
+  const agentCertificate = obtain(agent);
+  return {
+    nodeName,
+    ca,
+    kubelet: transport(obtain(kubelet)),
+    agent: transport(agentCertificate),
+    agentCertificate,
+    serving: obtain(serving),
+  };
 }

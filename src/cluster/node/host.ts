@@ -1,6 +1,6 @@
 // Where a node runs.
 
-import { writeFileSync } from "node:fs";
+import { openSync, writeFileSync } from "node:fs";
 import type { PodNetwork, Uplink } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
 import { renameHost } from "../../platform/linux/netns.ts";
@@ -35,6 +35,8 @@ export interface Host extends NodeHome {
   readonly podCidrs?: readonly string[];
   /** Networks of other hosts whose traffic leaves through this one. */
   readonly hostNetworks: readonly string[];
+  /** For a host that is a network namespace of a machine: a file of the machine's own network namespace. */
+  readonly machineNetns?: string;
   /** Sets a kernel setting, by its path below /proc/sys, so that `down` can restore it. */
   setSysctl(key: string, value: string): void;
   /** Idempotent. Returns components, not yet started, that keep the host prepared. */
@@ -73,6 +75,8 @@ export function namespaceHost(dir: DataDir, cluster: ClusterFile, index: number,
     address,
     uplink: { link: uplinkOf(cluster.id, index) },
     hostNetworks: [],
+    // That of the main process, which has just started this one and may end before it.
+    machineNetns: `/proc/self/fd/${openSync(`/proc/${process.ppid}/ns/net`, "r")}`,
     setSysctl: (key, value) => writeFileSync(procFile(key), value),
     async prepare({ name }) {
       // Pods on the host's network have its host name, by which their clients tell nodes apart.

@@ -25,6 +25,7 @@ import { hasNodeArguments, isEnabled } from "../model/spec.ts";
 import type { Progress } from "../progress/progress.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
+import { imageHooks } from "./image-hooks.ts";
 import { MachineLinks } from "./machine-links.ts";
 import { NetworkDaemon } from "./network-daemon.ts";
 import { kubeletPaths } from "./paths.ts";
@@ -139,6 +140,7 @@ async function startComponents(
     registerWithTaints: [...(settings.taints ?? [])],
     containerRuntimeEndpoint: runtime.endpoint,
     ...kubeletPaths(host, runtime.netnsDir),
+    ...imageHooks(credentials, host, cluster.firstNode, runtime.endpoint),
     serving: {
       host: host.address,
       port: own?.kubelet.port ?? 10250,

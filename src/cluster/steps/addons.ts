@@ -4,19 +4,36 @@ import type { Component } from "../../platform/component.ts";
 import type { PlaneContext } from "../addons/addon.ts";
 import { addons } from "../addons/table.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
+import { nodeHome } from "../model/node-layout.ts";
 import { isEnabled } from "../model/spec.ts";
+import { runtimeSocket } from "../node/runtime.ts";
 import type { Machine } from "./machine.ts";
 import { setupSteps } from "./setup-step.ts";
 import type { Start } from "./start.ts";
 
 export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPlane): PlaneContext {
-  const { options, dir, cluster, renewal, progress } = start;
+  const { options, dir, cluster, runtime, renewal, progress } = start;
   const adopt = (component: Component): void => {
     start.group.adopt(component);
     start.shown.push(component);
   };
+  const keep = (component: Component): void => start.group.adopt(component);
+  const socket = runtime === "embedded" || runtime === "containerd" ? runtimeSocket(start, nodeHome(dir, cluster, 0)) : undefined;
   const api = plane.transport("system:kubun", "system:masters");
-  return { options, dir, cluster, plane, api, nodeIp, renewal, progress, adopt, setup: setupSteps(progress, adopt) };
+  return {
+    options,
+    dir,
+    cluster,
+    plane,
+    api,
+    nodeIp,
+    runtimeSocket: socket,
+    renewal,
+    progress,
+    adopt,
+    keep,
+    setup: setupSteps(progress, adopt),
+  };
 }
 
 /** Starts the enabled add-ons of a phase side by side. After the nodes, removes what disabled ones left in the API. */

@@ -45,6 +45,8 @@ export const containerd: SystemPackage = {
   services: ["containerd"],
 };
 
+export const buildah: SystemPackage = { name: "buildah", why: "builds Dockerfiles with RUN or several stages", files: ["buildah"] };
+
 export const cniPlugins: SystemPackage = {
   name: "containernetworking-plugins",
   names: { pacman: "cni-plugins", apk: "cni-plugins", zypper: "cni-plugins" },

@@ -1,91 +1,156 @@
 // `kubun image build`
-import { rmSync } from "node:fs";
-import { resolve } from "node:path";
-import type { ImageTarget } from "../../runtime/targets/target.ts";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
-import { command, type Flag, list, text, UsageError } from "../model/flags.ts";
+import { join, resolve } from "node:path";
+import { normalise } from "../../api/rules/image-reference.ts";
+import type { Nodes } from "../../cluster/images/nodes.ts";
+import type { Base } from "../../runtime/build/archive.ts";
+import { clusterFlags, locateCluster } from "../model/find-cluster.ts";
+import { bool, choice, command, type Flag, type FlagValues, text, UsageError } from "../model/flags.ts";
+import { builderArguments, builderFlags, repeated } from "./build-flags.ts";
+import { checkedName } from "./names.ts";
+import { importAndPrint, withProgress, withTransfers } from "./progress.ts";
+import { scratchDirectory } from "./scratch.ts";
 import { openTarget } from "./targets.ts";
 
 const buildArg: Flag<readonly string[]> = {
-  ...list("NAME=VALUE", [], "value of an ARG instruction; may be repeated"),
+  ...repeated("NAME[=VALUE]", "value of an ARG instruction, by default from the environment"),
   parse: (s) => {
-    if (!/^[A-Za-z_]\w*=/.test(s)) throw new Error("must be NAME=VALUE");
-    return [s];
+    if (!/^[A-Za-z_]\w*(=|$)/.test(s)) throw new Error("must be NAME=VALUE, or the NAME of an environment variable");
+    return s.includes("=") ? [s] : process.env[s] === undefined ? [] : [`${s}=${process.env[s]}`];
   },
 };
 
-function checkedName(name: string, parse: (text: string) => unknown): string {
+const flags = {
+  ...clusterFlags,
+  tag: { ...repeated("NAME", "name and tag of the image (required)"), short: "t" },
+  file: { ...text("FILE", "", "path of the Dockerfile (default: DIR/Dockerfile or DIR/Containerfile)"), short: "f" },
+  "build-arg": buildArg,
+  output: { ...text("FILE", "", "write an archive to this file instead of importing the image"), short: "o" },
+  builder: choice(
+    ["auto", "builtin", "docker", "podman", "buildah"],
+    "auto",
+    "what builds the image; auto is the first of these that is there and supports the Dockerfile",
+  ),
+  "no-cache": bool(false, "do not use cached layers"),
+  quiet: { ...bool(false, "do not show the steps of the build"), short: "q" },
+  progress: choice(["auto", "plain", "tty", "quiet"], "auto", "how Docker shows the steps of the build"),
+  ...builderFlags,
+};
+
+type Values = FlagValues<typeof flags>;
+
+interface Build {
+  values: Values;
+  dir: string;
+  dockerfile: string | undefined;
+  buildArgs: Record<string, string>;
+  scratch: string;
+  /** Opens the cluster's nodes, once. */
+  nodes(): Promise<Nodes>;
+  /** Imports or saves the result. */
+  deliver(archive: string): Promise<void>;
+}
+
+/** What FROM needs. Where every node has the base image, the result need not contain its layers. */
+async function baseOf(name: string, { values, scratch, nodes }: Build): Promise<Base> {
+  const target = await nodes();
+  const isEverywhere = await withTransfers(`pulling ${name}`, target, target.pullBase(name));
+  const base = await target.base(name, scratch);
+  if (base.layers !== undefined || (isEverywhere && values.output === "")) return base;
+  const { configBytes, layers } = await target.export(name, { dir: scratch });
+  return { ...base, config: JSON.parse(Buffer.from(configBytes).toString()), layers };
+}
+
+/** Resolves to the reason if the built-in builder does not support the build. */
+async function buildBuiltIn(build: Build): Promise<Error | undefined> {
+  const { values, dir, dockerfile, buildArgs, deliver } = build;
+  const { buildImage, isUnsupported } = await import("../../runtime/build/build.ts");
+  const [flag] = builderArguments(values);
+  if (flag !== undefined)
+    return new UsageError(`${flag.replace(/=.*/s, "")} needs a Dockerfile, and Docker, Podman or Buildah to build it`);
   try {
-    parse(name);
-    return name;
+    const options = { dir, name: values.tag[0]!, file: dockerfile, buildArgs, base: (name: string) => baseOf(name, build) };
+    await buildImage(options, ({ archive }) => deliver(archive));
+    return undefined;
   } catch (error) {
-    throw new UsageError(`invalid value ${JSON.stringify(name)} for flag --tag: ${(error as Error).message}`);
+    if (isUnsupported(error)) return error;
+    throw error;
   }
+}
+
+async function buildExternally(build: Build, dockerfile: string, name: Exclude<Values["builder"], "builtin">): Promise<void> {
+  const { values, dir, buildArgs, scratch } = build;
+  const { buildWith, chooseBuilder } = await import("./builders/external.ts");
+  const builder = await chooseBuilder(name);
+  const located = await locateCluster(values);
+  // An archive can be built without a cluster.
+  const nodes = values.output === "" ? await build.nodes() : await build.nodes().catch(() => undefined);
+  const archive = await buildWith(builder, {
+    context: dir,
+    dockerfile,
+    buildArgs,
+    flags: [...builderArguments(values), ...(values["no-cache"] ? ["--no-cache"] : []), ...(values.quiet ? ["--quiet"] : [])],
+    progress: values.quiet ? "quiet" : values.progress,
+    images: values.pull ? undefined : nodes,
+    dataDir: located.dir.path,
+    scratch,
+  });
+  await build.deliver(archive);
+}
+
+/** Writes the image under all of its names. */
+async function save(archive: string, names: readonly string[], file: string, scratch: string): Promise<void> {
+  const [{ saveArchive }, { renamedArchive }] = await Promise.all([
+    import("../../runtime/build/archive.ts"),
+    import("../../runtime/build/rewrite-archive.ts"),
+  ]);
+  await withProgress("writing", () => "", saveArchive(await renamedArchive(archive, names, join(scratch, "renamed")), resolve(file)));
 }
 
 export default command({
   name: "image build",
-  working: "building the image",
   summary: "Builds an image from a directory and imports it into every node",
-  description: `The build copies files and sets metadata; it does not support RUN or multiple stages.
+  description: `A Dockerfile that only copies files and sets metadata needs no other program. Any other is built by
+Docker (buildx), Podman or Buildah; if none is installed, Buildah is. Base images that the cluster has are not pulled.
 Without a Dockerfile, DIR becomes the image's root file system.`,
   usage: "DIR -t NAME",
   examples: [
     ["kubun image build . -t app:1", "Build the Dockerfile in the current directory"],
-    ["kubun image build . -t app:1 -o app.tar.gz", "Write an OCI archive instead of importing the image"],
+    ["kubun image build . -t app:test --target test --build-arg VERSION=2", "Build one stage, with a build argument"],
+    ["kubun image build . -t app:1 -o app.tar.gz", "Write an archive instead of importing the image"],
   ],
   maxArguments: 1,
-  flags: {
-    ...clusterFlags,
-    tag: { ...text("NAME", "", "name and tag of the image (required)"), short: "t" },
-    file: { ...text("FILE", "", "path of the Dockerfile (default: DIR/Dockerfile or DIR/Containerfile)"), short: "f" },
-    "build-arg": buildArg,
-    output: { ...text("FILE", "", "write an OCI archive to this file instead of importing the image"), short: "o" },
-  },
+  flags,
   async run(values, [directory]) {
     if (directory === undefined) throw new UsageError("expected the directory to build");
+    if (values.tag.length === 0) throw new UsageError("image build needs a name for the image: -t NAME");
+    const names = [...new Set(values.tag.map((name) => normalise(checkedName(name, "flag --tag"))))];
+    const { findDockerfile } = await import("../../runtime/build/build.ts");
     const dir = resolve(directory);
-    if (values.tag === "") throw new UsageError("image build needs a name for the image: -t NAME");
-    const [{ buildImage, saveArchive }, { parseReference }, { scratchFolder }] = await Promise.all([
-      import("../../runtime/build/build.ts"),
-      import("../../api/rules/image-reference.ts"),
-      import("../../runtime/targets/runtime.ts"),
-    ]);
-    const name = checkedName(values.tag, parseReference);
-    const buildArgs = Object.fromEntries(
-      values["build-arg"].map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)]),
-    );
-    const scratch = scratchFolder();
-    let target: ImageTarget | undefined;
-    try {
-      if (values.output === "") target = await openTarget((await findCluster(values)).dir.path);
-      await buildImage(
-        {
-          dir,
-          name,
-          file: values.file === "" ? undefined : resolve(values.file),
-          buildArgs,
-          base: async (from) => {
-            target ??= await openTarget((await findCluster(values)).dir.path);
-            // On every node, since what is built has its layers only by their names.
-            await target.pull(from);
-            const base = await target.base(from, scratch);
-            if (values.output !== "" && base.layers === undefined) {
-              throw new Error(
-                `cannot write the base image ${from} to --output, because the embedded runtime stores its layers unpacked; build without --output`,
-              );
-            }
-            return base;
-          },
-        },
-        async ({ archive }) => {
-          if (values.output !== "") await saveArchive(archive, resolve(values.output));
-          else for (const made of await target!.import(archive, [])) process.stdout.write(`${made}\n`);
-        },
-      );
-    } finally {
-      await target?.[Symbol.asyncDispose]();
-      rmSync(scratch, { recursive: true, force: true });
+    const dockerfile = findDockerfile(dir, values.file === "" ? undefined : resolve(values.file));
+    await using opened = new AsyncDisposableStack();
+    const scratch = opened.use(scratchDirectory()).path;
+    let target: Nodes | undefined;
+    const nodes = async () => (target ??= opened.use(await openTarget(values)));
+    if (values.output === "") await nodes();
+    const build: Build = {
+      values,
+      dir,
+      dockerfile,
+      buildArgs: Object.fromEntries(
+        values["build-arg"].map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)]),
+      ),
+      scratch,
+      nodes,
+      deliver: async (archive) =>
+        values.output === "" ? importAndPrint(await nodes(), archive, names) : save(archive, names, values.output, scratch),
+    };
+    const { builder } = values;
+    if (builder === "auto" || builder === "builtin") {
+      const refusal = await buildBuiltIn(build);
+      if (refusal === undefined) return;
+      if (builder === "builtin" || dockerfile === undefined) throw refusal;
     }
+    if (dockerfile === undefined) throw new UsageError(`--builder ${builder} needs a Dockerfile, and ${dir} has none`);
+    await buildExternally(build, dockerfile, builder);
   },
 });

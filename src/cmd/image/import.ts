@@ -1,20 +1,23 @@
 // `kubun image import`
-import { existsSync } from "node:fs";
-import { resolve } from "node:path";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { createReadStream, statSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { command, text, UsageError } from "../model/flags.ts";
+import { importAndPrint, spool } from "./progress.ts";
+import { scratchDirectory } from "./scratch.ts";
 import { openTarget } from "./targets.ts";
+
+const stdinNames = ["-", "/dev/stdin"];
 
 export default command({
   name: "image import",
-  working: "importing the images",
   summary: "Imports the images of an archive into every node",
-  description: `FILE is an OCI layout (a tar file or a directory) or the output of 'docker save'.
+  description: `FILE is an OCI layout (a tar file or a directory) or the output of 'docker save'; - is standard input.
 It may be compressed with gzip or zstd.`,
   usage: "FILE",
   examples: [
     ["kubun image import app.tar", "Import the file that 'docker save app:1 -o app.tar' wrote"],
-    ["kubun image import app.tar -t app:2", "Import it under another name"],
+    ["kubun image import - -t app:2", "Import from a pipe, under another name"],
   ],
   maxArguments: 1,
   flags: {
@@ -22,11 +25,20 @@ It may be compressed with gzip or zstd.`,
     tag: { ...text("NAME", "", "name and tag of the image (default: those in the archive)"), short: "t" },
   },
   async run(values, [archive]) {
-    if (archive === undefined) throw new UsageError("expected the archive to import");
+    if (archive === undefined) throw new UsageError("expected the archive to import, or - for standard input");
+    const isStdin = stdinNames.includes(archive);
+    if (isStdin && process.stdin.isTTY) throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");
     const file = resolve(archive);
-    if (!existsSync(file)) throw new UsageError(`${file}: no such file`);
-    await using target = await openTarget((await findCluster(values)).dir.path);
-    const names = await target.import(file, values.tag === "" ? [] : [values.tag]);
-    for (const name of names) process.stdout.write(`${name}\n`);
+    const found = isStdin ? undefined : statSync(file, { throwIfNoEntry: false });
+    if (!isStdin && !found) throw new UsageError(`${file}: no such file`);
+    const names = values.tag === "" ? [] : [values.tag];
+    await using target = await openTarget(values);
+    if (found?.isFile() || found?.isDirectory()) return await importAndPrint(target, file, names);
+    using scratch = scratchDirectory();
+    const [copy, source] = [join(scratch.path, "archive"), isStdin ? "standard input" : file];
+    if ((await spool("reading", isStdin ? process.stdin : createReadStream(file), copy)) === 0) throw new Error(`${source} is empty`);
+    await importAndPrint(target, copy, names).catch((error: Error) => {
+      throw new Error(error.message.replace(copy, source), { cause: error });
+    });
   },
 });

@@ -1,12 +1,11 @@
 // `kubun image list`
-import { listEvery, onEvery } from "../../cluster/node/images.ts";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { listEvery } from "../../cluster/images/nodes.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
 import { columns } from "../model/text-table.ts";
-import { openTargets } from "./targets.ts";
-
-const mib = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(1)} MiB`;
+import { describeTransfers, mib } from "./progress.ts";
+import { openTarget } from "./targets.ts";
 
 export default command({
   name: "image list",
@@ -21,8 +20,8 @@ export default command({
     output,
   },
   async run(values) {
-    const targets = await openTargets((await findCluster(values)).dir.path);
-    await using _ = onEvery([...targets.values()]);
+    await using nodes = await openTarget(values);
+    const targets = nodes.byName;
     const images = await listEvery(targets);
     if (values.output === "json") {
       process.stdout.write(`${JSON.stringify(images, null, 2)}\n`);
@@ -35,5 +34,9 @@ export default command({
     // Where there is one node, it has all of them.
     const table = targets.size > 1 ? sorted : sorted.map((row) => row.slice(0, 3));
     process.stdout.write(`${columns(table)}\n`);
+    // The runtime of an older version has no such call.
+    const transfers = await nodes.transfers().catch(() => []);
+    for (const [name, ofImage] of Map.groupBy(transfers, (transfer) => transfer.name))
+      process.stderr.write(`in progress: ${name} ${describeTransfers(ofImage)}\n`);
   },
 });

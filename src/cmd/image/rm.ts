@@ -1,6 +1,6 @@
 // `kubun image rm`
 
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
 import { openTarget } from "./targets.ts";
 
@@ -14,7 +14,7 @@ export default command({
   flags: clusterFlags,
   async run(values, args) {
     if (args.length === 0) throw new UsageError("expected the names or IDs of the images to remove");
-    await using target = await openTarget((await findCluster(values)).dir.path);
+    await using target = await openTarget(values);
     let code = 0;
     for (const name of args) {
       if (await target.remove(name)) process.stdout.write(`${name}\n`);

@@ -1,13 +1,16 @@
 // Opens the image stores of a cluster's nodes, in whichever runtime they use.
+
 import { existsSync } from "node:fs";
-import { noClusterIn } from "../../cluster/machine/neighbours.ts";
+import { type Nodes, onEvery } from "../../cluster/images/nodes.ts";
+import type { OtherMachines } from "../../cluster/images/other-machines.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { DataDir } from "../../cluster/model/data-dir.ts";
+import type { DataDir } from "../../cluster/model/data-dir.ts";
+import { isRunning } from "../../cluster/model/data-dir.ts";
 import { type NodeHome, nodeHome, nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
-import { onEvery } from "../../cluster/node/images.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
 import { shareNewFiles } from "../../platform/files.ts";
-import type { ImageTarget } from "../../runtime/targets/target.ts";
+import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
+import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
 /** The images of one node. */
@@ -31,23 +34,43 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
   return await localTarget(embeddedPaths(home).root);
 }
 
-/** The images of every node, by the node's name. */
-export async function openTargets(clusterDir: string): Promise<Map<string, ImageTarget>> {
-  const dir = new DataDir(clusterDir);
-  const cluster = dir.read();
-  if (cluster === undefined) throw new UsageError(noClusterIn(dir.path));
+export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<ImageTarget> {
   if (cluster.runtime === "none") throw new UsageError(`the cluster in ${dir.path} has no node, so it has no images`);
-  const further = nodeHomes(dir, cluster).filter((h) => h.index > 0);
-  const opened = new Map<string, ImageTarget>();
-  try {
-    for (const home of [nodeHome(dir, cluster, 0), ...further])
-      opened.set(nodeName(cluster, home.index), await openNode(dir, cluster, home));
-  } catch (error) {
-    for (const target of opened.values()) await target[Symbol.asyncDispose]();
-    throw error;
-  }
-  return opened;
+  return openNode(dir, cluster, nodeHome(dir, cluster, 0));
 }
 
-/** All nodes as one. */
-export const openTarget = async (clusterDir: string): Promise<ImageTarget> => onEvery([...(await openTargets(clusterDir)).values()]);
+/** Warns of the nodes that it leaves out. They get imported images when they become Ready. */
+async function openOtherMachines(dir: DataDir, local: readonly string[]): Promise<OtherMachines> {
+  const { otherMachines } = await import("../../cluster/images/other-machines.ts");
+  const found = await otherMachines(dir.file("admin.kubeconfig"), new Set(local));
+  for (const problem of [...found.notReady.map((name) => `node ${name} is left out: it is not Ready`), ...found.problems])
+    process.stderr.write(`kubun: warning: ${problem}\n`);
+  return found;
+}
+
+export interface OpenNodes extends Nodes {
+  /** The first node comes first. */
+  byName: ReadonlyMap<string, NodeImages>;
+  /** False if a node that is Ready could not be reached. */
+  isComplete: boolean;
+}
+
+/** All nodes of a cluster as one. */
+export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
+  const { dir, cluster } = await findCluster(choice);
+  await using stack = new AsyncDisposableStack();
+  const first = stack.use(await openFirstNode(dir, cluster));
+  const byName = new Map<string, NodeImages>([[nodeName(cluster, 0), first]]);
+  for (const home of nodeHomes(dir, cluster).filter(({ index }) => index > 0))
+    byName.set(nodeName(cluster, home.index), stack.use(await openNode(dir, cluster, home)));
+  // A joined worker has no administrator's credentials, so only its own images are changed there.
+  const remote = isRunning(cluster) && !cluster.worker ? stack.use(await openOtherMachines(dir, [...byName.keys()])) : undefined;
+  for (const [name, images] of remote?.byName ?? []) byName.set(name, images);
+  const opened = stack.move();
+  return {
+    ...onEvery(first, [...byName.values()].slice(1)),
+    byName,
+    isComplete: !remote?.problems.length,
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
+  };
+}

@@ -70,9 +70,13 @@ export interface Providers {
   credentialsFor(image: string): Promise<Credential[]>;
 }
 
+/** Runs a pull of an image, with whatever the node has to set up for it. */
+export type AroundPull = <T>(image: string, pull: () => Promise<T>) => Promise<T>;
+
 export class ImageManager {
   readonly #cri: Cri;
   readonly #providers: Providers | undefined;
+  readonly #aroundPull: AroundPull;
   readonly #backoff = new Backoff(INITIAL_BACKOFF, MAX_BACKOFF);
   readonly #errors = new Map<string, string>();
   /** Pulls under way, so that two pods don't pull the same image twice. */
@@ -82,7 +86,8 @@ export class ImageManager {
   /** When each image was last used by a container, for the garbage collector. */
   readonly lastUsed = new Map<string, number>();
 
-  constructor(cri: Cri, records: PullRecords, providers?: Providers) {
+  constructor(cri: Cri, records: PullRecords, providers?: Providers, aroundPull: AroundPull = (_, pull) => pull()) {
+    this.#aroundPull = aroundPull;
     this.#providers = providers;
     this.#cri = cri;
     this.records = records;
@@ -169,7 +174,7 @@ export class ImageManager {
       this.records.begin(name);
       let pull = this.#pulls.get(key);
       if (!pull) {
-        pull = this.#try(name, credentials, request).finally(() => this.#pulls.delete(key));
+        pull = this.#aroundPull(name, () => this.#try(name, credentials, request)).finally(() => this.#pulls.delete(key));
         this.#pulls.set(key, pull);
       }
       pulled = await pull;

@@ -102,6 +102,13 @@ export class PullRecords {
     return fitting !== undefined;
   }
 
+  /** Whether an image came by a pull from this repository, or may have. */
+  wasPulled(image: string, repository: string, ref: string): boolean {
+    const record = this.#record(ref);
+    const isPulling = existsSync(join(this.#pulling, fileName(image)));
+    return isPulling || (record !== undefined && (record.credentialMapping === undefined || repository in record.credentialMapping));
+  }
+
   /** Forgets images that were not there at a time, in milliseconds since the epoch, unless they were pulled since. */
   prune(there: ReadonlySet<string>, at: number): void {
     const kept = new Set([...there].map(fileName));

@@ -21,6 +21,7 @@ import { ClaimMetrics } from "./claim-metrics.ts";
 import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
 import { containerLogs } from "./logs.ts";
 import { metricsText, type NodeFigures, probeMetrics, resourceMetrics } from "./metrics.ts";
+import { withJsonBody } from "./request-body.ts";
 import type { Serving } from "./serving.ts";
 import { runningContainer, serveStream } from "./streaming.ts";
 import { systemLogs } from "./system-logs.ts";
@@ -36,10 +37,14 @@ export interface KubeletServerOptions {
   figures(): NodeFigures;
   /** What is wrong with the kubelet, if anything. */
   trouble(): string | undefined;
+  imageCalls?: ((method: string, args: unknown) => Promise<object>) | undefined;
   log: Logger;
 }
 
-type Handler = (server: KubeletServer, parts: string[], query: URLSearchParams, reply: Reply) => Promise<void> | void;
+/** Reads the JSON of a POST to an endpoint that takes a body. */
+type Body = (() => Promise<unknown>) | undefined;
+
+type Handler = (server: KubeletServer, parts: string[], query: URLSearchParams, reply: Reply, body: Body) => Promise<void> | void;
 
 const routes: Record<string, Handler> = {
   healthz: (s, parts, _, reply) => {
@@ -79,6 +84,10 @@ const routes: Record<string, Handler> = {
   },
   containerLogs: (s, parts, query, reply) => containerLogs(s.options.context, s.options.pods, parts, query, reply),
   logs: (_, parts, __, reply) => systemLogs(parts, reply),
+  images: async (s, [method = ""], _, reply, body) => {
+    if (!s.options.imageCalls || !body) throw new HttpError(404, "404 page not found\n");
+    reply.json(await s.options.imageCalls(method, await body()));
+  },
   run: async (s, parts, query, reply) => {
     const { id } = await runningContainer(s.options.context, s.options.pods, parts);
     const cmd = (query.get("cmd") ?? "").split(" ").filter((w) => w !== "");
@@ -125,7 +134,7 @@ export class KubeletServer {
 
   async #listen(port: number): Promise<void> {
     const { host, tls } = this.options.serving;
-    const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) => this.#answer(exchange, fields, peer);
+    const request = (exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer) => this.#answer(exchange, fields, end, peer);
     this.#listener = await listen(
       { host, port },
       {
@@ -164,14 +173,16 @@ export class KubeletServer {
     await this.#listener?.close();
   }
 
-  #answer(exchange: Exchange, fields: readonly string[], peer: Peer): StreamListener {
+  #answer(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
     const head = requestHead(fields);
     const reply = new Reply(exchange, head);
-    void this.#request(head, reply, peer);
-    return reply.rest;
+    const hasBody = head.method === "POST" && head.url.startsWith("/images/");
+    const [listener, body] = hasBody ? withJsonBody(exchange, reply.rest, end) : [reply.rest];
+    void this.#request(head, reply, peer, body);
+    return listener;
   }
 
-  async #request(head: RequestHead, reply: Reply, peer: Peer): Promise<void> {
+  async #request(head: RequestHead, reply: Reply, peer: Peer, body: Body): Promise<void> {
     try {
       const { url, parts } = this.#parse(head.url);
       await this.#authorize(peer, head, url.pathname);
@@ -179,7 +190,7 @@ export class KubeletServer {
       if (streams.has(verb)) throw new HttpError(400, "Upgrade request required");
       const handler = Object.hasOwn(routes, verb) ? routes[verb] : undefined;
       if (!handler) throw new HttpError(404, "404 page not found\n");
-      await handler(this, parts, url.searchParams, reply);
+      await handler(this, parts, url.searchParams, reply, body);
     } catch (error) {
       if (reply.begun) {
         this.options.log.warn("Request failed after the response had started", { path: head.url, err: error });

@@ -9,11 +9,25 @@ import type { ImageFiles } from "./image-root.ts";
 import type { BuiltLayer } from "./layer.ts";
 import { TarFile } from "./tar-file.ts";
 
+export interface LayerFile<File = string> {
+  digest: string;
+  size: number;
+  file: File;
+  mediaType: string;
+}
+
+/** An image outside of a runtime. */
+export interface ExportedImage<File = string> {
+  configBytes: Uint8Array;
+  /** The lowest first. */
+  layers: readonly LayerFile<File>[];
+}
+
 /** What an image is built on. */
 export interface Base {
   config: ImageConfig;
   /** Blobs of its layers as files; absent where the runtime that imports the image has them. */
-  layers?: { digest: string; size: number; file: string; mediaType: string }[];
+  layers?: readonly LayerFile[];
   /** What is in it; nothing if absent. */
   files?: ImageFiles;
 }
@@ -43,27 +57,36 @@ function indexOf(manifest: Uint8Array, name: string): Index {
   };
 }
 
-/** Writes the image with its own layers on those of its base. */
-export function writeImage(archive: string, name: string, config: ImageConfig, base: Base, layers: readonly BuiltLayer[]): BuiltImage {
-  const configBytes = Buffer.from(JSON.stringify(config));
-  // Layers that the importer has stand in the manifest by their names alone.
-  const below =
-    base.layers ?? base.config.rootfs.diff_ids.map((digest) => ({ digest, size: 0, file: undefined, mediaType: MediaType.layer }));
-  const all = [...below, ...layers.map((l) => ({ ...l, mediaType: MediaType.layer }))];
+/** The OCI manifest of an image. */
+export function manifestOf({ configBytes, layers }: ExportedImage<string | undefined>): Buffer {
   const manifest: Manifest = {
     schemaVersion: 2,
     mediaType: MediaType.manifest,
     config: { mediaType: MediaType.config, digest: digestOf(configBytes), size: configBytes.length },
-    layers: all.map(({ digest, size, mediaType }) => ({ mediaType, digest, size })),
+    layers: layers.map(({ digest, size, mediaType }) => ({ mediaType, digest, size })),
   };
-  const manifestBytes = Buffer.from(JSON.stringify(manifest));
+  return Buffer.from(JSON.stringify(manifest));
+}
+
+/** Writes the image with its own layers on those of its base. */
+export function writeImage(archive: string, name: string, config: ImageConfig, base: Base, layers: readonly BuiltLayer[]): BuiltImage {
+  // Layers that the importer has stand in the manifest by their names alone.
+  const below =
+    base.layers ?? base.config.rootfs.diff_ids.map((digest) => ({ digest, size: 0, file: undefined, mediaType: MediaType.layer }));
+  const all = [...below, ...layers.map((l) => ({ ...l, mediaType: MediaType.layer }))];
+  return writeArchive(archive, name, { configBytes: Buffer.from(JSON.stringify(config)), layers: all });
+}
+
+export function writeArchive(archive: string, name: string, image: ExportedImage<string | undefined>): BuiltImage {
+  const { configBytes, layers } = image;
+  const manifestBytes = manifestOf(image);
   using tar = new TarFile(archive);
   const put = (path: string, content: string | Uint8Array) => tar.add({ name: path, type: "file" }, Buffer.from(content as Uint8Array));
   put("oci-layout", JSON.stringify({ imageLayoutVersion: "1.0.0" }));
   put("index.json", JSON.stringify(indexOf(manifestBytes, name)));
   for (const bytes of [manifestBytes, configBytes]) put(blobName(digestOf(bytes)), bytes);
   const seen = new Set<string>();
-  for (const { digest, size, file } of all) {
+  for (const { digest, size, file } of layers) {
     if (file === undefined || seen.has(digest)) continue;
     seen.add(digest);
     tar.addFile({ name: blobName(digest), type: "file" }, binary(file), size);

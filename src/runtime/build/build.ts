@@ -11,7 +11,7 @@ import { signalNumber } from "../model/signals.ts";
 import { addArchive, isArchive } from "./add-archive.ts";
 import { type Base, type BuiltImage, writeImage } from "./archive.ts";
 import { Context, copyTo, type Source, type Target } from "./copy.ts";
-import { DockerfileError, expand, type Instruction, pairs, parseDockerfile, words } from "./dockerfile.ts";
+import { DockerfileError, expand, type Instruction, pairs, parseDockerfile, Unsupported, unsupportedAt, words } from "./dockerfile.ts";
 import { ImageRoot, noFiles, type Owner } from "./image-root.ts";
 import { type BuiltLayer, filesOf, writeLayer } from "./layer.ts";
 import { ownerOf } from "./owner.ts";
@@ -33,7 +33,7 @@ const usualFiles = ["Dockerfile", "Containerfile"];
 
 /** Instructions that are known, and why they are refused. */
 const refusedInstructions: Readonly<Record<string, string>> = {
-  RUN: "RUN is not supported: kubun copies files and sets the image's configuration, and runs nothing while it builds",
+  RUN: "RUN is not supported by the built-in builder, which only copies files and sets metadata",
   ONBUILD: "ONBUILD is not supported",
   HEALTHCHECK: "HEALTHCHECK is not supported: Kubernetes has probes for it",
 };
@@ -54,6 +54,22 @@ const platformArguments = ["TARGET", "BUILD"].flatMap((side) => [
   [`${side}ARCH`, architecture] as const,
   [`${side}VARIANT`, ""] as const,
 ]);
+
+function checkSupported(instructions: readonly Instruction[]): void {
+  const from = instructions.find(({ name }) => name === "FROM");
+  for (const i of instructions) {
+    const refused = refusedInstructions[i.name];
+    if (refused !== undefined) throw unsupportedAt(i.line, refused);
+    if (i.name === "FROM" && i !== from) throw unsupportedAt(i.line, "more than one FROM is not supported");
+    if (i.flags.from !== undefined) throw unsupportedAt(i.line, `${i.name} --from is not supported: there is only one stage`);
+    const flag = Object.keys(i.flags).find((name) => !flags[i.name]?.includes(name));
+    if (flag !== undefined) throw unsupportedAt(i.line, `${i.name} --${flag} is not supported`);
+  }
+}
+
+/** Whether `buildImage` failed for something that another builder may support. */
+export const isUnsupported = (error: unknown): error is DockerfileError =>
+  error instanceof DockerfileError && error.cause instanceof Unsupported;
 
 class Build {
   readonly #options: BuildOptions;
@@ -86,7 +102,10 @@ class Build {
   }
 
   async dockerfile(file: string): Promise<BuiltImage> {
-    for (const i of parseDockerfile(readBuildFile(file))) {
+    const instructions = parseDockerfile(readBuildFile(file));
+    // Before anything is pulled or copied.
+    checkSupported(instructions);
+    for (const i of instructions) {
       try {
         await this.#apply(i);
       } catch (error) {
@@ -98,10 +117,6 @@ class Build {
   }
 
   async #apply(i: Instruction): Promise<void> {
-    const refused = refusedInstructions[i.name];
-    if (refused !== undefined) throw new Error(refused);
-    if (i.flags.from !== undefined) throw new Error(`${i.name} --from is not supported: there is only one stage`);
-    for (const flag of Object.keys(i.flags)) if (!flags[i.name]?.includes(flag)) throw new Error(`${i.name} --${flag} is not supported`);
     if (i.name === "FROM") return await this.#from(i);
     if (i.name === "ARG") return this.#arg(i);
     if (!this.#started) throw new Error("no build stage in current context: the first instruction has to be FROM");
@@ -170,17 +185,17 @@ class Build {
   }
 
   async #from(i: Instruction): Promise<void> {
-    if (this.#started) throw new Error("more than one FROM is not supported");
     this.#started = true;
     const [name = "", as, stage, ...more] = this.#words(i);
     if (name === "" || more.length > 0 || (as !== undefined && (as.toLowerCase() !== "as" || stage === undefined)))
       throw new Error("FROM requires either one or three arguments");
     const platform = this.#expand(i.flags.platform ?? ownPlatform);
-    if (platform !== ownPlatform) throw new Error(`--platform=${platform} is not supported: this machine is ${ownPlatform}`);
+    if (platform !== ownPlatform) throw new Unsupported(`--platform=${platform} is not supported: this machine is ${ownPlatform}`);
     this.#globals = this.#arguments;
     this.#arguments = new Map();
     if (name === "scratch") return;
     this.#base = await this.#options.base(name);
+    if (this.#base.config.config?.OnBuild?.length) throw new Unsupported(`the ONBUILD instructions of ${name} are not supported`);
     this.#root = new ImageRoot(this.#base.files ?? noFiles);
     this.#config = { ...this.#base.config.config };
     for (const pair of this.#config.Env ?? []) this.#environment.set(pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1));
@@ -238,12 +253,13 @@ class Build {
     if (list.length < 2) throw new Error(`${i.name} requires at least two arguments`);
     const written = list.pop()!;
     if (i.name === "ADD" && list.some((source) => /^(https?|git):|^git@/.test(source)))
-      throw new Error(`ADD of ${list.join(" ")} is not supported: only files in the build context are`);
+      throw new Unsupported(`ADD of ${list.join(" ")} is not supported: only files in the build context are`);
     const excluded = i.flags.exclude === undefined ? [] : [this.#expand(i.flags.exclude)];
     const context = new Context(resolve(this.#options.dir), ignoring([...this.#ignoreLines, ...excluded]));
     const sources = list.flatMap((pattern) => this.#sources(i, context, pattern));
     const mode = i.flags.chmod === undefined ? undefined : this.#expand(i.flags.chmod);
-    if (mode !== undefined && !/^[0-7]{3,4}$/.test(mode)) throw new Error(`--chmod=${mode}: only octal modes are supported, such as 755`);
+    if (mode !== undefined && !/^[0-7]{3,4}$/.test(mode))
+      throw new Unsupported(`--chmod=${mode}: only octal modes are supported, such as 755`);
     const owner = i.flags.chown === undefined ? undefined : this.#owner(this.#expand(i.flags.chown));
     const target: Target = {
       path: binary(this.#inImage(written)),
@@ -280,13 +296,17 @@ class Build {
   }
 }
 
+/** The given file, or else the directory's own, if it has one. @throws Error if the directory or the given file does not exist. */
+export function findDockerfile(dir: string, given: string | undefined): string | undefined {
+  if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`${dir}: no such directory`);
+  if (given !== undefined && !existsSync(given)) throw new Error(`${given}: no such file`);
+  return given ?? usualFiles.map((f) => join(dir, f)).find((f) => existsSync(f));
+}
+
 /** Builds, hands the archive to `use`, and takes the scratch files away. @throws Error saying what is wrong with the input. */
 export async function buildImage<T>(options: BuildOptions, use: (image: BuiltImage) => Promise<T>): Promise<T> {
-  const { dir, name } = options;
-  if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`${dir}: no such directory`);
-  normalise(name);
-  const file = options.file ?? usualFiles.map((f) => join(dir, f)).find((f) => existsSync(f));
-  if (file !== undefined && !existsSync(file)) throw new Error(`${file}: no such file`);
+  const file = findDockerfile(options.dir, options.file);
+  normalise(options.name);
   const work = mkdtempSync(join(tmpdir(), "kubun-build-"));
   try {
     const build = new Build(options, work, file);

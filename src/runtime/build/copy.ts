@@ -21,7 +21,7 @@ export interface Source {
 const text = (name: string) => bytesOf(name).toString();
 
 /** A cluster's data directory is often inside the project, and holds private keys and all images. */
-function isClusterData(directory: string): boolean {
+export function isClusterData(directory: string): boolean {
   const file = `${directory}/cluster.json`;
   if (!statOf(`${directory}/pki`)?.isDirectory() || !statOf(file)?.isFile()) return false;
   return readFileSync(bytesOf(file), "utf8").includes('"runDir"');

@@ -23,6 +23,15 @@ export class DockerfileError extends Error {
   }
 }
 
+/** Valid in a Dockerfile, but left to Docker, Podman or Buildah. */
+export class Unsupported extends Error {
+  override name = "Unsupported";
+}
+
+/** A DockerfileError for something valid that the built-in builder does not do. */
+export const unsupportedAt = (line: number, message: string): DockerfileError =>
+  new DockerfileError(line, message, { cause: new Unsupported(message) });
+
 /** A backslash at a line's end joins it with the next; two of them are one. */
 const CONTINUED = /(^|[^\\])\\[ \t]*$/;
 
@@ -38,7 +47,7 @@ export function parseDockerfile(text: string): Instruction[] {
     const directive: RegExpExecArray | null = isHead ? /^#\s*([a-z]+)\s*=\s*(.*)$/i.exec(line) : null;
     isHead = directive !== null;
     if (directive?.[1]?.toLowerCase() === "escape" && directive[2] !== "\\")
-      throw new DockerfileError(begin, "another escape character is not supported");
+      throw unsupportedAt(begin, "another escape character is not supported");
     if (line === "" || line.startsWith("#")) continue;
     while (CONTINUED.test(line) && i + 1 < lines.length) {
       const next = lines[++i]!;
@@ -60,7 +69,7 @@ function instruction(line: string, at: number): Instruction {
     flags[m[1]!] = m[2] ?? "true";
     rest = rest.slice(m[0].length);
   }
-  if (/^(COPY|ADD|RUN)$/.test(name) && /<<-?["']?\w+/.test(rest)) throw new DockerfileError(at, "here-documents are not supported");
+  if (/^(COPY|ADD|RUN)$/.test(name) && /<<-?["']?\w+/.test(rest)) throw unsupportedAt(at, "here-documents are not supported");
   return { name, line: at, flags, rest, json: jsonList(rest) };
 }
 
@@ -160,7 +169,7 @@ class Expansion {
     const value = variables.get(name);
     if (!braced) return value ?? "";
     const [operator] = /^(?:\}|:?[-+?])/.exec(this.#text.slice(this.#at)) ?? [];
-    if (operator === undefined) throw new Error(`unsupported modifier (${this.#text[this.#at] ?? ""}) in substitution of ${name}`);
+    if (operator === undefined) throw new Unsupported(`unsupported modifier (${this.#text[this.#at] ?? ""}) in substitution of ${name}`);
     this.#at += operator.length;
     if (operator === "}") return value ?? "";
     const word = this.run("}");

@@ -73,19 +73,24 @@ function sourceHeader(source: string, type: EntryType): Partial<TarHeader> & { i
   };
 }
 
-/** Writes a layer's tar. A file with several names has its content once. */
-export function writeLayer(file: string, files: Iterable<[path: string, file: MadeFile]>): BuiltLayer {
-  using tar = new TarFile(file);
+/** The headers of a layer's tar, each with the file that it is made of. A file with several names has its content once. */
+export function* entriesOf(files: Iterable<[path: string, file: MadeFile]>): Generator<{ header: TarHeader; source: string | undefined }> {
   const inodes = new Map<string, string>();
   for (const [path, { source, ...info }] of files) {
-    const { inode, size = 0, ...more } = source === undefined ? {} : sourceHeader(source, info.type);
+    const { inode, ...more } = source === undefined ? {} : sourceHeader(source, info.type);
     const header = { ...more, ...info, name: path.slice(1) + (info.type === "directory" ? "/" : "") };
     // Not if one of them was given another owner or mode.
     const same = inode === undefined ? undefined : `${inode} ${info.mode} ${info.uid} ${info.gid}`;
     const first = same === undefined ? undefined : inodes.get(same);
     if (same !== undefined) inodes.set(same, first ?? header.name);
-    if (first !== undefined) tar.add({ ...header, type: "link", linkname: first });
-    else if (source !== undefined && info.type === "file") tar.addFile(header, source, size);
+    yield { header: first === undefined ? header : { ...header, type: "link", linkname: first }, source };
+  }
+}
+
+export function writeLayer(file: string, files: Iterable<[path: string, file: MadeFile]>): BuiltLayer {
+  using tar = new TarFile(file);
+  for (const { header, source } of entriesOf(files)) {
+    if (source !== undefined && header.type === "file") tar.addFile(header, source, header.size ?? 0);
     else tar.add(header);
   }
   return { file, digest: tar.finish(), size: tar.size };

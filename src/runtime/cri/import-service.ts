@@ -1,4 +1,4 @@
-// Images beyond the CRI: importing archives, and listing their files.
+// Images beyond the CRI: importing archives, listing their files and exporting their layers.
 import { setImmediate } from "node:timers/promises";
 import { Images } from "../../rpc/gen/kubun/runtime/images_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
@@ -32,5 +32,15 @@ export function importService(images: ImageStore): Service {
       }
       yield { files };
     },
+    async *exportLayer({ image: name, index }) {
+      const { repackLayer } = await import("../build/repack.ts");
+      const layer = images.find(name)?.layers[index];
+      if (layer === undefined) throw new RpcError(Code.NotFound, `no such image, or no layer ${index} in it: ${name}`);
+      using _hold = images.hold([layer]);
+      for await (const data of repackLayer(images.lowerDirs({ layers: [layer] })[0]!)) yield { data };
+    },
+    listTransfers: () => ({
+      transfers: images.transfers.list().map(({ name, done, total }) => ({ name, done: BigInt(done), total: BigInt(total) })),
+    }),
   });
 }

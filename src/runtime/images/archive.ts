@@ -1,6 +1,17 @@
 // Imports image archives: an OCI layout or what `docker save` writes, as a
 // plain or compressed tar or, for a layout, as a folder.
-import { closeSync, createReadStream, existsSync, lstatSync, mkdirSync, openSync, readFileSync, statSync, writeSync } from "node:fs";
+import {
+  closeSync,
+  createReadStream,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  type ReadStream,
+  readFileSync,
+  statSync,
+  writeSync,
+} from "node:fs";
 import { rm } from "node:fs/promises";
 import { dirname, join, posix } from "node:path";
 import { normalise, parseReference } from "../../api/rules/image-reference.ts";
@@ -180,7 +191,11 @@ function describe(archive: Archive, names: readonly string[]): ArchivedImage[] {
 async function importAll(store: ImageStore, images: readonly ArchivedImage[], hold: Hold): Promise<ImageRecord[]> {
   const ready: NewImage[] = [];
   for (const { image, layers } of images) {
-    const open = layers.map((file) => (file === undefined ? undefined : () => createReadStream(file)));
+    const streams: ReadStream[] = [];
+    const open = layers.map((file, i) => (file === undefined ? undefined : () => (streams[i] = createReadStream(file))));
+    const total = store.missing(image.config.rootfs.diff_ids).reduce((bytes, i) => bytes + (layers[i] ? statSync(layers[i]).size : 0), 0);
+    const done = () => streams.reduce((bytes, stream) => bytes + stream.bytesRead, 0);
+    using _tracked = store.transfers.track(() => ({ name: image.names[0]!, done: done(), total }));
     ready.push({ ...image, layers: await store.addLayers(image.config.rootfs.diff_ids, open, hold) });
   }
   // Only now, so that an archive that is damaged further on gives no image.

@@ -11,10 +11,12 @@ class PartialBlob implements Disposable {
   readonly #blob: Descriptor;
   readonly #fd: number;
   readonly #hash: Hash;
+  readonly #received: ((bytes: number) => void) | undefined;
   /** Bytes in the file. */
   length = 0;
 
-  constructor(blob: Descriptor, file: string) {
+  constructor(blob: Descriptor, file: string, received?: (bytes: number) => void) {
+    this.#received = received;
     this.#blob = blob;
     this.#hash = createHash(algorithmOf(blob.digest));
     this.#fd = openSync(file, "a");
@@ -48,6 +50,7 @@ class PartialBlob implements Disposable {
   #count(chunk: Uint8Array): void {
     this.#hash.update(chunk);
     this.length += chunk.length;
+    this.#received?.(chunk.length);
   }
 
   /** Of the bytes so far. */
@@ -64,8 +67,14 @@ class PartialBlob implements Disposable {
  * Fetches a blob, continuing after what the file already has.
  * @throws DigestMismatch, or an Error that says how far the download came.
  */
-export async function download(session: Session, blob: Descriptor, file: string, signal: AbortSignal): Promise<void> {
-  using partial = new PartialBlob(blob, file);
+export async function download(
+  session: Session,
+  blob: Descriptor,
+  file: string,
+  signal: AbortSignal,
+  received?: (bytes: number) => void,
+): Promise<void> {
+  using partial = new PartialBlob(blob, file, received);
   await partial.resume(file);
   const isComplete = () => partial.digest() === blob.digest;
   const read = async (reply: Reply) => {

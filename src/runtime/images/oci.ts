@@ -57,6 +57,8 @@ export interface ProcessDefaults {
   StopSignal?: string;
   /** What runs commands that are no lists. Docker's own addition. */
   Shell?: string[];
+  /** Instructions for builds on this image. Docker's own addition. */
+  OnBuild?: string[] | null;
 }
 
 export const MediaType = {

@@ -117,7 +117,7 @@ export class Puller {
       nestedManifests: nested,
       names: reference.digest === undefined ? [name] : [],
       repositories: [repository(reference)],
-      layers: await this.#layers(session, ids, layers, hold),
+      layers: await this.#layers(name, session, ids, layers, hold),
     });
   }
 
@@ -149,15 +149,20 @@ export class Puller {
   }
 
   /** Unpacks layers from the lowest on, while those above come. Returns their names. */
-  async #layers(session: Session, ids: readonly string[], layers: readonly Descriptor[], hold: Hold): Promise<string[]> {
+  async #layers(name: string, session: Session, ids: readonly string[], layers: readonly Descriptor[], hold: Hold): Promise<string[]> {
     const failed = new AbortController();
+    const todo = this.#store.missing(ids);
+    const transfer = { name, done: 0, total: todo.reduce((bytes, i) => bytes + layers[i]!.size, 0) };
+    using _tracked = this.#store.transfers.track(() => transfer);
+    const received = (bytes: number) => {
+      transfer.done += bytes;
+    };
     const coming = new Map<number, Promise<string>>();
     const blob = (i: number): Promise<string> => {
-      const folder = coming.get(i) ?? this.#blob(session, layers[i]!, failed.signal);
+      const folder = coming.get(i) ?? this.#blob(session, layers[i]!, failed.signal, received);
       coming.set(i, folder);
       return folder;
     };
-    const todo = this.#store.missing(ids);
     const worker = async () => {
       for (let next = todo.shift(); next !== undefined; next = todo.shift()) await blob(next);
     };
@@ -176,12 +181,12 @@ export class Puller {
   }
 
   /** Downloads a blob whole, so that a stalled connection leaves nothing half unpacked. Returns the folder that it is in. */
-  async #blob(session: Session, layer: Descriptor, signal: AbortSignal): Promise<string> {
+  async #blob(session: Session, layer: Descriptor, signal: AbortSignal, received: (bytes: number) => void): Promise<string> {
     const folder = this.#parts.get(layer.digest) ?? this.#store.temporary();
     this.#parts.delete(layer.digest);
     try {
       const content = embedded(layer);
-      if (content === undefined) await download(session, layer, join(folder, "blob"), signal);
+      if (content === undefined) await download(session, layer, join(folder, "blob"), signal, received);
       else await writeFile(join(folder, "blob"), content);
       return folder;
     } catch (error) {

@@ -12,6 +12,7 @@
 //   layers/<hex>/size      bytes; written last, so a layer without it isn't whole
 //   layers/<hex>/unsynced  there until the disk has the layer (unsynced.ts)
 //   tmp/                   work in progress; emptied on open
+
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { rm } from "node:fs/promises";
@@ -25,6 +26,7 @@ import { decompressed, hashed } from "./compression.ts";
 import { unpackLayer } from "./layer.ts";
 import { LayerFolders } from "./layer-folders.ts";
 import { digestOf, hex, type ImageConfig, isSha256 } from "./oci.ts";
+import { Transfers } from "./transfers.ts";
 import { Unsynced } from "./unsynced.ts";
 
 export interface ImageRecord {
@@ -84,6 +86,7 @@ const absent = (diffId: string) => () => {
 
 export class ImageStore {
   readonly root: string;
+  readonly transfers = new Transfers();
   readonly #images = new Map<string, ImageRecord>();
   /** Layers being unpacked now, by `nameOn`, so that two pulls share the work. */
   readonly #unpacking = new Map<string, Promise<string>>();

@@ -1,8 +1,6 @@
 // The images of whichever runtime a node uses, for the command line.
 
-import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { tryLock } from "../../platform/ffi.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { ImageService, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
@@ -14,10 +12,16 @@ import { notThere } from "../images/errors.ts";
 import type { ImageConfig } from "../images/oci.ts";
 import * as layout from "../model/layout.ts";
 import { containerdImages } from "./containerd.ts";
+import { exportRepacked, originOf } from "./export.ts";
 import type { ImageTarget } from "./target.ts";
 
 /** Minutes would be too short for a big archive on a slow disk, or a big image on a slow line. */
 const TIMEOUT = 3_600_000;
+
+const OUTDATED = "the cluster was started by an older kubun: 'kubun down' and 'kubun up' renew it";
+
+/** Whether every node makes the image itself. containerd does not report these as pinned. */
+export const isBuiltIn = (name: string): boolean => /^kubun\.dev\/(bun|pause):/.test(name);
 
 /** A runtime behind a CRI socket: the embedded one, or containerd. */
 export async function remoteTarget(socket: string): Promise<ImageTarget> {
@@ -26,7 +30,22 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
     const runtime = createClient(RuntimeService, channel);
     const { runtimeName } = await runtime.version({}, { timeout: 5000 });
     const cri = createClient(ImageService, channel);
+    const inspect = async (name: string) => {
+      const { image, info } = await cri.imageStatus({ image: { image: name }, verbose: true });
+      return image && { id: image.id, ...(JSON.parse(info.info ?? "{}") as { imageSpec: ImageConfig; lowerDirs?: string[] }) };
+    };
+    const unusedImages = async () => {
+      const { images } = await cri.listImages({});
+      const { containers } = await runtime.listContainers({});
+      const used = new Set(containers.flatMap((c) => [c.imageId, c.imageRef]));
+      return images.filter((i) => !i.pinned && !i.repoTags.some(isBuiltIn) && ![i.id, ...i.repoDigests].some((ref) => used.has(ref)));
+    };
     const common = {
+      async find(name: string) {
+        const image = await inspect(name);
+        return image && { id: image.id, origin: originOf(image.id, image.imageSpec) };
+      },
+      unused: async () => (await unusedImages()).map(({ id }) => id),
       async list() {
         const { images } = await cri.listImages({});
         return images.map((i) => ({ id: i.id, names: i.repoTags, size: Number(i.size) }));
@@ -48,10 +67,7 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
         return true;
       },
       async prune() {
-        const { images } = await cri.listImages({});
-        const { containers } = await runtime.listContainers({});
-        const used = new Set(containers.flatMap((c) => [c.imageId, c.imageRef]));
-        const unused = images.filter((i) => i.repoTags.length === 0 && !i.pinned && ![i.id, ...i.repoDigests].some((ref) => used.has(ref)));
+        const unused = (await unusedImages()).filter((i) => i.repoTags.length === 0);
         for (const { id } of unused) await cri.removeImage({ image: { image: id } });
         return unused.map(({ id }) => id);
       },
@@ -71,13 +87,27 @@ export async function remoteTarget(socket: string): Promise<ImageTarget> {
           }
         },
         async base(name) {
-          const { image, info } = await cri.imageStatus({ image: { image: name }, verbose: true });
+          const image = await inspect(name);
           if (image === undefined) throw notThere(name);
-          const { imageSpec, lowerDirs } = JSON.parse(info.info ?? "{}") as { imageSpec: ImageConfig; lowerDirs?: string[] };
-          if (lowerDirs === undefined) throw new Error("the cluster was started by an older kubun: 'kubun down' and 'kubun up' renew it");
+          const { imageSpec, lowerDirs } = image;
+          if (lowerDirs === undefined) throw new Error(OUTDATED);
           if (process.getuid?.() === 0) return { config: imageSpec, files: filesOfFolders(lowerDirs) };
           const batches = await Array.fromAsync(images.listFiles({ image: name }));
           return { config: imageSpec, files: filesOfList(batches.flatMap(({ files }) => files)) };
+        },
+        async export(name, options) {
+          const image = await inspect(name);
+          if (image === undefined) throw notThere(name);
+          async function* repack(index: number) {
+            for await (const { data } of images.exportLayer({ image: image!.id, index })) yield data;
+          }
+          return exportRepacked(image.id, image.imageSpec, repack, options).catch((error: unknown) => {
+            throw error instanceof RpcError && error.code === Code.Unimplemented ? new Error(OUTDATED, { cause: error }) : error;
+          });
+        },
+        async transfers() {
+          const { transfers } = await images.listTransfers({});
+          return transfers.map(({ name, done, total }) => ({ name, done: Number(done), total: Number(total) }));
         },
       };
     }
@@ -133,12 +163,25 @@ export async function localTarget(root: string): Promise<ImageTarget> {
       if (image === undefined) throw notThere(name);
       return { config: store.config(image), files: filesOfFolders(store.lowerDirs(image)) };
     },
+    async export(name, options) {
+      const image = store.find(name);
+      if (image === undefined) throw notThere(name);
+      const { repackLayer } = await import("../build/repack.ts");
+      const repack = (index: number) => repackLayer(store.lowerDirs({ layers: [image.layers[index]!] })[0]!);
+      return exportRepacked(image.id, store.config(image), repack, options);
+    },
+    async find(name) {
+      const image = store.find(name);
+      return image && { id: image.id, origin: originOf(image.id, store.config(image)) };
+    },
+    async unused() {
+      // Without containers, nothing shows which images the cluster's pods need.
+      throw new Error("which images are in use is known only while the cluster runs; start it with 'kubun up'");
+    },
+    transfers: async () => store.transfers.list(),
     async [Symbol.asyncDispose]() {
       await store.settled();
       closeSync(lock);
     },
   };
 }
-
-/** A folder for `base`'s files. */
-export const scratchFolder = (): string => mkdtempSync(join(tmpdir(), "kubun-base-"));

@@ -1,4 +1,5 @@
-import type { Base } from "../build/archive.ts";
+import type { Base, ExportedImage, LayerFile } from "../build/archive.ts";
+import type { Transfer } from "../images/transfers.ts";
 
 export interface ListedImage {
   id: string;
@@ -7,17 +8,40 @@ export interface ListedImage {
   size: number;
 }
 
-/** The images of whichever runtime a node uses. */
-export interface ImageTarget extends AsyncDisposable {
+export interface FoundImage {
+  id: string;
+  /** The ID of the image that it was exported from, or else its own. */
+  origin: string;
+}
+
+export interface ExportOptions {
+  /** Gets the files of the layers. */
+  dir: string;
+  /** Remembers the layers that are in `dir`, so that a later export need not write them again. */
+  cache?: Map<string, LayerFile>;
+}
+
+/** What can be done with the images of a node, also from another machine. */
+export interface NodeImages extends AsyncDisposable {
   /** Imports all images of an archive; `names` replaces the names they have. Returns the names. */
   import(file: string, names: readonly string[]): Promise<string[]>;
   list(): Promise<ListedImage[]>;
+  find(name: string): Promise<FoundImage | undefined>;
   /** False if there is no such image. */
   remove(name: string): Promise<boolean>;
-  /** Removes the images without a tag that no container, running or exited, uses. Returns their IDs. */
+  /** The IDs of the images that can be removed and that no container, running or exited, uses. */
+  unused(): Promise<string[]>;
+  /** Removes those of them that have no tag. Returns their IDs. */
   prune(): Promise<string[]>;
   /** Pulls an image unless it is there. @throws Error saying why that can't be. */
   pull(name: string): Promise<void>;
+  /** The pulls and imports under way, where the runtime reports them. */
+  transfers(): Promise<Transfer[]>;
+}
+
+/** The images of a node on this machine, in whichever runtime it uses. */
+export interface ImageTarget extends NodeImages {
   /** What FROM needs of an image. `scratch` is a folder for files. */
   base(name: string, scratch: string): Promise<Base>;
+  export(name: string, options: ExportOptions): Promise<ExportedImage>;
 }

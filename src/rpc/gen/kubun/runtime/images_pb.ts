@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kubun/runtime/images.proto.
  */
 export const file_kubun_runtime_images: GenFile = /*@__PURE__*/
-  fileDesc("ChprdWJ1bi9ydW50aW1lL2ltYWdlcy5wcm90bxINa3VidW4ucnVudGltZSIsCg1JbXBvcnRSZXF1ZXN0EgwKBHBhdGgYASABKAkSDQoFbmFtZXMYAiADKAkiPgoOSW1wb3J0UmVzcG9uc2USLAoGaW1hZ2VzGAEgAygLMhwua3VidW4ucnVudGltZS5JbXBvcnRlZEltYWdlIioKDUltcG9ydGVkSW1hZ2USCgoCaWQYASABKAkSDQoFbmFtZXMYAiADKAkiIQoQTGlzdEZpbGVzUmVxdWVzdBINCgVpbWFnZRgBIAEoCSI8ChFMaXN0RmlsZXNSZXNwb25zZRInCgVmaWxlcxgBIAMoCzIYLmt1YnVuLnJ1bnRpbWUuSW1hZ2VGaWxlIpIBCglJbWFnZUZpbGUSDAoEcGF0aBgBIAEoDBIMCgR0eXBlGAIgASgJEgwKBG1vZGUYAyABKA0SCwoDdWlkGAQgASgNEgsKA2dpZBgFIAEoDRINCgVtdGltZRgGIAEoAxIQCghsaW5rbmFtZRgHIAEoDBIUCgdjb250ZW50GAggASgMSACIAQFCCgoIX2NvbnRlbnQyoQEKBkltYWdlcxJFCgZJbXBvcnQSHC5rdWJ1bi5ydW50aW1lLkltcG9ydFJlcXVlc3QaHS5rdWJ1bi5ydW50aW1lLkltcG9ydFJlc3BvbnNlElAKCUxpc3RGaWxlcxIfLmt1YnVuLnJ1bnRpbWUuTGlzdEZpbGVzUmVxdWVzdBogLmt1YnVuLnJ1bnRpbWUuTGlzdEZpbGVzUmVzcG9uc2UwAWIGcHJvdG8z");
+  fileDesc("ChprdWJ1bi9ydW50aW1lL2ltYWdlcy5wcm90bxINa3VidW4ucnVudGltZSIsCg1JbXBvcnRSZXF1ZXN0EgwKBHBhdGgYASABKAkSDQoFbmFtZXMYAiADKAkiPgoOSW1wb3J0UmVzcG9uc2USLAoGaW1hZ2VzGAEgAygLMhwua3VidW4ucnVudGltZS5JbXBvcnRlZEltYWdlIioKDUltcG9ydGVkSW1hZ2USCgoCaWQYASABKAkSDQoFbmFtZXMYAiADKAkiIQoQTGlzdEZpbGVzUmVxdWVzdBINCgVpbWFnZRgBIAEoCSI8ChFMaXN0RmlsZXNSZXNwb25zZRInCgVmaWxlcxgBIAMoCzIYLmt1YnVuLnJ1bnRpbWUuSW1hZ2VGaWxlIpIBCglJbWFnZUZpbGUSDAoEcGF0aBgBIAEoDBIMCgR0eXBlGAIgASgJEgwKBG1vZGUYAyABKA0SCwoDdWlkGAQgASgNEgsKA2dpZBgFIAEoDRINCgVtdGltZRgGIAEoAxIQCghsaW5rbmFtZRgHIAEoDBIUCgdjb250ZW50GAggASgMSACIAQFCCgoIX2NvbnRlbnQiMgoSRXhwb3J0TGF5ZXJSZXF1ZXN0Eg0KBWltYWdlGAEgASgJEg0KBWluZGV4GAIgASgNIiMKE0V4cG9ydExheWVyUmVzcG9uc2USDAoEZGF0YRgBIAEoDCIWChRMaXN0VHJhbnNmZXJzUmVxdWVzdCJDChVMaXN0VHJhbnNmZXJzUmVzcG9uc2USKgoJdHJhbnNmZXJzGAEgAygLMhcua3VidW4ucnVudGltZS5UcmFuc2ZlciI1CghUcmFuc2ZlchIMCgRuYW1lGAEgASgJEgwKBGRvbmUYAiABKAQSDQoFdG90YWwYAyABKAQy1QIKBkltYWdlcxJFCgZJbXBvcnQSHC5rdWJ1bi5ydW50aW1lLkltcG9ydFJlcXVlc3QaHS5rdWJ1bi5ydW50aW1lLkltcG9ydFJlc3BvbnNlElAKCUxpc3RGaWxlcxIfLmt1YnVuLnJ1bnRpbWUuTGlzdEZpbGVzUmVxdWVzdBogLmt1YnVuLnJ1bnRpbWUuTGlzdEZpbGVzUmVzcG9uc2UwARJWCgtFeHBvcnRMYXllchIhLmt1YnVuLnJ1bnRpbWUuRXhwb3J0TGF5ZXJSZXF1ZXN0GiIua3VidW4ucnVudGltZS5FeHBvcnRMYXllclJlc3BvbnNlMAESWgoNTGlzdFRyYW5zZmVycxIjLmt1YnVuLnJ1bnRpbWUuTGlzdFRyYW5zZmVyc1JlcXVlc3QaJC5rdWJ1bi5ydW50aW1lLkxpc3RUcmFuc2ZlcnNSZXNwb25zZWIGcHJvdG8z");
 
 /**
  * @generated from message kubun.runtime.ImportRequest
@@ -178,6 +178,110 @@ export const ImageFileSchema: GenMessage<ImageFile> = /*@__PURE__*/
   messageDesc(file_kubun_runtime_images, 5);
 
 /**
+ * @generated from message kubun.runtime.ExportLayerRequest
+ */
+export type ExportLayerRequest = Message<"kubun.runtime.ExportLayerRequest"> & {
+  /**
+   * Name or ID of an image that the runtime has.
+   *
+   * @generated from field: string image = 1;
+   */
+  image: string;
+
+  /**
+   * 0 is the lowest layer.
+   *
+   * @generated from field: uint32 index = 2;
+   */
+  index: number;
+};
+
+/**
+ * Describes the message kubun.runtime.ExportLayerRequest.
+ * Use `create(ExportLayerRequestSchema)` to create a new message.
+ */
+export const ExportLayerRequestSchema: GenMessage<ExportLayerRequest> = /*@__PURE__*/
+  messageDesc(file_kubun_runtime_images, 6);
+
+/**
+ * @generated from message kubun.runtime.ExportLayerResponse
+ */
+export type ExportLayerResponse = Message<"kubun.runtime.ExportLayerResponse"> & {
+  /**
+   * @generated from field: bytes data = 1;
+   */
+  data: Uint8Array;
+};
+
+/**
+ * Describes the message kubun.runtime.ExportLayerResponse.
+ * Use `create(ExportLayerResponseSchema)` to create a new message.
+ */
+export const ExportLayerResponseSchema: GenMessage<ExportLayerResponse> = /*@__PURE__*/
+  messageDesc(file_kubun_runtime_images, 7);
+
+/**
+ * @generated from message kubun.runtime.ListTransfersRequest
+ */
+export type ListTransfersRequest = Message<"kubun.runtime.ListTransfersRequest"> & {
+};
+
+/**
+ * Describes the message kubun.runtime.ListTransfersRequest.
+ * Use `create(ListTransfersRequestSchema)` to create a new message.
+ */
+export const ListTransfersRequestSchema: GenMessage<ListTransfersRequest> = /*@__PURE__*/
+  messageDesc(file_kubun_runtime_images, 8);
+
+/**
+ * @generated from message kubun.runtime.ListTransfersResponse
+ */
+export type ListTransfersResponse = Message<"kubun.runtime.ListTransfersResponse"> & {
+  /**
+   * @generated from field: repeated kubun.runtime.Transfer transfers = 1;
+   */
+  transfers: Transfer[];
+};
+
+/**
+ * Describes the message kubun.runtime.ListTransfersResponse.
+ * Use `create(ListTransfersResponseSchema)` to create a new message.
+ */
+export const ListTransfersResponseSchema: GenMessage<ListTransfersResponse> = /*@__PURE__*/
+  messageDesc(file_kubun_runtime_images, 9);
+
+/**
+ * @generated from message kubun.runtime.Transfer
+ */
+export type Transfer = Message<"kubun.runtime.Transfer"> & {
+  /**
+   * Name of the image.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * Bytes of its layers, as the registry or the archive has them.
+   *
+   * @generated from field: uint64 done = 2;
+   */
+  done: bigint;
+
+  /**
+   * @generated from field: uint64 total = 3;
+   */
+  total: bigint;
+};
+
+/**
+ * Describes the message kubun.runtime.Transfer.
+ * Use `create(TransferSchema)` to create a new message.
+ */
+export const TransferSchema: GenMessage<Transfer> = /*@__PURE__*/
+  messageDesc(file_kubun_runtime_images, 10);
+
+/**
  * @generated from service kubun.runtime.Images
  */
 export const Images: GenService<{
@@ -200,6 +304,26 @@ export const Images: GenService<{
     methodKind: "server_streaming";
     input: typeof ListFilesRequestSchema;
     output: typeof ListFilesResponseSchema;
+  },
+  /**
+   * Packs a layer of an image into an uncompressed tar. Its digest may differ from the original's.
+   *
+   * @generated from rpc kubun.runtime.Images.ExportLayer
+   */
+  exportLayer: {
+    methodKind: "server_streaming";
+    input: typeof ExportLayerRequestSchema;
+    output: typeof ExportLayerResponseSchema;
+  },
+  /**
+   * Lists the pulls and imports that are under way.
+   *
+   * @generated from rpc kubun.runtime.Images.ListTransfers
+   */
+  listTransfers: {
+    methodKind: "unary";
+    input: typeof ListTransfersRequestSchema;
+    output: typeof ListTransfersResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_kubun_runtime_images, 0);

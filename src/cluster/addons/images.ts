@@ -1,0 +1,69 @@
+// The registry, and the copying of imported images to new nodes. Both run on the machine on which the cluster was created.
+import { mkdirSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { readText, writeDurable } from "../../platform/files.ts";
+import { logger } from "../../platform/log.ts";
+import type { RegistryProgramSettings } from "../images/registry-program.ts";
+import { ImageSync } from "../images/sync.ts";
+import { listeners } from "../machine/listeners.ts";
+import { nodeHome, nodeName } from "../model/node-layout.ts";
+import { AddonProcess } from "../processes/addon-process.ts";
+import { fetchSettings } from "../tokens/published.ts";
+import type { PlaneContext } from "./addon.ts";
+import { announce } from "./registry-hosting.ts";
+
+const FIRST_PORT = 5000;
+
+/** Admission may have refused the settings, in which case no other machine has joined. */
+const isFirstMachine = ({ api, cluster }: PlaneContext): Promise<boolean> =>
+  fetchSettings(api).then(
+    ({ firstNode }) => firstNode === nodeName(cluster, 0),
+    () => true,
+  );
+
+export async function startImageSync(context: PlaneContext): Promise<void> {
+  const { api, dir, cluster, keep } = context;
+  // An external runtime may have images of others, which are not the cluster's to hand out.
+  if (context.runtimeSocket === undefined || !(await isFirstMachine(context))) return;
+  const sync = new ImageSync(api, dir.path, nodeName(cluster, 0));
+  keep(sync);
+  await sync.start();
+}
+
+/** The port is part of the images' names, so it stays the same over restarts. */
+function portOf({ dir, cluster }: PlaneContext): number {
+  const file = dir.file("registry/port");
+  const kept = cluster.registryPort || Number(readText(file) ?? 0);
+  const taken = new Set(listeners().map(({ port }) => port));
+  let port = kept || FIRST_PORT;
+  while (!kept && taken.has(port)) port++;
+  mkdirSync(dir.file("registry"), { recursive: true, mode: 0o700 });
+  writeDurable(file, String(port));
+  return port;
+}
+
+export async function startRegistry(context: PlaneContext, nodeIp: string): Promise<void> {
+  const { options, dir, cluster, plane, api, runtimeSocket, renewal, progress, adopt, setup } = context;
+  if (!(await isFirstMachine(context))) return;
+  const settings: RegistryProgramSettings = {
+    dir: dir.file("registry"),
+    port: portOf(context),
+    node: runtimeSocket === undefined ? undefined : { dir: nodeHome(dir, cluster, 0).dir, runtimeSocket },
+    nodeIp,
+    caFile: dir.file("pki/ca.crt"),
+    certFile: renewal.issue(plane.pki, { name: "registry", commonName: "kubun-registry", hosts: [nodeIp] }).path,
+  };
+  const registry = new AddonProcess({ name: "registry", dir, runDir: cluster.runDir, settings, verbosity: options.verbosity });
+  adopt(registry);
+  const start = () =>
+    registry.start().catch((error: Error) => {
+      throw /failed to listen/.test(error.message) ? new UsageError(`${error.message}: choose another port with --registry-port`) : error;
+    });
+  await progress.run(registry.name, start, () => `localhost:${settings.port}`);
+  await setup("registry-hosting", async () => {
+    if (await announce(api, settings.port)) return;
+    logger("registry").warn(
+      "The ConfigMap kube-public/local-registry-hosting is the user's; tools and joined nodes will not find the registry",
+    );
+  });
+}

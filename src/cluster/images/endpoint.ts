@@ -1,0 +1,67 @@
+// What a node does for `kubun image` on another machine: the other end of remote.ts.
+import { appendFile, mkdir, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { namesIn } from "../../platform/files.ts";
+import { remoteTarget } from "../../runtime/targets/runtime.ts";
+import type { NodeImages } from "../../runtime/targets/target.ts";
+
+export interface ImageCalls extends Omit<NodeImages, "import" | typeof Symbol.asyncDispose> {
+  /** Adds bytes, in base64, to the archive with this UUID. */
+  append(upload: string, data: string): Promise<void>;
+  /** Imports that archive and deletes it. */
+  import(upload: string, names: readonly string[]): Promise<string[]>;
+}
+
+/** Milliseconds after which an upload that nobody has continued is deleted. */
+const UPLOAD_AGE = 3_600_000;
+
+async function removeAbandoned(dir: string): Promise<void> {
+  for (const name of await namesIn(dir)) {
+    const found = await stat(join(dir, name)).catch(() => undefined);
+    if (found && found.mtimeMs < Date.now() - UPLOAD_AGE) await rm(join(dir, name), { force: true });
+  }
+}
+
+function imageCalls(runtimeSocket: string, uploadsDir: string): ImageCalls {
+  const fileOf = (upload: string): string => {
+    if (!/^[0-9a-f-]{36}$/.test(upload)) throw new Error(`invalid upload ID ${JSON.stringify(upload)}`);
+    return join(uploadsDir, upload);
+  };
+  const onNode = async <T>(call: (images: NodeImages) => Promise<T>): Promise<T> => {
+    await using images = await remoteTarget(runtimeSocket);
+    return await call(images);
+  };
+  return {
+    async append(upload, data) {
+      await mkdir(uploadsDir, { recursive: true, mode: 0o700 });
+      await appendFile(fileOf(upload), Buffer.from(data, "base64"));
+    },
+    async import(upload, names) {
+      const file = fileOf(upload);
+      try {
+        return await onNode((images) => images.import(file, names));
+      } finally {
+        await rm(file, { force: true });
+        await removeAbandoned(uploadsDir);
+      }
+    },
+    list: () => onNode((images) => images.list()),
+    find: (name) => onNode((images) => images.find(name)),
+    remove: (name) => onNode((images) => images.remove(name)),
+    unused: () => onNode((images) => images.unused()),
+    prune: () => onNode((images) => images.prune()),
+    pull: (name) => onNode((images) => images.pull(name)),
+    transfers: () => onNode((images) => images.transfers()),
+  };
+}
+
+/** Returns `{ result }` or `{ error }`. */
+export async function answerImageCall(runtimeSocket: string, nodeDir: string, method: string, args: unknown): Promise<object> {
+  const calls = imageCalls(runtimeSocket, join(nodeDir, "image-uploads"));
+  if (!Object.hasOwn(calls, method) || !Array.isArray(args)) return { error: `invalid call ${JSON.stringify(method)}` };
+  const call = calls[method as keyof ImageCalls] as (...args: unknown[]) => Promise<unknown>;
+  return call(...args).then(
+    (result) => ({ result }),
+    (error: Error) => ({ error: error.message }),
+  );
+}

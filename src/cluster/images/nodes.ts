@@ -1,0 +1,71 @@
+// The images of several nodes as if they were one's.
+
+import type { ImageTarget, ListedImage, NodeImages } from "../../runtime/targets/target.ts";
+import { copyImage } from "./copy.ts";
+
+export interface Nodes extends ImageTarget {
+  /** Pulls an image on the first node, and where possible on the others. Resolves to whether all now have the very same. */
+  pullBase(name: string): Promise<boolean>;
+  /** Removes the tagged images that no container on any node uses, and returns their IDs. */
+  removeUnused(): Promise<string[]>;
+}
+
+/** Changes images on each of them, and reads them from the first. */
+export function onEvery(first: ImageTarget, others: readonly NodeImages[]): Nodes {
+  const each = <T>(call: (node: NodeImages) => Promise<T>) => Promise.all([first, ...others].map(call));
+  /** Throws if the first node cannot pull it. Returns the others that cannot. */
+  async function pullWherePossible(name: string): Promise<NodeImages[]> {
+    const [, results] = await Promise.all([first.pull(name), Promise.allSettled(others.map((node) => node.pull(name)))]);
+    return others.filter((_, i) => results[i]!.status === "rejected");
+  }
+  return {
+    import: async (file, names) => (await each((node) => node.import(file, names)))[0]!,
+    remove: async (name) => (await each((node) => node.remove(name))).includes(true),
+    prune: async () => [...new Set((await each((node) => node.prune())).flat())],
+    async pull(name) {
+      // A node that cannot pull it gets a copy, such as one whose localhost is not the machine's.
+      await copyImage(name, first, await pullWherePossible(name));
+    },
+    transfers: async () => (await each((node) => node.transfers())).flat(),
+    unused: () => first.unused(),
+    list: () => first.list(),
+    find: (name) => first.find(name),
+    base: (name, scratch) => first.base(name, scratch),
+    export: (name, options) => first.export(name, options),
+    async pullBase(name) {
+      await pullWherePossible(name);
+      const ids = await each(async (node) => (await node.find(name))?.id);
+      return ids.every((id) => id === ids[0]);
+    },
+    async removeUnused() {
+      const nodes = await each(async (node) => ({ node, images: await node.list(), unused: await node.unused() }));
+      // A pod that moves to another node needs its image there, and no registry has one that was imported.
+      const needed = new Set(nodes.flatMap(({ images, unused }) => images.flatMap(({ id, names }) => (unused.includes(id) ? [] : names))));
+      const removed: string[] = [];
+      for (const { node, images, unused } of nodes)
+        for (const { id, names } of images)
+          if (unused.includes(id) && !names.some((name) => needed.has(name)) && (await node.remove(id))) removed.push(id);
+      return removed;
+    },
+    [Symbol.asyncDispose]: async () => void (await each(async (node) => node[Symbol.asyncDispose]())),
+  };
+}
+
+export interface PlacedImage extends ListedImage {
+  /** Names of the nodes that have it. */
+  nodes: string[];
+}
+
+/** What the nodes have; images of the same id and names stand together. */
+export async function listEvery(targets: ReadonlyMap<string, NodeImages>): Promise<PlacedImage[]> {
+  const found = new Map<string, PlacedImage>();
+  for (const [node, target] of targets) {
+    for (const image of await target.list()) {
+      const key = JSON.stringify([image.id, [...image.names].sort()]);
+      const placed = found.get(key);
+      if (placed) placed.nodes.push(node);
+      else found.set(key, { ...image, nodes: [node] });
+    }
+  }
+  return [...found.values()];
+}

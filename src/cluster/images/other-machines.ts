@@ -1,0 +1,47 @@
+// Finds the nodes of a running cluster that are not on this machine.
+import { isReady } from "../../api/rules/conditions.ts";
+import { isNotFound } from "../../api/status.ts";
+import { HttpTransport } from "../../client/http.ts";
+import { loadKubeconfig } from "../../client/kubeconfig.ts";
+import { nodes, resource } from "../../client/resources.ts";
+import type { NodeImages } from "../../runtime/targets/target.ts";
+import { REAL_NODES } from "./real-nodes.ts";
+import { remoteImages } from "./remote.ts";
+
+/** Milliseconds that the API server, and then a node, has to answer at all. */
+const PROBE_TIMEOUT = 10_000;
+/** Milliseconds that a call may take, such as the import of a large archive. */
+const CALL_TIMEOUT = 3_600_000;
+
+export interface OtherMachines extends Disposable {
+  byName: Map<string, NodeImages>;
+  notReady: string[];
+  /** What could not be reached, and why. */
+  problems: string[];
+}
+
+export async function otherMachines(kubeconfig: string, local: ReadonlySet<string>): Promise<OtherMachines> {
+  const config = await loadKubeconfig(kubeconfig);
+  const [probe, api] = [new HttpTransport(config, { timeout: PROBE_TIMEOUT }), new HttpTransport(config, { timeout: CALL_TIMEOUT })];
+  const found: OtherMachines = { byName: new Map(), notReady: [], problems: [], [Symbol.dispose]: () => api.close() };
+  const open = async (name: string) => {
+    try {
+      await remoteImages(probe, name).transfers();
+      found.byName.set(name, remoteImages(api, name));
+    } catch (error) {
+      // A kubelet that runs by itself has no such endpoint.
+      if (!isNotFound(error)) found.problems.push(`node ${name} is left out: ${(error as Error).message}`);
+    }
+  };
+  try {
+    const { items } = await resource(probe, nodes).list({ labelSelector: REAL_NODES, resourceVersion: "0" });
+    const others = items.filter(({ metadata }) => !local.has(metadata.name!));
+    found.notReady = others.flatMap((node) => (isReady(node) ? [] : [node.metadata.name!]));
+    await Promise.all(others.filter(isReady).map(({ metadata }) => open(metadata.name!)));
+  } catch (error) {
+    found.problems.push(`any nodes on other machines are left out: ${(error as Error).message}`);
+  } finally {
+    probe.close();
+  }
+  return found;
+}

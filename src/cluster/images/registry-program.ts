@@ -1,0 +1,66 @@
+// What the registry's process runs.
+import { readFileSync } from "node:fs";
+import { open } from "node:fs/promises";
+import { parseReference } from "../../api/rules/image-reference.ts";
+import { AGENT_GROUP } from "../../api/rules/node-join.ts";
+import type { Component } from "../../platform/component.ts";
+import { syncDirectory } from "../../platform/files.ts";
+import { type ImageSource, isRepository, Registry, type SourceImage } from "../../registry/mod.ts";
+import { type LayerFile, manifestOf } from "../../runtime/build/archive.ts";
+import { remoteTarget } from "../../runtime/targets/runtime.ts";
+import { Renewal } from "../certificates/renewal.ts";
+import { type ImportedImage, importedImages } from "./imported.ts";
+
+export interface RegistryProgramSettings {
+  dir: string;
+  port: number;
+  /** The first node, whose imported images are served too. Absent with an external runtime, whose images may be anybody's. */
+  node?: { dir: string; runtimeSocket: string } | undefined;
+  /** Where nodes of other machines connect, and paths of PEM files. */
+  nodeIp: string;
+  caFile: string;
+  certFile: string;
+}
+
+/** How the registry calls an image of the cluster: as Docker shows it, and without the registry's own name. */
+export function inRegistry({ name, id }: ImportedImage, port: number): SourceImage[] {
+  const { tag } = parseReference(name);
+  const repository = name.replace(/:[^/]*$/, "").replace(new RegExp(`^(docker\\.io/(library/)?|localhost:${port}/)`), "");
+  return tag !== undefined && isRepository(repository) ? [{ repository, tag, name, id }] : [];
+}
+
+function clusterImages({ node, port }: RegistryProgramSettings): ImageSource {
+  const exported = new Map<string, LayerFile>();
+  return {
+    async list() {
+      if (!node) return [];
+      await using images = await remoteTarget(node.runtimeSocket);
+      const found = (await importedImages(images, node.dir)).flatMap((image) => inRegistry(image, port));
+      // localhost:PORT/app comes before app.
+      return found.sort((a, b) => Number(b.name.startsWith("localhost:")) - Number(a.name.startsWith("localhost:")));
+    },
+    async export(name, dir) {
+      await using images = await remoteTarget(node!.runtimeSocket);
+      // The layers of an export that failed are garbage, so they are not remembered.
+      const cache = new Map(exported);
+      const image = await images.export(name, { dir, cache });
+      for (const { file } of image.layers) {
+        const handle = await open(file);
+        await handle.sync().finally(() => handle.close());
+      }
+      syncDirectory(dir);
+      for (const [key, layer] of cache) exported.set(key, layer);
+      return { manifest: manifestOf(image), config: image.configBytes };
+    },
+  };
+}
+
+export default function registryProgram(settings: RegistryProgramSettings): Component {
+  const { dir, port, nodeIp, caFile, certFile } = settings;
+  const read = (file: string) => readFileSync(file, "utf8");
+  const serving = new Renewal().followFiles(certFile, () => ({ cert: read(certFile), key: read(certFile.replace(/\.crt$/, ".key")) }));
+  const nodes = { host: nodeIp, ca: read(caFile), ...serving.current, group: AGENT_GROUP };
+  const registry = new Registry({ dir, port, source: clusterImages(settings), nodes });
+  serving.onRenewed((pair) => registry.useCertificate(pair));
+  return registry;
+}

@@ -1,0 +1,50 @@
+// The images of a node on another machine. Calls go through the API server's proxy to the node's kubelet, so they need no further port,
+// and are authorized as nodes/proxy.
+import { randomUUID } from "node:crypto";
+import { createReadStream, mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { HttpTransport } from "../../client/http.ts";
+import { rewriteArchive } from "../../runtime/build/rewrite-archive.ts";
+import { readArchive } from "../../runtime/images/archive.ts";
+import type { NodeImages } from "../../runtime/targets/target.ts";
+import type { ImageCalls } from "./endpoint.ts";
+
+/** Bytes of an archive in one call, so that no call occupies the API server for long. */
+const CHUNK = 1 << 19;
+
+export function remoteImages(api: HttpTransport, nodeName: string): NodeImages {
+  async function call<K extends keyof ImageCalls>(
+    method: K,
+    ...args: Parameters<ImageCalls[K]>
+  ): Promise<Awaited<ReturnType<ImageCalls[K]>>> {
+    const response = await api.post(`/api/v1/nodes/${nodeName}/proxy/images/${method}`, args);
+    const { result, error } = response as { result: Awaited<ReturnType<ImageCalls[K]>>; error?: string };
+    if (error !== undefined) throw new Error(`node ${nodeName}: ${error}`);
+    return result;
+  }
+  async function upload(file: string, names: readonly string[]): Promise<string[]> {
+    const id = randomUUID();
+    for await (const chunk of createReadStream(file, { highWaterMark: CHUNK })) await call("append", id, chunk.toString("base64"));
+    return call("import", id, names);
+  }
+  return {
+    async import(file, names) {
+      if (!statSync(file).isDirectory()) return upload(file, names);
+      const dir = mkdtempSync(join(tmpdir(), "kubun-upload-"));
+      try {
+        return await upload(rewriteArchive(join(dir, "image.tar"), await readArchive(file, dir, names)), []);
+      } finally {
+        rmSync(dir, { recursive: true, force: true });
+      }
+    },
+    list: () => call("list"),
+    find: (name) => call("find", name),
+    remove: (name) => call("remove", name),
+    unused: () => call("unused"),
+    prune: () => call("prune"),
+    pull: (name) => call("pull", name),
+    transfers: () => call("transfers"),
+    [Symbol.asyncDispose]: async () => {},
+  };
+}

@@ -1,0 +1,88 @@
+// Gives the imported images to each node that becomes Ready: one that was added, joined, or away during an import.
+import type * as core from "../../api/gen/core/v1.ts";
+import { isReady } from "../../api/rules/conditions.ts";
+import { Informer } from "../../client/informer.ts";
+import { nodes } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+import { run } from "../../platform/process.ts";
+import { selfCommand } from "../../platform/program.ts";
+import { REAL_NODES } from "./real-nodes.ts";
+
+/** Milliseconds before another attempt: at first, and at most. */
+const FIRST_RETRY = 2000;
+const MAX_RETRY = 300_000;
+
+const log = logger("image-sync");
+
+export class ImageSync implements Component {
+  readonly name = "image-sync";
+  readonly #nodes: Informer<core.Node>;
+  readonly #dataDir: string;
+  readonly #firstNode: string;
+  #running: Promise<void> | undefined;
+  #isDue = false;
+  #isStopped = false;
+  #retry: ReturnType<typeof setTimeout> | undefined;
+  #delay = FIRST_RETRY;
+
+  constructor(api: ApiTransport, dataDir: string, firstNode: string) {
+    this.#nodes = new Informer<core.Node>(api, nodes, { labelSelector: REAL_NODES, log });
+    this.#dataDir = dataDir;
+    this.#firstNode = firstNode;
+  }
+
+  /** Where nodes have been added to the cluster since this process started, resolves once they have the images. */
+  async start(): Promise<void> {
+    const seen = (node: core.Node, wasReady: boolean) => {
+      if (node.metadata.name !== this.#firstNode && isReady(node) && !wasReady) this.#request();
+    };
+    this.#nodes.on({ add: (node) => seen(node, false), update: (before, node) => seen(node, isReady(before)) });
+    this.#nodes.start();
+    await this.#nodes.synced;
+    // Timestamps have whole seconds.
+    const isNew = ({ metadata }: core.Node) => Date.parse(metadata.creationTimestamp!) + 1000 > performance.timeOrigin;
+    const all = this.#nodes.lister.list();
+    if (all.some(isNew) && !all.every(isNew)) await this.#running;
+  }
+
+  notReady(): undefined {
+    return undefined;
+  }
+
+  #request(): void {
+    this.#isDue = true;
+    this.#running ??= this.#work().finally(() => {
+      this.#running = undefined;
+    });
+  }
+
+  async #work(): Promise<void> {
+    // The nodes of one list are served by one run.
+    await Promise.resolve();
+    while (this.#isDue && !this.#isStopped) {
+      this.#isDue = false;
+      clearTimeout(this.#retry);
+      // In a process of its own, because it packs and reads whole images.
+      const { code, stdout, stderr } = await run(selfCommand("image", "sync", `--data-dir=${this.#dataDir}`)).catch((error: Error) => ({
+        code: 1,
+        stdout: "",
+        stderr: error.message,
+      }));
+      for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
+      if (code === 0 || this.#isStopped) this.#delay = FIRST_RETRY;
+      else {
+        log.warn("Failed to copy imported images to a node; will retry", { err: stderr.trim() });
+        this.#retry = setTimeout(() => this.#request(), this.#delay);
+        this.#delay = Math.min(2 * this.#delay, MAX_RETRY);
+      }
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    clearTimeout(this.#retry);
+    await this.#nodes.stop();
+  }
+}

@@ -1,0 +1,106 @@
+// Lets a node pull from a registry that is called localhost:PORT but listens elsewhere: on the machine whose network namespace the node
+// does not share, or on the cluster's first machine. Any runtime can then pull, and the port is taken only while it does.
+import { once } from "node:events";
+import net from "node:net";
+import tls from "node:tls";
+import { nodes, resource } from "../../client/resources.ts";
+import { connectLoopback } from "../../platform/linux/netns.ts";
+import { logger } from "../../platform/log.ts";
+import { announcedPort } from "../addons/registry-hosting.ts";
+import type { NodeCredentials } from "./credentials.ts";
+
+type Dial = () => Promise<net.Socket>;
+
+/** How to reach what a port of localhost stands for; undefined if it is the node's own. */
+export type Route = (port: number) => Promise<Dial | undefined>;
+
+const log = logger("kubelet");
+
+/** @param netns a file of the machine's network namespace */
+export const toMachine =
+  (netns: string): Route =>
+  async (port) =>
+  async () => {
+    const fd = await connectLoopback(netns, 4, port).catch(() => connectLoopback(netns, 6, port));
+    return net.connect({ fd, allowHalfOpen: true } as unknown as net.NetConnectOpts);
+  };
+
+/** To the registry of `up --registry`, as this node. */
+export const toClusterRegistry =
+  ({ agent, agentCertificate, ca }: NodeCredentials, firstNode: string): Route =>
+  async (port) => {
+    if ((await announcedPort(agent)) !== port) return undefined;
+    const { status } = await resource(agent, nodes).get(firstNode);
+    const host = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
+    if (host === undefined) throw new Error(`node ${firstNode}, on which the registry runs, has no InternalIP`);
+    return async () => {
+      const socket = tls.connect({ host, port, ca, ...agentCertificate.current, ALPNProtocols: ["http/1.1"] });
+      await once(socket, "secureConnect");
+      return socket;
+    };
+  };
+
+async function splice(client: net.Socket, port: number, dial: Dial): Promise<void> {
+  client.on("error", () => client.destroy());
+  try {
+    const server = await dial();
+    server.on("error", () => client.destroy());
+    if (client.destroyed) server.destroy();
+    client.once("close", () => server.destroy());
+    client.pipe(server).pipe(client);
+  } catch (error) {
+    const message = `no registry answers for localhost:${port}: ${(error as Error).message}`;
+    log.warn("Failed to connect to a local registry", { port, err: error });
+    // A reset would leave the pod's event without the reason.
+    const body = JSON.stringify({ errors: [{ code: "UNAVAILABLE", message }] });
+    const head = ["HTTP/1.1 421 Misdirected Request", "Connection: close", "Content-Type: application/json"];
+    client.resume().end(`${head.join("\r\n")}\r\nContent-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
+  }
+}
+
+/** Resolves to what closes the listener. */
+async function forward(port: number, route: Route): Promise<() => void> {
+  const dial = await route(port);
+  if (dial === undefined) return () => {};
+  const clients = new Set<net.Socket>();
+  const server = net.createServer({ allowHalfOpen: true }, (client) => {
+    clients.add(client.once("close", () => clients.delete(client)));
+    void splice(client, port, dial);
+  });
+  try {
+    await once(server.listen(port, "127.0.0.1"), "listening");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+    log.info("Pulling from the registry that listens on the node itself", { port }, 2);
+  }
+  return () => {
+    if (server.listening) server.close();
+    for (const client of clients) client.destroy();
+  };
+}
+
+export class LocalhostRegistries {
+  readonly #route: Route;
+  readonly #open = new Map<number, { pulls: number; close: Promise<() => void> }>();
+
+  constructor(route: Route) {
+    this.#route = route;
+  }
+
+  /** Runs a pull while its port leads to the registry. */
+  async during<T>(port: number, pull: () => Promise<T>): Promise<T> {
+    const entry = this.#open.get(port) ?? { pulls: 0, close: forward(port, this.#route) };
+    this.#open.set(port, entry);
+    entry.pulls++;
+    let close: (() => void) | undefined;
+    try {
+      close = await entry.close;
+      return await pull();
+    } finally {
+      if (--entry.pulls === 0) {
+        this.#open.delete(port);
+        close?.();
+      }
+    }
+  }
+}

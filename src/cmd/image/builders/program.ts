@@ -1,0 +1,74 @@
+// Runs Docker, Podman and Buildah, as this user or as the one who called sudo.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync } from "node:fs";
+import { invokingHome, type Owner, sudoUser } from "../../../cluster/model/owner.ts";
+import { run } from "../../../platform/process.ts";
+import { which } from "../../../platform/runtime/which.ts";
+
+/** Milliseconds that a daemon has to answer a question. */
+const PROBE_TIMEOUT = 20_000;
+
+export class Program {
+  readonly name: string;
+  /** Set if it runs as another user than this process. */
+  readonly user: Owner | undefined;
+  readonly #prefix: readonly string[];
+  readonly #env: NodeJS.ProcessEnv;
+
+  /** @param options global options, which precede every command */
+  constructor(name: string, options: readonly string[] = [], env: NodeJS.ProcessEnv = {}, user?: Owner) {
+    this.name = name;
+    this.user = user;
+    const becomeUser = user ? ["setpriv", `--reuid=${user.uid}`, `--regid=${user.gid}`, "--init-groups", "--"] : [];
+    this.#prefix = [...becomeUser, name, ...options];
+    this.#env = { ...process.env, ...env };
+  }
+
+  /** Whether a command succeeds. Shows nothing. */
+  async succeeds(...args: string[]): Promise<boolean> {
+    return (await run([...this.#prefix, ...args], { env: this.#env, timeout: PROBE_TIMEOUT })).code === 0;
+  }
+
+  /** Returns what a command prints. Throws with its error message. */
+  async output(...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await run([...this.#prefix, ...args], { env: this.#env });
+    if (code !== 0) throw new Error(`${this.name} ${args[0]} failed: ${stderr.trim() || `exit code ${code}`}`);
+    return stdout.trim();
+  }
+
+  /** Runs a command in front of the user, and resolves to whether it succeeded. Its output goes to stderr, because stdout has the result. */
+  async show(...args: string[]): Promise<boolean> {
+    const [program, ...rest] = [...this.#prefix, ...args];
+    const [code] = await once(spawn(program!, rest, { env: this.#env, stdio: ["inherit", 2, 2] }), "exit");
+    return code === 0;
+  }
+
+  /** What a command writes to stdout. Throws at the end if the command failed. */
+  async *stream(...args: string[]): AsyncGenerator<Uint8Array> {
+    const [program, ...rest] = [...this.#prefix, ...args];
+    const child = spawn(program!, rest, { env: this.#env, stdio: ["ignore", "pipe", "inherit"] });
+    const closed = once(child, "close");
+    try {
+      yield* child.stdout;
+      const [code] = await closed;
+      if (code !== 0) throw new Error(`${this.name} ${args[0]} failed with exit code ${code}`);
+    } finally {
+      child.kill();
+    }
+  }
+}
+
+/**
+ * The ways to run an installed program, the preferred one first. Under sudo that is as the calling user, whose Docker context,
+ * rootless daemon, images and credentials it then has.
+ */
+export function waysToRun(name: string): Program[] {
+  if (which(name) === undefined) return [];
+  const user = sudoUser();
+  if (user === undefined || which("setpriv") === undefined) return [new Program(name)];
+  const runtimeDir = `/run/user/${user.uid}`;
+  const login = process.env.SUDO_USER;
+  const env = { HOME: invokingHome(), USER: login, LOGNAME: login, XDG_RUNTIME_DIR: existsSync(runtimeDir) ? runtimeDir : undefined };
+  return [new Program(name, [], env, user), new Program(name)];
+}

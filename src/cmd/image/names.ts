@@ -1,0 +1,12 @@
+import { parseReference } from "../../api/rules/image-reference.ts";
+import { UsageError } from "../model/flags.ts";
+
+/** @param what the argument or flag: "flag --tag" */
+export function checkedName(name: string, what: string): string {
+  try {
+    parseReference(name);
+    return name;
+  } catch (error) {
+    throw new UsageError(`invalid value ${JSON.stringify(name)} for ${what}: ${(error as Error).message}`);
+  }
+}

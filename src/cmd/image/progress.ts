@@ -1,0 +1,65 @@
+// The line on a terminal that shows how far a pull or an import has come.
+import { createWriteStream } from "node:fs";
+import { pipeline } from "node:stream/promises";
+import type { Transfer } from "../../runtime/images/transfers.ts";
+import type { ImageTarget } from "../../runtime/targets/target.ts";
+
+/** Milliseconds between two updates. */
+const PERIOD = 250;
+const CLEAR_LINE = "\r\x1b[K";
+
+interface Screen {
+  readonly isTTY?: boolean;
+  write(text: string): unknown;
+}
+
+export const mib = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
+
+export function describeTransfers(transfers: readonly Transfer[]): string {
+  const sum = (key: "done" | "total") => transfers.reduce((bytes, transfer) => bytes + transfer[key], 0);
+  const [done, total] = [sum("done"), sum("total")];
+  return total === 0 ? "" : `${mib(done)} of ${mib(total)} (${Math.floor((100 * done) / total)}%)`;
+}
+
+/** Shows "WHAT: STATE" until the work has ended, and then erases it. Shows nothing in a pipe or a log. */
+export async function withProgress<T>(
+  what: string,
+  state: () => string | Promise<string>,
+  work: Promise<T>,
+  screen: Screen = process.stderr,
+): Promise<T> {
+  if (!screen.isTTY) return work;
+  const started = performance.now();
+  let isRunning = true;
+  const show = async () => {
+    const text = (await state()) || `${Math.floor((performance.now() - started) / 1000)} s`;
+    if (!isRunning) return;
+    screen.write(`${CLEAR_LINE}${what}: ${text}`);
+    timer = setTimeout(show, PERIOD);
+  };
+  let timer = setTimeout(show, 0);
+  try {
+    return await work;
+  } finally {
+    isRunning = false;
+    clearTimeout(timer);
+    screen.write(CLEAR_LINE);
+  }
+}
+
+/** The same for what the nodes pull or unpack. */
+export const withTransfers = <T>(what: string, nodes: ImageTarget, work: Promise<T>): Promise<T> =>
+  withProgress(what, () => nodes.transfers().then(describeTransfers, () => ""), work);
+
+/** Writes a stream to a file, from which every node can then read it. Returns its bytes. */
+export async function spool(what: string, source: AsyncIterable<Uint8Array>, file: string): Promise<number> {
+  const output = createWriteStream(file, { mode: 0o600 });
+  await withProgress(what, () => mib(output.bytesWritten), pipeline(source, output));
+  return output.bytesWritten;
+}
+
+/** Imports an archive and prints the names of its images. */
+export async function importAndPrint(nodes: ImageTarget, file: string, names: readonly string[]): Promise<void> {
+  const imported = await withTransfers("importing", nodes, nodes.import(file, names));
+  for (const name of new Set(imported)) process.stdout.write(`${name}\n`);
+}

@@ -1,0 +1,44 @@
+// `kubun image sync`
+import { copyImage } from "../../cluster/images/copy.ts";
+import { importedImages } from "../../cluster/images/imported.ts";
+import { nodeHome } from "../../cluster/model/node-layout.ts";
+import { isBuiltIn } from "../../runtime/targets/runtime.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { command } from "../model/flags.ts";
+import { checkMayChange } from "../model/sudo.ts";
+import { openFirstNode, openTarget } from "./targets.ts";
+
+export default command({
+  name: "image sync",
+  working: "copying the images",
+  summary: "Copies the first node's imported images to the nodes that lack them",
+  description: "A running cluster does this by itself whenever a node becomes Ready.",
+  examples: [["sudo kubun image sync", "Copy them now, and print what was copied where"]],
+  flags: clusterFlags,
+  async run(values) {
+    const { dir, cluster } = await findCluster(values);
+    checkMayChange(cluster);
+    const names = await openFirstNode(dir, cluster).then(async (opened) => {
+      await using first = opened;
+      return (await importedImages(first, nodeHome(dir, cluster, 0).dir)).flatMap(({ name }) => (isBuiltIn(name) ? [] : [name]));
+    });
+    if (names.length === 0) return;
+    await using nodes = await openTarget(values);
+    const others = [...nodes.byName].slice(1);
+    let code = nodes.isComplete ? 0 : 1;
+    for (const name of names) {
+      try {
+        const copied = await copyImage(
+          name,
+          nodes,
+          others.map(([, images]) => images),
+        );
+        for (const [node, images] of others) if (copied.includes(images)) process.stdout.write(`${name} to ${node}\n`);
+      } catch (error) {
+        process.stderr.write(`kubun: ${name}: ${(error as Error).message}\n`);
+        code = 1;
+      }
+    }
+    return code;
+  },
+});

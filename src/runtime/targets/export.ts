@@ -1,0 +1,58 @@
+// Images that leave the embedded runtime. It keeps layers unpacked, so they are packed again, which changes their digests and the
+// image's ID. The copy's history records the ID of the original.
+import { createHash, randomUUID } from "node:crypto";
+import { createWriteStream } from "node:fs";
+import { rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
+import type { ExportedImage, LayerFile } from "../build/archive.ts";
+import { hashed } from "../images/compression.ts";
+import { digestOf, hex, type ImageConfig, MediaType } from "../images/oci.ts";
+import type { ExportOptions } from "./target.ts";
+
+const COPY_OF = "kubun: copy of ";
+
+/** The ID of the image that this one is a copy of, or else its own. */
+export function originOf(id: string, { history }: ImageConfig): string {
+  const last = history?.at(-1)?.created_by;
+  return last?.startsWith(COPY_OF) ? last.slice(COPY_OF.length) : id;
+}
+
+/** The image's history, or else one with an entry for each layer. Buildah cannot build on an image that has fewer. */
+export const historyOf = ({ history, rootfs }: ImageConfig): NonNullable<ImageConfig["history"]> =>
+  history?.length ? history : rootfs.diff_ids.map(() => ({ created: new Date(0).toISOString() }));
+
+async function writeBlob(tar: AsyncIterable<Uint8Array>, dir: string): Promise<LayerFile> {
+  const [partial, hash] = [join(dir, randomUUID()), createHash("sha256")];
+  const output = createWriteStream(partial);
+  try {
+    await pipeline(hashed(tar, hash), output);
+    const digest = `sha256:${hash.digest("hex")}`;
+    const file = join(dir, hex(digest));
+    await rename(partial, file);
+    return { digest, size: output.bytesWritten, file, mediaType: MediaType.layer };
+  } finally {
+    await rm(partial, { force: true });
+  }
+}
+
+/** @param repack gives the tar of a layer, counted from the lowest */
+export async function exportRepacked(
+  id: string,
+  config: ImageConfig,
+  repack: (index: number) => AsyncIterable<Uint8Array>,
+  { dir, cache = new Map() }: ExportOptions,
+): Promise<ExportedImage> {
+  const layers: LayerFile[] = [];
+  for (const index of config.rootfs.diff_ids.keys()) {
+    // A layer's directories take their owners and modes from the layers below.
+    const key = config.rootfs.diff_ids.slice(0, index + 1).join();
+    const layer = cache.get(key) ?? (await writeBlob(repack(index), dir));
+    cache.set(key, layer);
+    layers.push(layer);
+  }
+  const copy: ImageConfig = { ...config, rootfs: { ...config.rootfs, diff_ids: layers.map(({ digest }) => digest) } };
+  if (digestOf(JSON.stringify(copy)) !== id && originOf(id, config) === id)
+    copy.history = [...historyOf(config), { created: new Date(0).toISOString(), created_by: COPY_OF + id, empty_layer: true }];
+  return { configBytes: Buffer.from(JSON.stringify(copy)), layers };
+}
