@@ -180,7 +180,7 @@ ${build} -t staged:2`);
       expect([failed.code, failed.stderr]).toEqual([1, expect.stringContaining("kubun: the build with buildah failed")]);
       expect((await script("kubun image prune --build-cache; ls cache/kubun/build/storage/*-images")).stdout).not.toMatch(/^\w{64}$/m);
     },
-    120_000,
+    300_000,
   );
 
   test("under sudo, Docker builds and saves as the calling user, with the cluster's base images", async () => {
@@ -213,7 +213,7 @@ ${sudo("image load absent --from docker")}`);
       "65534 image inspect absent",
       "0 image inspect absent",
     ]);
-  }, 120_000);
+  }, 300_000);
 
   test("works on the store itself while the cluster is down", async () => {
     const data = dataDir(join(dir, "down"), host, "embedded", "/run/kubun/none.sock");

@@ -4,8 +4,8 @@ import { runtime, until } from "./support/cluster.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { kubectlOnPath } from "./support/tools.ts";
 
-const NODES = ["one", "one-2", "two"];
-const UP = `kubun up --detach --data-dir data --runtime ${runtime}`;
+const allNodes = ["one", "one-2", "two"];
+const up = `kubun up --detach --data-dir data --runtime ${runtime}`;
 const SKOPEO = "skopeo --insecure-policy";
 
 let network: TestNetwork;
@@ -43,7 +43,7 @@ const nodesWith = async (name: string) =>
 beforeAll(async () => {
   network = await TestNetwork.create();
   [one, two] = [await network.host("one"), await network.host("two")];
-  await sh(`${UP}
+  await sh(`${up}
     mkdir base app; cp "$(command -v busybox)" base
     printf 'FROM base:1\\nCOPY text /\\nCMD ["/busybox", "cat", "/text"]' >app/Dockerfile
     kubun image build base -t base:1`);
@@ -52,7 +52,7 @@ beforeAll(async () => {
 afterAll(() => network?.[Symbol.asyncDispose]());
 
 test("a node that is added has the images that were imported before", async () => {
-  await sh(`kubun down; ${UP} --nodes 2 --registry`);
+  await sh(`kubun down; ${up} --nodes 2 --registry`);
   expect(await printed("app:1", ["one-2"], "Never")).toEqual(["early"]);
 }, 180_000);
 
@@ -61,16 +61,16 @@ test("a registry of the user's on the machine's localhost works from every local
     docker-registry serve registry.yaml >/dev/null 2>&1 &`);
   await build("theirs", "-t theirs:1 -o theirs.tar");
   await until("the push", () => sh(`${SKOPEO} copy --dest-tls-verify=false oci-archive:theirs.tar docker://localhost:5999/theirs:1`));
-  expect(await printed("localhost:5999/theirs:1", NODES.slice(0, 2), "Always")).toEqual(["theirs", "theirs"]);
+  expect(await printed("localhost:5999/theirs:1", allNodes.slice(0, 2), "Always")).toEqual(["theirs", "theirs"]);
 }, 180_000);
 
 test("a machine that joins gets the imported images, not the pulled ones, and then every build", async () => {
   await two.sh(`${await sh("kubun token create 2>/dev/null")} --detach --runtime ${runtime}`);
   await until("the copy", async () => (await nodesWith("docker.io/library/app:1")).length === 3);
   expect(await printed("app:1", ["two"], "Never")).toEqual(["early"]);
-  expect(await nodesWith("localhost:5999/theirs:1")).toEqual(NODES.slice(0, 2));
+  expect(await nodesWith("localhost:5999/theirs:1")).toEqual(allNodes.slice(0, 2));
   await build("rebuilt", "-t app:1");
-  expect(await printed("app:1", NODES, "Never")).toEqual(["rebuilt", "rebuilt", "rebuilt"]);
+  expect(await printed("app:1", allNodes, "Never")).toEqual(["rebuilt", "rebuilt", "rebuilt"]);
   expect(await sh("kubun image sync")).toBe("");
 }, 180_000);
 
@@ -79,7 +79,7 @@ test("the registry is announced, takes a push from skopeo, and serves every node
   expect(hosting).toBe('host: "localhost:5000"');
   await build("pushed", "-t pushed:1 -o pushed.tar");
   await sh(`${SKOPEO} copy --dest-tls-verify=false oci-archive:pushed.tar docker://localhost:5000/team/pushed:1`);
-  expect(await printed("localhost:5000/team/pushed:1", NODES, "Always")).toEqual(["pushed", "pushed", "pushed"]);
+  expect(await printed("localhost:5000/team/pushed:1", allNodes, "Always")).toEqual(["pushed", "pushed", "pushed"]);
 }, 180_000);
 
 test("the registry serves the imported images too, and not the pulled ones", async () => {

@@ -1,4 +1,4 @@
-// Gives the imported images to each node that becomes Ready: one that was added, joined, or away during an import.
+// Gives the imported images to each node that becomes Ready: one that was added, joined, or down during an import.
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
