@@ -117,7 +117,7 @@ test("the folder of a hostPath volume goes with it where it lies below /tmp, and
     );
     expect(told.message).toBe("host_path deleter only supports /tmp/.+ but received provided /nosuch/folder");
     // Its driver's provisioner deletes that one.
-    expect(await phase("csi")).toBe("Released");
+    await until("the release of the CSI volume", async () => (await phase("csi")) === "Released");
   } finally {
     rmSync(folder, { recursive: true, force: true });
   }
