@@ -5,7 +5,8 @@ export { admissionPlugins } from "./admission/mod.ts";
 export { proxiedHeaders } from "./aggregation/trust.ts";
 export { parseTokenFile } from "./auth/authenticator.ts";
 export type { Explainers } from "./model/explainers.ts";
-export { ApiServer, type ApiServerOptions } from "./server.ts";
+export type { ApiServerOptions } from "./options.ts";
+export { ApiServer } from "./server.ts";
 
 /** What is wrong with the networks of Services, "10.96.0.0/16" or one of each family; undefined where they are fine. */
 export function checkNetworks(text: string): string | undefined {

@@ -1,0 +1,27 @@
+import type { Check, HealthChecks } from "./http/health.ts";
+import type { CompleteOptions } from "./options.ts";
+import type { Storages } from "./storage/storages.ts";
+
+export function healthChecks(options: CompleteOptions, storages: Storages, notReady: () => string | undefined): HealthChecks {
+  const ping = () => undefined;
+  const { healthcheckTimeout, readycheckTimeout, encryption } = options;
+  const [main, ...others] = storages.all;
+  const informers = () => (storages.ready ? undefined : "the watch cache is loading");
+  const live = new Map<string, Check>([
+    ["ping", ping],
+    ["log", ping],
+    ["etcd", () => main!.check(healthcheckTimeout)],
+    ...others.map((s, i): [string, Check] => [`etcd-override-${i}`, () => s.check(healthcheckTimeout)]),
+    ...(encryption ? [["kms-providers", () => encryption.problem()] as const] : []),
+  ]);
+  return {
+    live,
+    ready: new Map<string, Check>([
+      ...live,
+      ["etcd-readiness", () => main!.check(readycheckTimeout)],
+      ...others.map((s, i): [string, Check] => [`etcd-override-readiness-${i}`, () => s.check(readycheckTimeout)]),
+      ["informer-sync", informers],
+      ["shutdown", notReady],
+    ]),
+  };
+}

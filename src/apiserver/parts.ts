@@ -1,0 +1,137 @@
+import { FeatureGates } from "../api/features/gates.ts";
+import type { Kind } from "../api/kinds/model/kind.ts";
+import { type Network, parseNetwork } from "../api/rules/ip.ts";
+import type { StoreClient } from "../client/etcd.ts";
+import type { TlsClientOptions } from "../rpc/model/types.ts";
+import { Admission } from "./admission/mod.ts";
+import { AvailabilityController } from "./aggregation/controller.ts";
+import type { ProxyClient } from "./aggregation/reach.ts";
+import { Authenticator } from "./auth/authenticator.ts";
+import { nodeRules } from "./auth/bootstrap-roles.ts";
+import type { EscalationOptions } from "./auth/escalation.ts";
+import { ModesAuthorizer } from "./auth/modes.ts";
+import { NodeAuthorizer } from "./auth/node.ts";
+import { RbacAuthorizer } from "./auth/rbac.ts";
+import { ServiceAccountTokens } from "./auth/service-account-tokens.ts";
+import { bootstrapTokens } from "./auth/tokens/bootstrap.ts";
+import { CustomResources } from "./customresources/mod.ts";
+import { strategies } from "./gen/strategies.ts";
+import { Documents } from "./http/documents.ts";
+import { secretUse } from "./kinds/core/secret-use.ts";
+import { ControllerMetrics } from "./model/controller-metrics.ts";
+import { nodeSource } from "./node-source.ts";
+import type { CompleteOptions } from "./options.ts";
+import type { Registry, Resources } from "./registry/registry.ts";
+import { ResourceTable, virtualKinds } from "./registry/resources.ts";
+import { ServiceAllocation } from "./services/services.ts";
+import { admissionSource, rbacSource, storedRole, tokenLookup } from "./sources.ts";
+import { StorageSizes } from "./storage/sizes.ts";
+import { Storage } from "./storage/storage.ts";
+import { Storages } from "./storage/storages.ts";
+import { protobufForm } from "./stored-form.ts";
+import { usage } from "./usage/mod.ts";
+import { Api } from "./verbs/api.ts";
+import { components } from "./verbs/components.ts";
+import { reviews } from "./verbs/reviews.ts";
+
+export interface Parts {
+  storages: Storages;
+  registry: Registry;
+  api: Api;
+  authenticator: Authenticator;
+  documents: Documents;
+  services: ServiceAllocation;
+  /** The Service CIDRs. */
+  networks: readonly Network[];
+  customResources: CustomResources;
+  availability: AvailabilityController;
+  sizes: StorageSizes;
+  /** Read for each connection, so that a renewed certificate takes effect. */
+  clientTls: { kubelet: TlsClientOptions; proxy: ProxyClient };
+}
+
+/** @param serverAddress HOST:PORT at which others reach this server, once it listens */
+export function createParts(options: CompleteOptions, serverAddress: () => string): Parts {
+  const clientTls = { kubelet: { ...options.kubeletClient }, proxy: { ...options.proxyClient } };
+  const { storePrefix = "/registry", storageMediaType: mediaType, leaseReuse } = options;
+  const { encryption } = options;
+  const open = (client: StoreClient) =>
+    new Storage(encryption?.wrap(client, storePrefix) ?? client, storePrefix, protobufForm, { mediaType, leaseReuse });
+  const storages = new Storages(options.store, options.storeOverrides ?? new Map(), open);
+  const storage = storages.main;
+  const gates = new FeatureGates(options.featureGates);
+  const resources = new ResourceTable(storages, strategies, gates, options.runtimeConfig);
+  const readsAccounts = gates.enabled("KubeletServiceAccountTokenForCredentialProviders");
+  const rbac = new RbacAuthorizer(rbacSource(resources));
+  const node = new NodeAuthorizer(nodeSource(resources), nodeRules, readsAccounts);
+  const { authorization, authorizationModes } = options;
+  const authorizer = new ModesAuthorizer(authorization ? () => authorization.steps : authorizationModes, node, rbac);
+  const { issuer, signingKeyPem, publicKeysPem, apiAudiences } = options.serviceAccount;
+  const serviceAccounts = new ServiceAccountTokens({
+    issuer,
+    signingKeyPem,
+    publicKeysPem,
+    audiences: apiAudiences,
+    lookup: tokenLookup(resources),
+    usedSecret: secretUse(() => registry),
+  });
+  const networks = options.serviceCidr.split(",").map(parseNetwork);
+  const now = options.now ?? Date.now;
+  const services = new ServiceAllocation({ storage, resources, networks, nodePorts: options.nodePorts, now });
+  const rights: EscalationOptions = {
+    allowed: authorizer.allowed,
+    held: (user, namespace) => rbac.held(user, namespace),
+    role: storedRole(resources),
+  };
+  const registry: Registry = {
+    storage,
+    resources,
+    metrics: new ControllerMetrics(),
+    admission: new Admission(
+      admissionSource(resources, authorizer, gates, () => registry),
+      options,
+      {
+        enabled: options.enabledAdmission,
+        disabled: options.disabledAdmission,
+        configured: options.configuredAdmission,
+      },
+    ),
+    gates,
+    parts: {
+      services: services,
+      tokens: serviceAccounts,
+      rights,
+      labelsOf: (namespace) => resources.need("", "v1", "namespaces").bucket.get(namespace)?.object.metadata.labels,
+    },
+    now,
+  };
+  const customResources = new CustomResources(registry);
+  const availability: AvailabilityController = new AvailabilityController(registry, clientTls.proxy, () => documents.changed());
+  const lookup = tokenLookup(resources);
+  const joining = options.bootstrapTokens ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)] : [];
+  const sources = () => [...joining, ...(options.authentication?.sources ?? [])];
+  const authenticator = new Authenticator({ tokens: options.tokens, serviceAccounts, sources });
+  const api = new Api({
+    registry: registry,
+    authorizer,
+    virtual: [
+      ...reviews({ authorizer, authenticator: authenticator }),
+      ...components(registry, options.store),
+      ...usage(resources, clientTls.kubelet),
+    ],
+    arrival: (target) => customResources.arrival(target),
+  });
+  resources.onChange(() => documents.changed());
+  const documents: Documents = new Documents({
+    resources: () => served(resources),
+    remote: () => availability.served(),
+    serverAddress,
+    issuer,
+    publicKeysPem,
+  });
+  const sizes = new StorageSizes(storages.all.map(({ client }) => client));
+  return { storages, registry, api, authenticator, documents, services, networks, customResources, availability, sizes, clientTls };
+}
+
+const served = (resources: Resources): Kind[] =>
+  [...[...resources.all()].map(({ info }) => info), ...virtualKinds].filter((info) => !resources.off.has(info));

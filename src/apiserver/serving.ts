@@ -1,0 +1,164 @@
+// The side of an API server that faces sockets. Its code loads with the first listener or HTTP request.
+import { createRequire } from "node:module";
+import type { ApiTransport } from "../client/transport.ts";
+import { isDeno } from "../platform/runtime/runtime.ts";
+import type { App, AppOptions } from "./app.ts";
+import type { Audit } from "./audit/mod.ts";
+import type { Fairness } from "./fairness/fairness.ts";
+import type { HealthChecks } from "./http/health.ts";
+import type { InFlight } from "./http/inflight.ts";
+import type { Listener } from "./http/listener.ts";
+import { StallMonitor } from "./http/stalls.ts";
+import type { RequestHeaders } from "./model/request-headers.ts";
+import type { CompleteOptions } from "./options.ts";
+import type { Parts } from "./parts.ts";
+import { fairnessSource } from "./sources.ts";
+import { Recorder } from "./usage/recorder.ts";
+
+export class Serving {
+  /** Read for each request, so that a replaced CA takes effect. */
+  requestHeaders: RequestHeaders | undefined;
+  readonly #options: CompleteOptions;
+  readonly #parts: Parts;
+  readonly #health: HealthChecks;
+  readonly #loopback: () => ApiTransport;
+  readonly #stalls = new StallMonitor();
+  readonly #listeners: Listener[] = [];
+  #app: Promise<App> | undefined;
+  #audit: Audit | undefined;
+  #recorder: Recorder | undefined;
+  #address: string | undefined;
+
+  /** @param loopback the API as the server itself sees it */
+  constructor(options: CompleteOptions, parts: Parts, health: HealthChecks, loopback: () => ApiTransport) {
+    this.requestHeaders = options.requestHeaders;
+    this.#options = options;
+    this.#parts = parts;
+    this.#health = health;
+    this.#loopback = loopback;
+  }
+
+  /** The URL of the first listener. */
+  get address(): string | undefined {
+    return this.#address;
+  }
+
+  get isListening(): boolean {
+    return this.#listeners.length > 0;
+  }
+
+  /** Throws where there is none. */
+  get listeners(): readonly Listener[] {
+    if (!this.isListening) throw new Error("the API server is not listening");
+    return this.#listeners;
+  }
+
+  app(): Promise<App> {
+    this.#app ??= import("./sockets.ts").then(
+      async ({ AggregationProxy, App, Connect, Fairness, FrontProxy, InFlight, KubeletClient }) =>
+        new App({
+          api: this.#parts.api,
+          audit: await this.#openAudit(),
+          encryption: this.#options.encryption,
+          authenticator: this.#parts.authenticator,
+          frontProxy:
+            this.requestHeaders && new FrontProxy(this.requestHeaders, this.#parts.registry.now, () => this.requestHeaders!.clientCa),
+          anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
+          ...this.#gate(InFlight, Fairness),
+          health: this.#health,
+          documents: this.#parts.documents,
+          metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#parts.sizes },
+          stalls: this.#stalls,
+          aggregation: new AggregationProxy(this.#parts.api, this.#parts.clientTls.proxy),
+          connect: new Connect(
+            this.#parts.api,
+            new KubeletClient({ tls: this.#parts.clientTls.kubelet, tunnels: this.#parts.registry.resources.tunnels }),
+            this.#options.mayReach,
+          ),
+        }),
+    );
+    return this.#app;
+  }
+
+  /** With fairness, the two limits are what its levels share, and nothing else sends requests away. */
+  #gate(makeInFlight: typeof InFlight, makeFairness: typeof Fairness): Pick<AppOptions, "inflight" | "fairness"> {
+    const { maxRequestsInFlight: reads, maxMutatingRequestsInFlight: writes, fairness, requestTimeout } = this.#options;
+    if (!fairness) return { inflight: new makeInFlight(reads, writes), fairness: undefined };
+    const source = fairnessSource(this.#parts.registry.resources, this.#parts.registry.now);
+    return {
+      inflight: new makeInFlight(Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY),
+      fairness: new makeFairness(source, { seats: reads + writes, patience: requestTimeout / 4 }),
+    };
+  }
+
+  async #openAudit(): Promise<Audit | undefined> {
+    const { audit } = this.#options;
+    if (audit) this.#audit = new (await import("./audit/mod.ts")).Audit(audit);
+    return this.#audit;
+  }
+
+  /** Port 0 is the port of the first listener, or a free one for the first. */
+  async listen({ host, port }: { host: string; port: number }): Promise<void> {
+    const [app, { Listener, withConsole }] = await Promise.all([this.app(), import("./sockets.ts")]);
+    const recorder = this.#recorderOf(app);
+    const listener = new Listener({
+      host,
+      port: port || Number(this.#address ? new URL(this.#address).port : 0),
+      tls: this.#options.tls,
+      maxStreams: this.#options.maxStreams,
+      goawayChance: this.#options.goawayChance,
+      requestTimeout: this.#options.requestTimeout,
+      handler: withConsole(this.#options.console, (request) => app.fetch(request)),
+      late: (request) => app.late(request),
+      handshakeFailed: () => app.metrics.handshakeFailed(),
+      upgrade: (request, socket, head) => void app.upgrade(request, socket, head),
+      calls: (port) =>
+        loadCalls().createCalls({
+          rest: app,
+          api: this.#parts.api,
+          documents: this.#parts.documents,
+          timeout: this.#options.requestTimeout,
+          port,
+          explainers: this.#options.explainers,
+          store: this.#options.store,
+          recorder,
+        }),
+    });
+    const bound = await listener.listen();
+    this.#listeners.push(listener);
+    const local = host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host;
+    this.#address ??= `https://${local.includes(":") ? `[${local}]` : local}:${bound}`;
+  }
+
+  /** Whoever can ask for what was measured comes over a socket. */
+  #recorderOf(app: App): Recorder {
+    const sizeOf = (plural: string) => () => this.#parts.registry.resources.need("", "v1", plural).bucket.size;
+    this.#recorder ??= new Recorder({
+      store: this.#options.store,
+      api: this.#loopback(),
+      nodes: sizeOf("nodes"),
+      pods: sizeOf("pods"),
+      requests: () => ({ ...app.metrics.total }),
+    });
+    return this.#recorder;
+  }
+
+  /** Begins to measure what only a server with listeners reports. */
+  startMeasuring(): void {
+    this.#recorder?.start();
+    if (this.isListening) this.#stalls.start();
+  }
+
+  /** @param timeout milliseconds that requests in flight get */
+  async close(timeout: number): Promise<void> {
+    await Promise.all(this.#listeners.splice(0).map((listener) => listener.close(timeout)));
+    this.#parts.registry.resources.tunnels.close();
+    await this.#audit?.close();
+    this.#recorder?.stop();
+    this.#stalls.stop();
+  }
+}
+
+/** Loaded at the first call of gRPC. */
+const loadCalls = () =>
+  (isDeno ? createRequire(import.meta.url)("./grpc/mod.ts") : require("./grpc/mod.ts")) as typeof import("./grpc/mod.ts");
