@@ -1,4 +1,5 @@
 // Every kind of configuration file, in the forms in which editors and shells save it.
+
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -32,6 +33,8 @@ import { type AnyCommand, type FlagValues, parseFlags } from "./model/flags.ts";
 import scheduler from "./scheduler.ts";
 import { stagesIn } from "./simulate.ts";
 import { readSettings } from "./store/sources.ts";
+import { readSpecFile } from "./up/spec-file.ts";
+import up from "./up.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-formats-"));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -107,6 +110,26 @@ users:
 
 const formats: Readonly<Record<string, Format>> = {
   kubeconfig: { text: KUBECONFIG, read: loadKubeconfig, expected: { server: "https://a.test", insecureSkipTlsVerify: false } },
+  ClusterSpec: {
+    text: `apiVersion: kubun.dev/v1alpha1
+kind: ClusterSpec
+nodes:
+  <<: { count: 3 }
+  labels: { version: "1.10" }
+addons:
+  loadBalancers: no
+kubelet:
+  config: { maxPods: 250, seccompDefault: yes }
+`,
+    read: async (file) => (await readSpecFile((await flagsOf(up, file)).values.config as string)).values,
+    expected: {
+      nodes: 3,
+      "node-label": ["version=1.10"],
+      "load-balancers": false,
+      "kubelet-config": { maxPods: 250, seccompDefault: true },
+    },
+    isUntyped: true,
+  },
   "static pod": {
     text: `apiVersion: v1
 kind: Pod

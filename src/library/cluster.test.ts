@@ -1,7 +1,10 @@
 // The library as its users have it.
+
 import { describe, expect, test } from "bun:test";
+import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { Cluster, collection, isForbidden, isNotFound, type KubeObject, type Stage } from "kubun";
+import { certificateRequest } from "../testing/certificates.ts";
 import { lacks } from "../testing/needs.ts";
 
 const web = (replicas: number) => `
@@ -196,4 +199,47 @@ test("options that make no sense are refused", () => {
   expect(Cluster.start({ nodes: 1 })).rejects.toThrow("simulated: true");
   expect(Cluster.start({ stages: [] })).rejects.toThrow("how many");
   expect(Cluster.start({ nodes: -1, simulated: true })).rejects.toThrow("a non-negative integer");
+});
+
+test("it has what the cluster of `up` has: the root CA, signed certificates, NodeRestriction and component settings", async () => {
+  await using cluster = await Cluster.start({
+    featureGates: { StorageVersionMigrator: true },
+    apiServerArgs: ["enable-admission-plugins=AlwaysPullImages"],
+    schedulerConfig: { profiles: [{ schedulerName: "other" }] },
+    nodes: 1,
+    simulated: true,
+  });
+  const { data } = await cluster.waitFor("v1/ConfigMap", "kube-root-ca.crt", () => true, { namespace: "default" });
+  const ca = new X509Certificate(data!["ca.crt"]!);
+  expect(await Bun.file(await cluster.kubeconfig()).text()).toContain(btoa(data!["ca.crt"]!));
+
+  const requests = { group: "certificates.k8s.io", version: "v1", resource: "certificatesigningrequests", name: "jane" };
+  const spec = {
+    request: await certificateRequest("/CN=jane"),
+    signerName: "kubernetes.io/kube-apiserver-client",
+    usages: ["client auth"],
+  };
+  await cluster.apply({ apiVersion: "certificates.k8s.io/v1", kind: "CertificateSigningRequest", metadata: { name: "jane" }, spec });
+  const approval = { status: { conditions: [{ type: "Approved", status: "True" }] } };
+  await cluster.client.transport.patch({ ...requests, subresource: "approval" }, "merge", approval);
+  const { status } = await cluster.waitFor("certificates.k8s.io/v1/CertificateSigningRequest", "jane", (csr) =>
+    Boolean(csr.status?.certificate),
+  );
+  expect(new X509Certificate(atob(status!.certificate!)).verify(ca.publicKey)).toBe(true);
+
+  const node = { group: "", version: "v1", resource: "nodes", name: "simulated-0" };
+  const { transport } = cluster.clientOf("system:node:simulated-0", "system:nodes");
+  await expect(transport.patch(node, "merge", { metadata: { labels: { "node-restriction.kubernetes.io/a": "b" } } })).rejects.toThrow(
+    "not allowed",
+  );
+
+  const pod = { schedulerName: "other", containers: [{ name: "a", image: "a:1" }] };
+  await cluster.apply({ apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, spec: pod });
+  expect((await cluster.waitFor("v1/Pod", "a", "Ready")).spec.containers[0]!.imagePullPolicy).toBe("Always");
+  expect(await cluster.client.transport.raw("/apis/storagemigration.k8s.io/v1beta1")).toHaveProperty("resources");
+});
+
+test("a setting that is not valid fails the start", async () => {
+  await expect(Cluster.start({ apiServerArgs: ["secure-port=1"] })).rejects.toThrow("--secure-port=1 is not supported");
+  await expect(Cluster.start({ featureGates: { Nothing: true } })).rejects.toThrow("Nothing");
 });

@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { readJson, writeDurable } from "../../platform/files.ts";
+import { readJson, readText, writeDurable } from "../../platform/files.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { type ClusterSpec, ENCRYPTION_FILE } from "../model/spec.ts";
 
@@ -27,6 +27,10 @@ function readConfiguration(dir: DataDir): { key: Key | undefined; encrypts: bool
   return { key: providers.flatMap(({ secretbox }) => secretbox?.keys ?? [])[0], encrypts: providers[0]?.secretbox !== undefined };
 }
 
+function hasKey(dir: DataDir, name: string): boolean {
+  return readText(dir.file(ENCRYPTION_FILE))?.includes(JSON.stringify(name)) === true && readConfiguration(dir).key?.name === name;
+}
+
 /** The user's own EncryptionConfiguration; "" where it is switched off in so many words. */
 const ownConfigOf = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
   spec?.apiServerArgs?.findLast((argument) => argument.startsWith(`${OWN_CONFIG}=`))?.slice(OWN_CONFIG.length + 1);
@@ -41,7 +45,7 @@ export function checkEncryption(spec: Partial<ClusterSpec>, stored: ClusterSpec 
     throw new UsageError(
       `--apiserver-arg: the cluster encrypts with ${OWN_CONFIG}=${ownConfigOf(stored)}, and can't read those objects without it: repeat that argument, or give ${OWN_CONFIG}= once they are all decrypted`,
     );
-  if (spec.encryptionKey && readConfiguration(dir).key?.name !== spec.encryptionKey)
+  if (spec.encryptionKey && !hasKey(dir, spec.encryptionKey))
     throw new UsageError(
       `${dir.file(ENCRYPTION_FILE)} is missing or damaged, and Secrets can't be read without its key ${spec.encryptionKey}: restore the file from a backup`,
     );

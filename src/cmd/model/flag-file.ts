@@ -46,12 +46,18 @@ export async function withFile(c: AnyCommand, parsed: Parsed): Promise<Parsed> {
     throw new UsageError(`--config ${path}: ${(error as Error).message}`);
   }
   const isOwn = c.flags.config !== configFlag;
-  // In JSON, too, or in a file of several documents.
-  if (isOwn && /(^|[{,])\s*["']?kind["']?\s*:/m.test(text.replace(/(^|\s)#.*/g, ""))) return parsed;
+  if (isOwn && (await hasKind(text))) return parsed;
   const file = await readFlags(c, path, text);
   // The file may name one that the command reads itself.
   const line = { values: { ...parsed.values, config: undefined }, given: new Set([...parsed.given].filter((name) => name !== "config")) };
   return { ...parsed, ...overlay(c.flags, line, file) };
+}
+
+/** Also in JSON. A file that has the word and is not one valid document counts, so that its own reader says what is wrong. */
+async function hasKind(text: string): Promise<boolean> {
+  if (!/\bkind["']?\s*:/.test(text)) return false;
+  const { document, error } = (await import("../../api/config/syntax-tree.ts")).parseTree(text, "strings");
+  return error !== undefined || document.has("kind");
 }
 
 async function readFlags(c: AnyCommand, path: string, text: string): Promise<Said> {

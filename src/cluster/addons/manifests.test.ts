@@ -1,0 +1,85 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { SimulatedClock } from "../../client/clock.ts";
+import { Cluster } from "../../library/mod.ts";
+import { until } from "../../testing/until.ts";
+import { Manifests } from "./manifests.ts";
+
+const root = mkdtempSync(join(tmpdir(), "kubun-manifests-"));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+
+const configMap = (name: string, value: string, namespace = "default") =>
+  JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name, namespace }, data: { value } });
+
+async function start(cluster: Cluster, files: Record<string, string>) {
+  const dir = mkdtempSync(join(root, "d"));
+  mkdirSync(join(dir, "below"));
+  const write = (name: string, text: string) => writeFileSync(join(dir, name), text);
+  for (const [name, text] of Object.entries(files)) write(name, text);
+  const clock = new SimulatedClock();
+  const manifests = new Manifests(dir, cluster.client.transport, clock);
+  await manifests.start();
+  return { dir, write, clock, manifests, [Symbol.asyncDispose]: () => manifests.stop() };
+}
+
+const valueIn = async (cluster: Cluster, name: string) => (await cluster.in("v1/ConfigMap", "default").get(name)).data?.value;
+
+test("namespaces and CRDs are applied before their users, whatever the order of the files", async () => {
+  await using cluster = await Cluster.start();
+  await using started = await start(cluster, {
+    "a.yaml": "{apiVersion: a.test/v1, kind: Mark, metadata: {name: m, namespace: team}}",
+    "below/z.yml": `{apiVersion: v1, kind: Namespace, metadata: {name: team}}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: marks.a.test}
+spec:
+  group: a.test
+  scope: Namespaced
+  names: {kind: Mark, plural: marks}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+`,
+    "README.md": "not a manifest",
+    ".a.yaml": "an editor's: [",
+  });
+  expect(started.manifests.notReady()).toBeUndefined();
+  expect(
+    await cluster.client.transport.get({ group: "a.test", version: "v1", resource: "marks", namespace: "team", name: "m" }),
+  ).toBeDefined();
+});
+
+test("a changed file is applied, an unchanged one is not, and a removed one deletes nothing", async () => {
+  await using cluster = await Cluster.start();
+  await using started = await start(cluster, {
+    "a.json": configMap("a", "1"),
+    "b.json": configMap("b", "1"),
+    "c.json": configMap("c", "1"),
+  });
+  await cluster.apply(configMap("b", "edited"));
+  started.write("a.json", configMap("a", "22"));
+  rmSync(join(started.dir, "c.json"));
+  await until("the change", async () => {
+    await started.clock.advance(1000);
+    return (await valueIn(cluster, "a")) === "22";
+  });
+  expect([await valueIn(cluster, "b"), await valueIn(cluster, "c")]).toEqual(["edited", "1"]);
+});
+
+test("errors name the file, hold up no other object, and end when their cause does", async () => {
+  await using cluster = await Cluster.start();
+  await using started = await start(cluster, {
+    "a.yaml": `${configMap("a", "1", "late")}\n---\n${configMap("b", "1")}`,
+    "z.yaml": "a: b: c",
+  });
+  const { manifests, dir } = started;
+  expect(manifests.notReady()).toBe(`${dir}/a.yaml: ConfigMap a: namespaces "late" not found (and 1 more in 'kubun logs')`);
+  expect(await valueIn(cluster, "b")).toBe("1");
+  await cluster.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "late" } });
+  await manifests.sync(true);
+  expect(manifests.notReady()).toStartWith(`${dir}/z.yaml: `);
+  started.write("z.yaml", "");
+  await manifests.sync(false);
+  expect(manifests.notReady()).toBeUndefined();
+});

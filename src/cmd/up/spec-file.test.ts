@@ -1,0 +1,134 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
+import { checkChanges, droppedArguments, givenSettings } from "../../cluster/model/setting-changes.ts";
+import { settingRows } from "../../cluster/spec/table.ts";
+import { specFileOf } from "../config.ts";
+import { withFile } from "../model/flag-file.ts";
+import { parseFlags, UsageError } from "../model/flags.ts";
+import up from "../up.ts";
+import { allFlags, fields } from "./fields.ts";
+import { flagsForService } from "./service.ts";
+import { readSpecFile, withSpecFile } from "./spec-file.ts";
+
+const dir = mkdtempSync(join(tmpdir(), "kubun-spec-"));
+afterAll(() => rmSync(dir, { recursive: true, force: true }));
+
+const HEAD = "apiVersion: kubun.dev/v1alpha1\nkind: ClusterSpec\n";
+
+function save(text: string): string {
+  writeFileSync(join(dir, "cluster.yaml"), text);
+  return join(dir, "cluster.yaml");
+}
+
+test("every flag of up has a field, except those about this process and this user", () => {
+  const without = Object.keys(allFlags).filter((flag) => !fields.some((field) => field.flag === flag));
+  expect(without.sort()).toEqual(["config", "data-dir", "detach", "detached-child", "kubeconfig", "owner", "v"]);
+});
+
+test.each([
+  [`${HEAD}nodes:\n  cont: 3\n`, "cluster.yaml:4: nodes.cont: unknown field; did you mean nodes.count?"],
+  [`${HEAD}podCIDR: 10.0.0.0/16\n`, "cluster.yaml:3: podCIDR: unknown field; did you mean networking.podCIDR?"],
+  [`${HEAD}dataDir: a\n`, "give --data-dir on the command line"],
+  [`${HEAD}nodes: 3\n`, "cluster.yaml:3: nodes: must be a mapping of fields"],
+  [`${HEAD}nodes:\n  count: 0\n`, 'cluster.yaml:4: nodes.count: invalid value "0": must be a whole number from 1 to 100'],
+  [`${HEAD}nodes:\n  count: [1]\n`, "must be a single value"],
+  [`${HEAD}apiServer:\n  tlsSANs: { a: b }\n`, "must be a list"],
+  [`${HEAD}apiServer:\n  tlsSANs: ["https://a.test"]\n`, "without a scheme or port"],
+  [`${HEAD}addons: { disable: [traefik] }\n`, "must be among dns, "],
+  [`${HEAD}kubelet: { config: a.yaml }\n`, "must be the fields of a KubeletConfiguration"],
+  ["apiVersion: kind.x-k8s.io/v1alpha4\nkind: Cluster\n", 'cluster.yaml:2: kind: must be ClusterSpec, not "Cluster"'],
+  ["apiVersion: kubun.dev/v2\nkind: ClusterSpec\n", "cluster.yaml:1: apiVersion: this version of kubun reads kubun.dev/v1alpha1"],
+])("%j is refused with its place", async (text, message) => {
+  await expect(readSpecFile(save(text))).rejects.toThrow(message);
+});
+
+test("arguments are a mapping or a list, and paths are relative to the file", async () => {
+  const { values } = await readSpecFile(
+    save(`${HEAD}apiServer:
+  args: { audit-policy-file: policy.yaml, oidc-required-claim: [a=b, c=d], feature-gates: { A: true, B: false } }
+kubelet: { args: [--max-pods=010] }
+etcd: { caFile: ca.crt }
+addons: { manifests: ./manifests }
+`),
+  );
+  expect(values).toMatchObject({
+    "apiserver-arg": [
+      `audit-policy-file=${dir}/policy.yaml`,
+      "oidc-required-claim=a=b",
+      "oidc-required-claim=c=d",
+      "feature-gates=A=true,B=false",
+    ],
+    "kubelet-arg": ["max-pods=010"],
+    "etcd-cafile": `${dir}/ca.crt`,
+    manifests: `${dir}/manifests`,
+  });
+});
+
+test("a file resets the arguments that it leaves out, and neither encryption, the bind address nor the nodes", async () => {
+  const { values, given } = await readSpecFile(save(`${HEAD}apiServer:\n`));
+  expect(values).toMatchObject({ "apiserver-arg": [], "feature-gates": {} });
+  expect(["secrets-encryption", "bind-address", "nodes", "port"].filter((flag) => given.has(flag))).toEqual([]);
+});
+
+test("flags take precedence, and a later error about a field names its line", async () => {
+  const file = save(`${HEAD}nodes: { count: 3 }\nnetworking:\n  mtu: 100\n`);
+  const line = parseFlags(up, ["--nodes=2"]);
+  expect(await withSpecFile(file, line, async ({ values }) => values)).toMatchObject({ nodes: 2, mtu: 100 });
+  const failing = (message: string) => withSpecFile(file, line, () => Promise.reject(new UsageError(message)));
+  await expect(failing("--mtu 100: too small")).rejects.toThrow(`${file}:5: networking.mtu: 100: too small`);
+  await expect(failing("--nodes 2: too many")).rejects.toThrow(/^--nodes 2/);
+});
+
+test("a flag file is still one, also with the word kind in a comment or a value", async () => {
+  const file = save('# like kind: three nodes\nnodes: 3\nnode-label: { kind: small }\napiserver-arg: ["anonymous-auth=false"]\n');
+  const { values } = await withFile(up, parseFlags(up, ["--config", file]));
+  expect(values).toMatchObject({ config: undefined, nodes: 3, "node-label": ["kind=small"], "apiserver-arg": ["anonymous-auth=false"] });
+});
+
+const cluster: ClusterFile = {
+  ...{ format: 1, id: "0", runDir: "/run", createdAt: "", podCidr: "10.1.0.0/16", serviceCidr: "10.2.0.0/16", clusterDomain: "a.test" },
+  ...{ runtime: "embedded", nodes: 2, port: 7443, nodeName: "box", nodeLabels: ["a=", "b=1"], nodeTaints: ["c:NoSchedule"] },
+  ipv6: { podCidr: "fd00:1::/56", serviceCidr: "fd00:2::/112" },
+  network: { name: "flannel", backend: "udp" },
+  apiServerArgs: ["oidc-required-claim=a=b", "oidc-required-claim=c=d", "audit-policy-file=/etc/policy.yaml"],
+  kubeletArgs: ["max-pods=250", "fail-swap-on"],
+  schedulerConfig: { profiles: [{ schedulerName: "other" }] },
+  secretsEncryption: true,
+  disable: ["dns"],
+};
+
+test("what `kubun config` prints changes nothing in a running cluster", async () => {
+  const { values, given } = await readSpecFile(save(JSON.stringify(await specFileOf(cluster, "/data"))));
+  expect(values).toMatchObject({
+    "pod-cidr": "10.1.0.0/16,fd00:1::/56",
+    network: "flannel",
+    "flannel-backend": "udp",
+    nodes: 2,
+    port: 7443,
+  });
+  const settings = givenSettings(settingRows, values, given);
+  expect(settings).toMatchObject({ apiServerArgs: cluster.apiServerArgs, nodeLabels: cluster.nodeLabels, secretsEncryption: true });
+  expect(() => checkChanges(settingRows, settings, cluster, true, "/data")).not.toThrow();
+});
+
+test("a setting changes only in a stopped cluster, some never, and a list that loses items says so", () => {
+  const change = (wanted: object, isRunning: boolean) => () => checkChanges(settingRows, wanted, cluster, isRunning, "/data");
+  expect(change({ tlsSans: ["a.test"] }, false)).not.toThrow();
+  expect(change({ tlsSans: ["a.test"] }, true)).toThrow("--tls-san: the cluster in /data runs with []: run 'kubun down' first");
+  expect(change({ nodeName: "other" }, false)).toThrow('--node-name: /data holds a cluster made with "box", which can\'t change');
+  expect(droppedArguments(settingRows, { kubeletArgs: ["max-pods=1"] }, cluster)).toEqual([
+    "--kubelet-arg no longer includes fail-swap-on",
+  ]);
+});
+
+test("a service gets absolute paths in arguments, and none that up would refuse", async () => {
+  const saved = await flagsForService(new Map([["kubelet-arg", ["pod-manifest-path=pods", "max-pods=5"]]]));
+  expect(saved.get("kubelet-arg")).toEqual([`pod-manifest-path=${resolve("pods")}`, "max-pods=5"]);
+  const file = save(`${HEAD}apiServer: { args: { secure-port: 1 } }\n`);
+  await expect(flagsForService(new Map([["config", [file]]]))).rejects.toThrow(
+    `${file}:3: apiServer.args: --secure-port=1 is not supported`,
+  );
+});
