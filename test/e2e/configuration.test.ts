@@ -85,7 +85,9 @@ test("an existing cluster gets audit, OIDC, encryption and another name from one
   rmSync(join(dir, "policy.yaml"));
   expect(await succeed(cluster, ["up", "--detach", "--secrets-encryption=false"], "/")).toContain("policy.yaml is missing; using the copy");
   expect(isEncrypted(cluster)).toBe(false);
-  expect(await cluster.kubectl(["--tls-server-name=api.example.test", "get", "secret", "old", "-o", "jsonpath={.data.a}"])).toBe(btoa(PASSWORD));
+  expect(await cluster.kubectl(["--tls-server-name=api.example.test", "get", "secret", "old", "-o", "jsonpath={.data.a}"])).toBe(
+    btoa(PASSWORD),
+  );
 
   const asJane = () =>
     fetch(`${cluster.state.server}/api/v1/secrets`, {
