@@ -5,6 +5,7 @@ import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { Session } from "./session.ts";
 import { clientTls } from "./tls.ts";
+import { writeOutLarge } from "./turn.ts";
 
 export interface Http1DialOptions {
   tls?: TlsClientOptions | undefined;
@@ -63,7 +64,10 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
       if (success || tls?.insecureSkipVerify) start(socket);
       else fail(error ?? new Error("TLS handshake failed"));
     },
-    data: (_, chunk: Uint8Array) => session?.data(chunk),
+    data(_, chunk: Uint8Array) {
+      session?.data(chunk);
+      writeOutLarge(chunk.length);
+    },
     drain: () => session?.drained(),
     end: () => session?.inputEnded(),
     close: (_, error) => (session ? session.lost(error) : fail(error ?? new Error("the connection was closed"))),

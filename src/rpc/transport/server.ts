@@ -18,6 +18,7 @@ import { HttpVersionDetector } from "./http-version.ts";
 import { type Keepalive, type Protocol, Session } from "./session.ts";
 import { serverTls } from "./tls.ts";
 import { Tunnel } from "./tunnel.ts";
+import { writeOutLarge } from "./turn.ts";
 
 /** Requests of HTTP/1.1 to speak another protocol on their connection. */
 export interface Upgrades {
@@ -195,7 +196,11 @@ export async function listen(address: Address, options: ListenOptions): Promise<
       if (!socket.data && (!options.request1 || socket.alpnProtocol === "h2")) start(socket, 2);
     },
     data(socket, chunk: Uint8Array) {
-      if (socket.data) return socket.data.data(chunk);
+      if (socket.data) {
+        socket.data.data(chunk);
+        if (options.proxy) writeOutLarge(chunk.length);
+        return;
+      }
       const known = undetected.receive(socket, chunk);
       if (known) start(socket, options.request1 ? known.version : 2).data(known.bytes);
     },

@@ -3,6 +3,8 @@
 
 type Flush = () => void;
 
+const LARGE_READ = 16 * 1024;
+
 let waiting: Flush[] = [];
 let scheduled = false;
 
@@ -17,6 +19,14 @@ export function atTurnEnd(flush: Flush): void {
 function turnEnds(): void {
   scheduled = false;
   writeOut();
+}
+
+/**
+ * For a proxy that has just read `bytes` and passed them on. If every connection kept a large
+ * body until the turn ends, each would need a large buffer; this way they all use the same one.
+ */
+export function writeOutLarge(bytes: number): void {
+  if (bytes >= LARGE_READ) writeOut();
 }
 
 /**
