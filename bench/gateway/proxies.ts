@@ -1,0 +1,116 @@
+// The proxies that are compared. Each serves one host over HTTP and HTTPS, sets X-Forwarded-*,
+// keeps connections to the backend, and writes no access log.
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { issue } from "../../src/platform/crypto/certificate.ts";
+import { ok } from "../../test/e2e/support/cluster.ts";
+
+/** Of the benchmark's network namespace. An EndpointSlice may not name a loopback address. */
+export const IP = "198.51.100.2";
+export const HOST = "bench.localhost";
+export const BACKEND_PORT = 8080;
+
+export const kubun = [process.execPath, join(import.meta.dirname, "../../src/main.ts")];
+
+export interface Contender {
+  name: string;
+  command: string[];
+  /** That of HTTPS is the next one. */
+  port: number;
+}
+
+function file(dir: string, name: string, text: string): string {
+  writeFileSync(join(dir, name), text);
+  return join(dir, name);
+}
+
+function ours(dir: string, kubeconfig: string, pair: { cert: string; key: string }): Contender & { objects: string } {
+  const metadata = { name: "bench" };
+  const backend = { service: { name: "bench", port: { number: 80 } } };
+  const items = [
+    { apiVersion: "v1", kind: "Secret", metadata, type: "kubernetes.io/tls", stringData: { "tls.crt": pair.cert, "tls.key": pair.key } },
+    { apiVersion: "v1", kind: "Service", metadata, spec: { ports: [{ port: 80 }] } },
+    {
+      apiVersion: "discovery.k8s.io/v1",
+      kind: "EndpointSlice",
+      metadata: { ...metadata, labels: { "kubernetes.io/service-name": "bench" } },
+      addressType: "IPv4",
+      ports: [{ port: BACKEND_PORT }],
+      endpoints: [{ addresses: [IP] }],
+    },
+    {
+      apiVersion: "networking.k8s.io/v1",
+      kind: "Ingress",
+      metadata,
+      spec: { tls: [{ secretName: "bench" }], rules: [{ host: HOST, http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }] },
+    },
+  ];
+  const flags = [`--kubeconfig=${kubeconfig}`, `--advertise-address=${IP}`, "--ingress-http-port=9000", "--ingress-https-port=9001"];
+  return {
+    name: "kubun",
+    port: 9000,
+    command: [...kubun, "gateway", ...flags],
+    objects: file(dir, "objects.json", JSON.stringify({ apiVersion: "v1", kind: "List", items })),
+  };
+}
+
+function traefik(path: string, dir: string): Contender {
+  const router = { rule: `Host(\`${HOST}\`)`, service: "bench" };
+  const routes = {
+    http: {
+      routers: { http: { ...router, entryPoints: ["http"] }, https: { ...router, entryPoints: ["https"], tls: {} } },
+      services: { bench: { loadBalancer: { servers: [{ url: `http://${IP}:${BACKEND_PORT}` }] } } },
+    },
+    tls: { certificates: [{ certFile: join(dir, "tls.crt"), keyFile: join(dir, "tls.key") }] },
+  };
+  const flags = [
+    "--global.checkNewVersion=false",
+    "--global.sendAnonymousUsage=false",
+    "--entryPoints.http.address=127.0.0.1:9010",
+    "--entryPoints.https.address=127.0.0.1:9011",
+  ];
+  return {
+    name: "Traefik",
+    port: 9010,
+    command: [path, ...flags, `--providers.file.filename=${file(dir, "traefik.yaml", JSON.stringify(routes))}`],
+  };
+}
+
+/** One process, as the gateway is. */
+function nginx(path: string, dir: string): Contender {
+  const temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${dir}/${name};`);
+  const config = `daemon off; master_process off; user root root; pid ${dir}/nginx.pid; events {}
+http {
+  access_log off; keepalive_requests 1000000000; ${temporary.join(" ")}
+  upstream bench { server ${IP}:${BACKEND_PORT}; keepalive 128; keepalive_requests 1000000000; }
+  server {
+    listen 127.0.0.1:9020; listen 127.0.0.1:9021 ssl http2; server_name ${HOST};
+    ssl_certificate ${dir}/tls.crt; ssl_certificate_key ${dir}/tls.key;
+    location / {
+      proxy_pass http://bench; proxy_http_version 1.1; proxy_max_temp_file_size 0; proxy_buffers 8 64k;
+      proxy_set_header Connection ""; proxy_set_header Host $host;
+      proxy_set_header X-Forwarded-For $remote_addr; proxy_set_header X-Forwarded-Proto $scheme;
+    }
+  }
+}`;
+  return { name: "nginx", port: 9020, command: [path, "-e", "stderr", "-c", file(dir, "nginx.conf", config)] };
+}
+
+/** Ours first, then the peers that are installed. @param inside runs a command in the namespace of the cluster */
+export async function prepareContenders(dir: string, kubeconfig: string, inside: readonly string[]): Promise<Contender[]> {
+  const pair = issue({
+    commonName: HOST,
+    hosts: [HOST],
+    notBefore: new Date(Date.now() - 60_000),
+    notAfter: new Date(Date.now() + 86_400_000),
+  });
+  file(dir, "tls.crt", pair.cert);
+  file(dir, "tls.key", pair.key);
+  const gateway = ours(dir, kubeconfig, pair);
+  await ok([...inside, "kubectl", `--kubeconfig=${kubeconfig}`, "create", "-f", gateway.objects]);
+  const peers = [
+    [traefik, process.env.KUBUN_TRAEFIK ?? Bun.which("traefik")],
+    [nginx, process.env.KUBUN_NGINX ?? Bun.which("nginx")],
+  ] as const;
+  return [gateway, ...peers.flatMap(([make, path]) => (path ? [make(path, dir)] : []))];
+}
