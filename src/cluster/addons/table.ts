@@ -48,7 +48,9 @@ export const addons: Readonly<Record<string, Addon>> = {
     uninstall: async (api) => (await usual()).unlabelControlPlane(api),
   },
   gateway: {
-    withControlPlane: async (context) => context.nodeIp && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
+    // On one machine only: two would each point the same EndpointSlices at themselves.
+    withControlPlane: async (context) =>
+      context.nodeIp && !context.cluster.joinedControlPlane && (await import("./gateway.ts")).startGateway(context, context.nodeIp),
     uninstall: async (api) => (await import("./gateway.ts")).removeGateway(api),
   },
   "image-sync": {
