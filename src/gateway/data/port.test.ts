@@ -235,6 +235,12 @@ describe("forwarding", () => {
     expect((await response.toArray()).join("")).toBe("20000000");
   });
 
+  test("a backend may end its lines in a bare LF", async () => {
+    const { get } = await open([await rawServer((_, socket) => socket.end("HTTP/1.1 200 OK\nX-A: 1\n\nbody\r\n\r\n"))]);
+    const response = await get();
+    expect([response.headers.get("x-a"), await response.text()]).toEqual(["1", "body\r\n\r\n"]);
+  });
+
   test("a client that leaves ends the backend's request", async () => {
     let closed = false;
     const { connect } = await open([

@@ -8,7 +8,7 @@ import type { StreamListener } from "../model/stream.ts";
 import { BodyReader } from "./body.ts";
 import { Input } from "./input.ts";
 import { readResponseHead } from "./response-head.ts";
-import { NO_VALUE } from "./syntax.ts";
+import { NAME, NO_VALUE, TARGET } from "./syntax.ts";
 
 export interface Http1ClientEvents {
   /** `output` has something to send. */
@@ -100,11 +100,12 @@ export class Http1Client {
   request(fields: readonly string[], end: boolean, listener: StreamListener): Exchange {
     const call = new Call(this, listener);
     const method = fields[1]!;
+    if (!NAME.test(method) || !TARGET.test(fields[5]!)) throw new Error("invalid method or path");
     let text = `${method} ${fields[5]} HTTP/1.1\r\nhost: ${fields[7]}\r\n`;
     for (let i = 8; i < fields.length; i += 2) {
       const name = fields[i]!;
       const value = fields[i + 1]!;
-      if (NO_VALUE.test(value)) throw new Error(`invalid value of the header ${name}`);
+      if (NO_VALUE.test(value)) throw new Error(`invalid header ${name}`);
       if (name === "upgrade") {
         call.framing = "upgrade";
         text += "connection: Upgrade\r\n";
@@ -217,7 +218,7 @@ export class Http1Client {
   }
 
   #readHead(call: Call): boolean {
-    const text = this.#input.head();
+    const text = this.#input.responseHead();
     if ((text ?? this.#input).length > MAX_HEAD) throw new Error("the response's header is too large");
     if (text === undefined) return false;
     const { fields, status, keep, length } = readResponseHead(text);

@@ -2,6 +2,7 @@ import { Refusal } from "./refusal.ts";
 
 const headEnd = Buffer.from("\r\n\r\n");
 const crlf = Buffer.from("\r\n");
+const BARE_LF = /[^\r]\n/;
 const nothing = Buffer.alloc(0);
 
 /** Bytes that have come and are not used yet. What was taken stays as it is. */
@@ -63,6 +64,24 @@ export class Input {
     const text = this.#bytes.toString("latin1", this.#start, at);
     this.#start = this.#searched = at + 4;
     return text;
+  }
+
+  /**
+   * The same for a response, whose lines may also end in a bare LF (RFC 9112, section 2.2), as
+   * those of servers in shell scripts do. In the text, all end in CRLF.
+   */
+  responseHead(): string | undefined {
+    const bytes = this.#bytes;
+    for (let at = Math.max(this.#start, this.#searched); at < this.#end; at++) {
+      if (bytes[at] !== 10) continue;
+      const last = bytes[at + 1] === 13 ? at + 2 : at + 1;
+      if (last >= this.#end || bytes[last] !== 10) continue;
+      const text = bytes.toString("latin1", this.#start, bytes[at - 1] === 13 ? at - 1 : at);
+      this.#start = this.#searched = last + 1;
+      return BARE_LF.test(text) ? text.replace(/\r?\n/g, "\r\n") : text;
+    }
+    this.#searched = Math.max(this.#start, this.#end - 2);
+    return undefined;
   }
 
   #checkLineEnds(from: number): void {
