@@ -16,7 +16,8 @@ import type { Registry, Resource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
 import { failedCheck, local, passed, type Said, serviceProblem, withAvailable } from "./availability.ts";
 import { identityHeaders } from "./headers.ts";
-import { ask, bodyOf, isRemote, type Place, type ProxyClient, placeOf, type RemoteService } from "./reach.ts";
+import { isRemote, type Place, type ProxyClient, placeOf, type RemoteService } from "./reach.ts";
+import { ask } from "./relay.ts";
 
 const log = logger("kube-apiserver");
 const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
@@ -152,8 +153,8 @@ export class AvailabilityController {
   async #get(place: Place, path: string): Promise<{ code: number; body: Buffer }> {
     const signal = AbortSignal.any([this.#ending.signal, AbortSignal.timeout(PATIENCE)]);
     const headers = [["accept", "application/json"] as const, ...identityHeaders(asker)];
-    const answer = await ask(place, { method: "GET", path, headers, signal });
-    return { code: answer.statusCode ?? 0, body: await bodyOf(answer) };
+    const { status, body } = await ask({ ...place, method: "GET", path, headers }, signal);
+    return { code: status, body: Buffer.from(await new Response(body).arrayBuffer()) };
   }
 
   /** Keeps a list of resources; a server that answers with something else is there all the same. */

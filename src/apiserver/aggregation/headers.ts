@@ -1,5 +1,8 @@
 // What another API server is told in headers: all that the client said, but
 // who asks as it was found out here.
+import { badRequest } from "../../api/status.ts";
+import { ipOf } from "../../rpc/model/peer.ts";
+import { readRequest } from "../../rpc/proxy/request.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { UserInfo } from "../model/request.ts";
 
@@ -9,29 +12,19 @@ export type Fields = readonly (readonly [name: string, value: string])[];
 /** The names of the headers, as kube-system/extension-apiserver-authentication tells them. */
 export const identityNames = { user: "X-Remote-User", uid: "X-Remote-Uid", group: "X-Remote-Group", extra: "X-Remote-Extra-" } as const;
 
-/** Of one connection (RFC 9110, 7.6.1). */
-export const hopByHop: ReadonlySet<string> = new Set([
-  "connection",
-  "keep-alive",
-  "proxy-connection",
-  "te",
-  "trailer",
-  "transfer-encoding",
-  "upgrade",
-]);
-
-/** For this server alone. */
-const own = new Set(["authorization", "expect", "host"]);
+/** For this server, or this connection, alone. */
+const own = new Set(["authorization", "connection", "te", "upgrade"]);
 
 /** The client's headers, without those by which it could be somebody else. */
 export function passedOn({ fields, remote }: Incoming): Fields {
+  const { headers } = readRequest(fields) ?? {};
+  if (!headers) throw badRequest("the request cannot be passed on: its method, path or a header is malformed");
   const kept: [string, string][] = [];
-  for (let i = 0; i < fields.length; i += 2) {
-    const name = fields[i]!;
-    if (name.startsWith(":") || own.has(name) || hopByHop.has(name)) continue;
-    if (!name.startsWith("x-remote-") && !name.startsWith("impersonate-")) kept.push([name, fields[i + 1]!]);
+  for (let i = 0; i < headers.length; i += 2) {
+    const name = headers[i]!;
+    if (!own.has(name) && !name.startsWith("x-remote-") && !name.startsWith("impersonate-")) kept.push([name, headers[i + 1]!]);
   }
-  const from = remote.replace(/:\d+$/, "").replace(/^\[|\]$/g, "");
+  const from = ipOf(remote);
   return from ? [...kept, ["x-forwarded-for", from]] : kept;
 }
 

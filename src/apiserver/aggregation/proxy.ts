@@ -1,19 +1,20 @@
 // Passes requests of the groups that other API servers serve on to them, with
 // who asks in headers that the front proxy's certificate vouches for.
-import type { IncomingMessage } from "node:http";
 import type { APIService } from "../../api/gen/apiregistration/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { badRequest, methodNotAllowed } from "../../api/status.ts";
 import { logger } from "../../platform/log.ts";
 import { MetricSet } from "../../platform/metrics.ts";
-import { type Asked, isRead, resourceVerb } from "../http/asked.ts";
+import { fieldValue } from "../../rpc/model/fields.ts";
+import { type Asked, resourceVerb } from "../http/asked.ts";
 import type { Incoming } from "../http/incoming.ts";
 import { type ResourcePath, resourcePath } from "../http/path.ts";
-import { Reply, Switch, text } from "../http/reply.ts";
+import { Reply, text } from "../http/reply.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
-import { hopByHop, identityHeaders, passedOn } from "./headers.ts";
-import { ask, bodyOf, type Place, type ProxyClient, placeOf, type RemoteService, remoteServiceOf } from "./reach.ts";
+import { type Fields, identityHeaders, passedOn } from "./headers.ts";
+import { type Place, type ProxyClient, placeOf, type RemoteService, remoteServiceOf } from "./reach.ts";
+import { passOn, passUpgrade, replyOf } from "./relay.ts";
 
 const log = logger("kube-apiserver");
 
@@ -58,24 +59,27 @@ export class AggregationProxy {
   }
 
   async handle(service: RemoteService, request: Forwarded): Promise<Response> {
-    const { incoming, user, target, path } = request;
+    const { incoming, target, path } = request;
     await this.#authorize(request);
     const place = await this.#placeOf(service);
     if (!place) return text(503, "service unavailable\n");
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
+    const to = { ...place, path: pathOf(request), headers: headersOf(request) };
     try {
-      const answer = await ask(place, {
-        method: incoming.method,
-        path: pathOf(request),
-        headers: [...passedOn(incoming), ...identityHeaders(user), ...sameRecord(incoming)],
-        body: isRead(incoming.method) && !incoming.length ? undefined : incoming.bodyStream(),
-        signal: isDiscovery ? AbortSignal.any([incoming.signal, AbortSignal.timeout(DISCOVERY_TIMEOUT)]) : incoming.signal,
-      });
+      const answer = await passOn(
+        incoming,
+        to,
+        isDiscovery ? AbortSignal.any([incoming.signal, AbortSignal.timeout(DISCOVERY_TIMEOUT)]) : incoming.signal,
+      );
+      if (answer.status >= 300 && answer.status <= 399 && fieldValue(answer.headers, "location")) {
+        await answer.body.cancel();
+        return text(502, "the backend attempted to redirect this request, which is not permitted");
+      }
       const reply = replyOf(answer);
-      if (!isDiscovery || !(reply.payload instanceof Function)) return reply;
+      if (!isDiscovery) return reply;
       // Controllers in this process read it, who take no streams.
       const { "content-length": _, ...fields } = reply.fields;
-      return new Reply(reply.code, fields, await bodyOf(answer));
+      return new Reply(reply.code, fields, await new Response(answer.body).bytes());
     } catch (error) {
       if (incoming.signal.aborted) throw error;
       log.error("Error while proxying request", error, { apiService: service.metadata.name });
@@ -85,15 +89,12 @@ export class AggregationProxy {
 
   /** Joins an upgraded connection to one with the other server, until either ends. */
   async upgrade(service: RemoteService, request: Forwarded): Promise<Reply> {
-    const { incoming, user } = request;
+    const { incoming } = request;
     await this.#authorize(request);
-    const { proxyUpgrade } = await import("../../rpc/remotecommand/mod.ts");
     const place = await this.#placeOf(service);
     if (!place) return text(503, "service unavailable\n");
-    const passed = passedOn(incoming).filter(([name]) => name !== "content-length");
-    const headers = [...passed, ...identityHeaders(user), ...sameRecord(incoming), ["Upgrade", incoming.header("upgrade")!] as const];
     const method = incoming.method === "GET" ? "GET" : "POST";
-    return new Switch((upgrade) => proxyUpgrade(upgrade, { url: place.origin + pathOf(request), tls: place.tls, method }, headers));
+    return passUpgrade(incoming, { ...place, method, path: pathOf(request), headers: headersOf(request) });
   }
 
   async #placeOf(service: RemoteService): Promise<Place | undefined> {
@@ -140,25 +141,4 @@ function pathOf({ incoming, path }: Forwarded): string {
   return path.split("/").map(encodeURIComponent).join("/") + (at < 0 ? "" : incoming.target.slice(at));
 }
 
-function replyOf(answer: IncomingMessage): Reply {
-  const { statusCode = 502, headers } = answer;
-  if (statusCode >= 300 && statusCode <= 399 && headers.location) {
-    answer.destroy();
-    return text(502, "the backend attempted to redirect this request, which is not permitted");
-  }
-  const kept = Object.entries(headers).filter(([name, value]) => value !== undefined && !hopByHop.has(name) && name !== "date");
-  return new Reply(statusCode, Object.fromEntries(kept) as Reply["fields"], async (sink) => {
-    const end = () => void answer.destroy();
-    if (sink.signal.aborted) return end();
-    sink.signal.addEventListener("abort", end, { once: true });
-    const undo = sink.whenEnding(end);
-    try {
-      sink.flush();
-      for await (const chunk of answer) await sink.write(chunk as Uint8Array);
-    } catch (error) {
-      if (!answer.destroyed || !sink.signal.aborted) throw error;
-    } finally {
-      undo();
-    }
-  });
-}
+const headersOf = ({ incoming, user }: Forwarded): Fields => [...passedOn(incoming), ...identityHeaders(user), ...sameRecord(incoming)];

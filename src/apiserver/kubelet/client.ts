@@ -39,14 +39,6 @@ export class KubeletClient {
     throw spoken(response.status, await response.text());
   }
 
-  /** Passes a request on and its answer back as it is. */
-  proxy(location: KubeletLocation, request: Request): Promise<Response> {
-    const headers = new Headers(request.headers);
-    // Whoever asked is known to the apiserver; the kubelet knows the apiserver.
-    for (const name of ["authorization", "host", "connection", "content-length"]) headers.delete(name);
-    return this.#fetch(location, { method: request.method, headers, body: request.body, signal: request.signal });
-  }
-
   /** Joins an upgraded connection to one with the kubelet, until either ends. */
   async upgrade(kind: "exec" | "attach" | "portforward", location: KubeletLocation, upgrade: Upgrade): Promise<void> {
     const { execStreams, proxyExec, proxyPortForward, queryOf } = await import("../../rpc/remotecommand/mod.ts");

@@ -12,6 +12,8 @@ const LINK = '<a href="/x">x</a>';
 /** Says how long a body is, and otherwise greets. */
 async function echoed(request: Request): Promise<Response> {
   const { pathname } = new URL(request.url);
+  if (pathname === "/packed")
+    return new Response(Bun.gzipSync(LINK), { headers: { "content-type": "text/html", "content-encoding": "gzip" } });
   if (pathname === "/html") return new Response(LINK, { headers: { "content-type": "text/html" } });
   if (pathname === "/long") return new Response(LINK.repeat(200_000), { headers: { "content-type": "text/html" } });
   if (pathname === "/moved") return new Response(null, { status: 302, headers: { location: "/there" } });
@@ -154,6 +156,7 @@ describe.skipIf(lacks("kubectl"))("streams to a kubelet", () => {
     expect([slash.status, slash.headers.get("location")]).toEqual([301, `${proxy}/?a=b`]);
     expect(await (await ask(`${proxy}/html`)).text()).toBe(`<a href="${proxy}/x">x</a>`);
     expect((await (await ask(`${proxy}/long`)).text()) === LINK.repeat(200_000)).toBe(true);
+    expect(await (await ask(`${proxy}/packed`)).text()).toBe(`<a href="${proxy}/x">x</a>`);
     expect((await ask(`${proxy}/moved`)).headers.get("location")).toBe(`${proxy}/there`);
     expect((await ask(`${proxy}/page`, "OPTIONS")).status).toBe(200);
     expect(await (await ask(`/api/v1/nodes/n:${echo.port}/proxy/page`)).text()).toBe("hello from /page");

@@ -3,8 +3,10 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
-import { directFetch } from "../../platform/runtime/direct-fetch.ts";
-import { passedOn } from "../aggregation/headers.ts";
+import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
+import type { Relayed, RelayedResponse } from "../../rpc/proxy/relay.ts";
+import { type Fields, passedOn } from "../aggregation/headers.ts";
+import { passOn, passUpgrade, replyOf } from "../aggregation/relay.ts";
 import type { Incoming } from "../http/incoming.ts";
 import type { ResourcePath } from "../http/path.ts";
 import { pass, Reply, Switch } from "../http/reply.ts";
@@ -15,14 +17,6 @@ import type { KubeletClient } from "./client.ts";
 import { type Page, rewrittenLink, rewrittenPage } from "./links.ts";
 import { connectOptions, type KubeletLocation, kubeletOrigin, podLocation } from "./location.ts";
 import { isGlobalUnicast, originOf, proxyTarget } from "./proxy-target.ts";
-
-/** A body of up to so many bytes is passed on with its length, a larger one as it comes. */
-const WHOLE_BODY = 1024 * 1024;
-
-const bodyOf = async (incoming: Incoming): Promise<BodyInit> =>
-  (incoming.length ?? (incoming.rest.complete ? 0 : Number.POSITIVE_INFINITY)) > WHOLE_BODY
-    ? incoming.bodyStream()
-    : ((await incoming.body(WHOLE_BODY)) as BodyInit);
 
 const streams = ["exec", "attach", "portforward"] as const;
 type Stream = (typeof streams)[number];
@@ -58,16 +52,26 @@ function rewriting(page: Page): TransformStream<Uint8Array, Uint8Array> {
 }
 
 /** What a proxy answers of what it was answered: with links that lead back to it. */
-function rewritten(response: Response, page: Page): Response {
-  const headers = new Headers(response.headers);
-  for (const name of notTheirs) headers.delete(name);
+function rewritten({ status, headers: given, body }: RelayedResponse, page: Page, method: string): RelayedResponse {
+  const location = fieldValue(given, "location");
+  const encoding = fieldValue(given, "content-encoding");
+  const isHtml = /^\s*text\/html\s*(;|$)/i.test(fieldValue(given, "content-type") ?? "");
+  const isPage = isHtml && !location && status !== 206 && (encoding === undefined || encoding === "gzip");
+  const dropped = [...notTheirs, "location", ...(isPage ? ["content-length", "content-encoding"] : [])];
+  const headers = withoutFields(given, (name) => dropped.includes(name));
   // A pod's page gets an origin of its own: on this server's it could use the API with its viewer's credentials.
-  headers.append("content-security-policy", "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads");
-  const location = headers.get("location");
-  if (location) headers.set("location", rewrittenLink(location, page));
-  const isPage = !location && /^\s*text\/html\s*(;|$)/i.test(headers.get("content-type") ?? "");
-  if (!isPage || !response.body) return new Response(response.body, { status: response.status, headers });
-  return new Response(response.body.pipeThrough(rewriting(page)), { status: response.status, headers });
+  headers.push("content-security-policy", "sandbox allow-scripts allow-forms allow-popups allow-modals allow-downloads");
+  if (location) headers.push("location", rewrittenLink(location, page));
+  if (!isPage || method === "HEAD" || status === 204 || status === 304) return { status, headers, body };
+  const plain = encoding ? body.pipeThrough(new DecompressionStream("gzip") as ReadableWritablePair<Uint8Array, Uint8Array>) : body;
+  return { status, headers, body: plain.pipeThrough(rewriting(page)) };
+}
+
+/** The client's headers for a proxy's target. Pages have to be read here, so gzip is the only encoding on offer. */
+function proxiedHeaders(incoming: Incoming): Fields {
+  const takesGzip = /(^|,)\s*gzip\s*(,|$)/i.test(incoming.header("accept-encoding") ?? "");
+  const kept = passedOn(incoming).filter(([name]) => name !== "accept-encoding" && name !== "x-forwarded-uri");
+  return [...kept, ...(takesGzip ? [["accept-encoding", "gzip"] as const] : []), ["x-forwarded-uri", splitTarget(incoming).own]];
 }
 
 /** A request's path as it was sent, and its query with the "?". */
@@ -140,19 +144,11 @@ export class Connect {
   async #proxyUpgrade(request: ConnectRequest): Promise<Switch> {
     const { incoming, target } = request;
     await this.#admit(request, { path: target.rest ?? "" });
-    const { own, query } = splitTarget(incoming);
-    const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
-    const path = `${target.rest ?? "/"}${query}`;
-    const { url, tls } = kubelet
-      ? await this.#kubelets.reach({ ...kubelet, path })
-      : { url: (await this.#routed(await this.#originOf(target))) + path, tls: { insecureSkipVerify: true } };
-    const passed = passedOn(incoming).filter(([name]) => name !== "content-length");
-    const headers = [...passed, ["x-forwarded-uri", own], ["Upgrade", incoming.header("upgrade")!]] as const;
+    const to = await this.#destination(request);
     // The backend must see the method that was authorized.
     const { method } = incoming;
     if (method !== "GET" && method !== "POST") throw badRequest("an upgrade needs the method GET or POST");
-    const { proxyUpgrade } = await import("../../rpc/remotecommand/mod.ts");
-    return new Switch((upgrade) => proxyUpgrade(upgrade, { url, tls, method }, headers));
+    return passUpgrade(incoming, { ...to, method });
   }
 
   /** A method that no verb stands for, such as one in lower case, which may be taken for another further on, is nobody's to use. */
@@ -201,46 +197,33 @@ export class Connect {
     return found.object;
   }
 
-  async #proxy({ incoming, target }: ConnectRequest): Promise<Response> {
+  async #proxy(request: ConnectRequest): Promise<Response> {
+    const { incoming, target } = request;
     const { own, query } = splitTarget(incoming);
     // Links of a page would lead beside it without the slash.
     if (!target.rest && !own.endsWith("/") && ["GET", "HEAD"].includes(incoming.method))
       return new Reply(301, { location: `${own}/${query}` });
-    const path = `${target.rest ?? "/"}${query}`;
     const prefix = own.slice(0, own.length - (target.rest ?? "/").length);
-    const request = new Request(incoming.url, {
-      method: incoming.method,
-      headers: incoming.headers,
-      body: ["GET", "HEAD"].includes(incoming.method) ? null : await bodyOf(incoming),
-      signal: incoming.signal,
-    });
-    request.headers.set("x-forwarded-uri", own);
-    const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? ""];
-    const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
-    if (kubelet)
-      return rewritten(await this.#kubelets.proxy({ ...kubelet, path }, request), {
-        prefix,
-        hosts: [...hosts, new URL(kubelet.origin).host],
-      });
-    const place = await this.#originOf(target);
-    const { origin } = place;
-    // Also through a tunnel.
-    request.headers.set("host", new URL(origin).host);
-    request.headers.delete("authorization");
+    const to = await this.#destination(request);
+    const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
     try {
-      const response = await directFetch((await this.#routed(place)) + path, {
-        method: request.method,
-        headers: request.headers,
-        body: request.body,
-        signal: incoming.signal,
-        redirect: "manual",
-        tls: { rejectUnauthorized: false },
-      });
-      return rewritten(response, { prefix, hosts: [...hosts, new URL(origin).host] });
+      return replyOf(rewritten(await passOn(incoming, to), { prefix, hosts }, incoming.method));
     } catch (error) {
-      if (error instanceof StatusError) throw error;
+      if (error instanceof StatusError || incoming.signal.aborted) throw error;
       throw serviceUnavailable(`error trying to reach service: ${(error as Error).message}`);
     }
+  }
+
+  /** Where a proxy leads. The authority is the target's own, also through a tunnel. */
+  async #destination({ incoming, target }: ConnectRequest): Promise<Omit<Relayed, "method"> & { authority: string }> {
+    const path = `${target.rest ?? "/"}${splitTarget(incoming).query}`;
+    const kubelet = target.resource === "nodes" ? await this.#kubeletOf(target.name!) : undefined;
+    const place = kubelet ?? (await this.#originOf(target));
+    const { url, tls } = kubelet
+      ? await this.#kubelets.reach({ ...kubelet, path })
+      : { url: (await this.#routed(place)) + path, tls: { insecureSkipVerify: true } };
+    const { origin, pathname, search } = new URL(url);
+    return { origin, tls, authority: new URL(place.origin).host, path: pathname + search, headers: proxiedHeaders(incoming) };
   }
 
   #routed({ node, origin }: Place): Promise<string> {

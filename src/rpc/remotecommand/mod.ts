@@ -8,4 +8,4 @@ export { acceptExec, type ExecSession, type Sink } from "./exec-server.ts";
 export { dialPortForward, type ForwardedConnection, type PortForward } from "./portforward-client.ts";
 export { acceptPortForward, type PortHandler } from "./portforward-server.ts";
 export { type ExecStreams, execStreams, exitCode, exitStatus, failureStatus, type Status, success, type TerminalSize } from "./protocol.ts";
-export { proxyExec, proxyPortForward, proxyUpgrade } from "./proxy.ts";
+export { proxyExec, proxyPortForward } from "./proxy.ts";

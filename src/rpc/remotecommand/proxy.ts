@@ -83,12 +83,7 @@ const spdyHeaders = (protocols: readonly string[]) => [
 
 async function proxySpdy(upgrade: Upgrade, target: DialTarget): Promise<void> {
   if (kindOf(upgrade) === "none") return refuse(upgrade, 400, "Upgrade request required");
-  return proxyUpgrade(upgrade, target, spdyHeaders(spdyProtocols(upgrade)));
-}
-
-/** Asks for an upgrade by these headers, and proxies whatever is spoken then until either side ends. */
-export async function proxyUpgrade(upgrade: Upgrade, target: DialTarget, headers: readonly (readonly [string, string])[]): Promise<void> {
-  const far = await dialled(upgrade, target, () => dialUpgrade(target, headers));
+  const far = await dialled(upgrade, target, () => dialUpgrade(target, spdyHeaders(spdyProtocols(upgrade))));
   if (!far) return;
   upgrade.socket.write(far.head.raw);
   await join(new NodeChannel(upgrade.socket, upgrade.head), far.channel);

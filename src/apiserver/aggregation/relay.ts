@@ -1,0 +1,57 @@
+// Passes requests on to aggregated API servers, kubelets and pods, by the reverse proxy of rpc/.
+// That is loaded on first use, because few clusters need it.
+import { serviceUnavailable } from "../../api/status.ts";
+import type { Relayed, RelayedResponse } from "../../rpc/proxy/relay.ts";
+import { isRead } from "../http/asked.ts";
+import type { Incoming } from "../http/incoming.ts";
+import { pass, Reply, Switch } from "../http/reply.ts";
+
+const proxy = () => import("../../rpc/proxy/relay.ts");
+
+/** A body that has come whole is no larger than what a client may send unasked. */
+const MAX_WHOLE_BODY = 4 * 1024 * 1024;
+
+/** Resolves with the head of the response. */
+export async function ask(request: Relayed, signal: AbortSignal, body?: AsyncIterable<Uint8Array>): Promise<RelayedResponse> {
+  return (await proxy()).relay(request, body, signal);
+}
+
+/** The same with the method and the body of a client's request. */
+export async function passOn(incoming: Incoming, to: Omit<Relayed, "method">, signal = incoming.signal): Promise<RelayedResponse> {
+  const request = { ...to, method: incoming.method };
+  if (isRead(incoming.method) && !incoming.length) return ask(request, signal);
+  if (incoming.length !== undefined || !incoming.rest.complete) return ask(request, signal, incoming.bodyStream());
+  // Many simple servers do not take a chunked body.
+  const whole = new Blob([(await incoming.body(MAX_WHOLE_BODY)) as Uint8Array<ArrayBuffer>]);
+  return ask({ ...request, headers: [...to.headers, ["content-length", String(whole.size)]] }, signal, whole.stream());
+}
+
+/** Joins an upgraded connection to one with another server, until either ends. */
+export function passUpgrade(incoming: Incoming, to: Relayed): Switch {
+  const headers = [...to.headers, ["upgrade", incoming.header("upgrade")!] as const];
+  return new Switch(async (upgrade) =>
+    (await proxy()).relayUpgrade({ ...to, headers }, upgrade).catch((error: Error) => {
+      throw serviceUnavailable(`error trying to reach service: ${error.message}`);
+    }),
+  );
+}
+
+/** Streams a response to the client. It ends when the client leaves or this server stops. */
+export function replyOf({ status, headers, body }: RelayedResponse): Reply {
+  const fields: Record<string, string[]> = Object.create(null);
+  for (let i = 0; i < headers.length; i += 2)
+    if (headers[i] !== "date") fields[headers[i]!] = [...(fields[headers[i]!] ?? []), headers[i + 1]!];
+  return new Reply(status, fields, async (sink) => {
+    const ending = new AbortController();
+    const undo = sink.whenEnding(() => ending.abort());
+    try {
+      await pass(body, { ...sink, signal: AbortSignal.any([sink.signal, ending.signal]) });
+      // The client must not take a truncated body for a complete one.
+      ending.signal.throwIfAborted();
+    } catch (error) {
+      if (!sink.signal.aborted) throw error;
+    } finally {
+      undo();
+    }
+  });
+}

@@ -1,0 +1,149 @@
+// The reverse proxy for callers that work with promises and streams, such as the API server's
+// handlers. Each request has a connection of its own.
+import type { Duplex } from "node:stream";
+import type { Exchange } from "../model/exchange.ts";
+import { withoutFields } from "../model/fields.ts";
+import { ErrorCode, Http2Error } from "../model/http2-errors.ts";
+import type { StreamListener } from "../model/stream.ts";
+import type { TlsClientOptions } from "../model/types.ts";
+import { type Destination, type ForwardPolicy, forward } from "./forward.ts";
+import { Origin } from "./origin.ts";
+import { UpgradeExchange } from "./upgrade.ts";
+
+export interface Relayed {
+  /** "https://10.0.0.5:8443". */
+  readonly origin: string;
+  /** For an origin with https. */
+  readonly tls?: TlsClientOptions | undefined;
+  /** The Host header; by default that of the origin. */
+  readonly authority?: string;
+  readonly method: string;
+  /** With the query. */
+  readonly path: string;
+  /** Without hop-by-hop headers. Content-Length and Upgrade must be in lower case. */
+  readonly headers: readonly (readonly [name: string, value: string])[];
+}
+
+export interface RelayedResponse {
+  readonly status: number;
+  /** Lower-case names and values in turn. */
+  readonly headers: readonly string[];
+  /** Read it to its end, or cancel it. */
+  readonly body: ReadableStream<Uint8Array>;
+}
+
+/** Bytes of either body that may wait for the other side. */
+const WINDOW = 256 * 1024;
+const once: ForwardPolicy = { retry: { attempts: 0, codes: [], backoff: 0 } };
+const nothing = new Uint8Array(0);
+
+function destinationOf({ origin, tls, authority, method, path, headers }: Relayed): Omit<Destination, "fail" | "done"> {
+  const { protocol, hostname, port, host } = new URL(origin);
+  const secure = protocol === "https:";
+  const server = new Origin(hostname.replace(/^\[|\]$/g, ""), Number(port) || (secure ? 443 : 80), {
+    tls: secure ? (tls ?? {}) : undefined,
+  });
+  const request = { method, path, authority: authority ?? host, headers: headers.flat() };
+  return { request, http2: false, policy: once, bodyTimeout: 0, pick: () => server, respond: (fields) => fields };
+}
+
+/** Stands in for a client: takes the response into a stream, and feeds the request's body from one. */
+class StreamExchange implements Exchange {
+  readonly response = Promise.withResolvers<RelayedResponse>();
+  readonly #listener: StreamListener;
+  readonly #body: ReadableStream<Uint8Array>;
+  #controller!: ReadableStreamDefaultController<Uint8Array>;
+  #unsent = 0;
+  #wake: (() => void) | undefined;
+  #finished = false;
+
+  constructor(request: Relayed, body: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal) {
+    const abort = () => this.#abort(signal.reason);
+    const done = (error?: Error) => {
+      this.#finished = true;
+      this.#wake?.();
+      signal.removeEventListener("abort", abort);
+      if (!error) return;
+      this.response.reject(signal.aborted ? signal.reason : error);
+      this.#controller.error(error);
+    };
+    signal.addEventListener("abort", abort, { once: true });
+    this.#body = new ReadableStream<Uint8Array>(
+      {
+        start: (controller) => {
+          this.#controller = controller;
+        },
+        pull: () => this.#listener.drain?.(),
+        cancel: (reason) => this.#abort(reason),
+      },
+      { highWaterMark: WINDOW, size: (chunk) => chunk?.length ?? 0 },
+    );
+    this.#listener = forward(this, !body, { ...destinationOf(request), fail: (_, error) => done(error), done: (_, error) => done(error) });
+    if (body) this.#send(body).catch((error: unknown) => this.#abort(error));
+  }
+
+  async #send(body: AsyncIterable<Uint8Array>): Promise<void> {
+    for await (const chunk of body) {
+      this.#unsent += chunk.length;
+      this.#listener.data(chunk, false);
+      while (this.#unsent > WINDOW && !this.#finished) await new Promise<void>((resolve) => (this.#wake = resolve));
+      if (this.#finished) return;
+    }
+    this.#listener.data(nothing, true);
+  }
+
+  #abort(cause: unknown): void {
+    this.#listener.failed({
+      error: new Http2Error(ErrorCode.CANCEL, "the request was canceled", { cause }),
+      unprocessed: false,
+      connection: false,
+    });
+  }
+
+  sendHeaders(fields: readonly string[], end = false): void {
+    this.response.resolve({ status: Number(fields[1]), headers: fields.slice(2), body: this.#body });
+    if (end) this.end();
+  }
+
+  sendData(data: Uint8Array, end = false): boolean {
+    if (data.length > 0) this.#controller.enqueue(data);
+    if (end) this.end();
+    return (this.#controller.desiredSize ?? 0) > 0;
+  }
+
+  end(): void {
+    this.#controller.close();
+  }
+
+  consume(bytes: number): void {
+    this.#unsent -= bytes;
+    this.#wake?.();
+  }
+
+  /** `done` follows, with the error. */
+  reset(): void {}
+}
+
+/** Resolves with the head of the response. Rejects with the signal's reason, or with why the server gave none. */
+export async function relay(request: Relayed, body: AsyncIterable<Uint8Array> | undefined, signal: AbortSignal): Promise<RelayedResponse> {
+  signal.throwIfAborted();
+  return new StreamExchange(request, body, signal).response.promise;
+}
+
+/**
+ * Passes on a request with the header "upgrade", the server's response, and whatever is spoken
+ * after a 101. Resolves when either side ends. If it rejects, nothing was written to the socket.
+ */
+export function relayUpgrade(request: Relayed, { socket, head }: { socket: Duplex; head: Uint8Array }): Promise<void> {
+  return new Promise((resolve, reject) => {
+    // A client that followed a redirect would take its credentials there (CVE-2022-3172).
+    const respond = (fields: readonly string[]) => withoutFields(fields, (name) => name === "location");
+    const exchange = new UpgradeExchange(socket, head);
+    exchange.listener = forward(exchange, false, {
+      ...destinationOf(request),
+      respond,
+      fail: (_, error) => reject(error),
+      done: () => resolve(),
+    });
+  });
+}
