@@ -11,6 +11,7 @@ export const components: Readonly<Record<string, readonly string[]>> = {
   "cri-runtime": ["cri-runtime", "runtime", "rpc", "containerd"],
   "kube-proxy": ["kube-proxy", "proxy", "firewall"],
   "kube-dns": ["kube-dns", "dns"],
+  gateway: ["gateway"],
   "kubun-provisioner": ["kubun-provisioner", "provisioner"],
   flannel: ["flannel"],
   calico: ["calico", "felix", "bgp", "bfd"],
