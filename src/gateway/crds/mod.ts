@@ -130,12 +130,15 @@ export async function installCrds(transport: ApiTransport): Promise<void> {
   const current = existing
     .filter((crd) => crd.metadata.annotations?.[`${GROUP}/bundle-version`] === VERSION)
     .map(({ metadata }) => metadata.name);
-  for (const crd of gatewayApiCrds()) {
-    const name = crd.metadata.name!;
-    if (current.includes(name)) continue;
-    const applied = await crds.patch(name, "apply", crd, { fieldManager: FIELD_MANAGER });
-    if (isEstablished(applied)) continue;
-    const from = { fieldSelector: `metadata.name=${name}`, resourceVersion: applied.metadata.resourceVersion! };
-    for await (const event of crds.watch(from, AbortSignal.timeout(ESTABLISH_TIMEOUT))) if (isEstablished(event.object)) break;
-  }
+  const outdated = gatewayApiCrds().filter(({ metadata }) => !current.includes(metadata.name));
+  await Promise.all(outdated.map((crd) => install(transport, crd)));
+}
+
+async function install(transport: ApiTransport, crd: KubeObject): Promise<void> {
+  const crds = resource(transport, definitions);
+  const name = crd.metadata.name!;
+  const applied = await crds.patch(name, "apply", crd, { fieldManager: FIELD_MANAGER });
+  if (isEstablished(applied)) return;
+  const from = { fieldSelector: `metadata.name=${name}`, resourceVersion: applied.metadata.resourceVersion! };
+  for await (const event of crds.watch(from, AbortSignal.timeout(ESTABLISH_TIMEOUT))) if (isEstablished(event.object)) return;
 }
