@@ -57,7 +57,7 @@ function hostTests({ flags, third, setup }: Shape): void {
   const service = (name: string) => ({
     apiVersion: "v1",
     kind: "Service",
-    metadata: { name },
+    metadata: { name: `to-${name}` },
     spec: {
       type: "NodePort",
       ipFamilyPolicy: "PreferDualStack",
@@ -107,7 +107,7 @@ function hostTests({ flags, third, setup }: Shape): void {
       const addresses = await admin.kubectl("get", "pods", ...names, "-o", "jsonpath={.items[*].status.podIPs[*].ip}");
       const urls = [
         ...addresses.split(" ").map((ip) => `http://${ip.includes(":") ? `[${ip}]` : ip}:8080`),
-        ...names.map((name) => `http://${name}`),
+        ...names.map((name) => `http://to-${name}`),
       ];
       const expected = [...names.flatMap((name) => families.map(() => name)), ...names];
       for (const pod of names) expect(await admin.fetchFrom(pod, ...urls)).toEqual(expected);
@@ -122,7 +122,7 @@ function hostTests({ flags, third, setup }: Shape): void {
         ["one", "three"],
         ["three", "one"],
       ] as const)
-        expect(await admin.kubectl("exec", pod, "--", "sh", "-c", `timeout 10 wget -qO- http://${other}/large | wc -c`)).toBe("1000000");
+        expect(await admin.kubectl("exec", pod, "--", "sh", "-c", `timeout 10 wget -qO- http://to-${other}/large | wc -c`)).toBe("1000000");
     },
     TIMEOUT,
   );
@@ -151,9 +151,9 @@ function hostTests({ flags, third, setup }: Shape): void {
       await admin.apply({ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "from-three" }, spec });
       await until(
         "the policy",
-        async () => (await one.run(["kubectl", "exec", "one", "--", "sh", "-c", "timeout 1 wget -qO- http://two"])).code === 143,
+        async () => (await one.run(["kubectl", "exec", "one", "--", "sh", "-c", "timeout 1 wget -qO- http://to-two"])).code === 143,
       );
-      expect(await admin.fetchFrom("three", "http://two")).toEqual(["two"]);
+      expect(await admin.fetchFrom("three", "http://to-two")).toEqual(["two"]);
       await admin.kubectl("delete", "networkpolicy", "from-three");
     },
     TIMEOUT,
@@ -180,7 +180,7 @@ function hostTests({ flags, third, setup }: Shape): void {
       await one.sh("kubun up --name test --detach");
       await until("the worker to be ready", () => two.sh("kubun status"));
       expect([await containers("one"), await containers("two")]).toEqual([firstContainer, before]);
-      expect(await admin.fetchFrom("two", "http://one", "http://three")).toEqual(["one", "three"]);
+      expect(await admin.fetchFrom("two", "http://to-one", "http://to-three")).toEqual(["one", "three"]);
     },
     TIMEOUT,
   );
@@ -190,7 +190,7 @@ function hostTests({ flags, third, setup }: Shape): void {
     async () => {
       await three.sh("kubun leave");
       expect(await admin.kubectl("get", "nodes,pods", "-o", "name")).not.toContain("three");
-      expect(await three.sh("ls /var/lib /run/kubun* 2>/dev/null; nft list ruleset; ls /sys/class/net; ip route")).not.toMatch(
+      expect(await three.sh("ls /var/lib /run; nft list ruleset; ls /sys/class/net; ip route")).not.toMatch(
         /kubun|k[bfx]-|cv-|10\.244/,
       );
       await until("the rules to go", async () => !(await two.sh("nft list table inet guard")).includes(three.address));
