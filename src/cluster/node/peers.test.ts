@@ -1,0 +1,50 @@
+import { expect, test } from "bun:test";
+import type * as core from "../../api/gen/core/v1.ts";
+import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
+import { exactChangeOf } from "../../network/firewall/chains.ts";
+import { callsOf, parseChains } from "../../network/firewall/legacy.ts";
+import { overUdp } from "../../network/pod-network.ts";
+import { firewallOpenings, peersOf } from "./peers.ts";
+
+const cluster = { clusterId: "0badcafe", firstNode: "first", podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/16", clusterDomain: "local" };
+const self = { name: "self", podCidrs: ["10.244.9.0/24"] };
+
+const node = (name: string, second: number, address: string, podCIDR: string): core.Node =>
+  ({
+    metadata: { name, creationTimestamp: `2026-01-01T00:00:0${second}Z`, annotations: { [MACHINE_ADDRESS]: address } },
+    spec: { podCIDR },
+  }) as unknown as core.Node;
+
+test("a node gets no route for addresses that are not its own", () => {
+  const all = [
+    node("thief", 2, "192.0.2.2", "10.244.0.128/25"),
+    node("first", 1, "192.0.2.1", "10.244.0.0/24"),
+    node("outside", 3, "192.0.2.3", "10.0.0.0/8"),
+    node("twin", 4, "192.0.2.4", "10.244.9.0/24"),
+    node("text", 5, "192.0.2.5 dev lo", "10.244.5.0/24"),
+    node("self", 6, "192.0.2.6", "10.244.9.0/24"),
+  ];
+  expect(peersOf(all, self, cluster).map(({ name, podCidrs }) => [name, ...podCidrs])).toEqual([
+    ["first", "10.244.0.0/24"],
+    ["thief"],
+    ["outside"],
+    ["twin"],
+  ]);
+});
+
+test("iptables lets in the ports of the current machines, and loses the rules of those that left", () => {
+  const peers = peersOf([node("first", 1, "192.0.2.1,2001:db8::1", "10.244.0.0/24")], self, cluster);
+  const openings = firewallOpenings(peers, { network: overUdp(8472), hostId: "a", kubeletPort: 10250, podCidrs: [cluster.podCidr], podAddress: undefined });
+  const calls = (rules: string) =>
+    parseChains(`-P INPUT DROP\n-P FORWARD DROP\n${rules}`, "tag").flatMap((chain) =>
+      callsOf(chain.name, exactChangeOf(chain, openings) ?? { remove: [], add: [] }, "tag"),
+    );
+  const added = calls("");
+  expect(added.map((call) => call.slice(0, 8).join(" "))).toEqual([
+    "-A INPUT -s 192.0.2.1 -p tcp --dport 10250",
+    "-A INPUT -s 192.0.2.1 -p udp --dport 8472",
+  ]);
+  const listed = added.map((call) => call.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" ")).join("\n");
+  expect(calls(listed)).toEqual([]);
+  expect(calls(`${listed}\n-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7 udp 8472" -j ACCEPT`)).toEqual([["-D", "INPUT", "3"]]);
+});
