@@ -1,5 +1,9 @@
 // Starts the nodes of this machine.
 
+import { UsageError } from "../../api/options/usage-error.ts";
+import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
+import { nodes } from "../../client/resources.ts";
+import { machinesProblem } from "../model/cluster-settings.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
@@ -21,6 +25,8 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   const api = plane.transport("system:kubun", "system:masters");
   if (removed.length > 0) await setup("node-removal", async () => (await import("../node/removal.ts")).forgetNodes(api, cluster, removed));
   const settings = nodeSettingsOf(start, machine).cluster;
+  const conflict = machinesProblem(settings);
+  if (conflict && (await api.list(nodes, { labelSelector: MACHINE_LABEL })).items.length > 0) throw new UsageError(conflict);
   await Promise.all([firewall, setup("node-settings", () => publishSettings(api, settings, plane.pki.stored("apiserver").cert))]);
   await setup("network-objects", async () =>
     network?.install?.(api, {
