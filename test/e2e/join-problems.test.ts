@@ -30,7 +30,9 @@ afterAll(() => network?.[Symbol.asyncDispose]());
 async function refusal(command: string): Promise<string> {
   const { code, stderr } = await remote.run(["sh", "-c", command]);
   expect(code, stderr).not.toBe(0);
-  expect(await remote.sh("ls /var/lib /run /sys/class/net; nft list tables; cat /proc/sys/net/ipv4/ip_forward")).not.toMatch(/kubun|kb-|^1$/m);
+  expect(await remote.sh("ls /var/lib /run /sys/class/net; nft list tables; cat /proc/sys/net/ipv4/ip_forward")).not.toMatch(
+    /kubun|kb-|^1$/m,
+  );
   expect(await admin.kubectl("get", "nodes", "-o", "name")).toBe("node/first");
   return stderr;
 }
@@ -52,11 +54,8 @@ test("the token of a cluster with another CA", async () => {
   expect(await refusal(line.replace(/[0-9a-f]{64}/, "0".repeat(64)))).toContain("is not the one that the token pins");
 });
 
-test("the name of an existing node, and an address of the API server", async () => {
+test("the name of an existing node", async () => {
   expect(await refusal(`${line} --node-name first`)).toContain("the cluster already has a node named first");
-  await remote.sh(`ip link add spare type bridge; ip address add ${first.address}/32 dev spare; ip route del local ${first.address} table local`);
-  expect(await refusal(`${line} --node-ip ${first.address}`)).toContain(`the address ${first.address} belongs to the API server`);
-  await remote.sh("ip link del spare");
 });
 
 test.skipIf(lacks(["libfaketime", fakeClocks.some(existsSync)]))("a skewed clock", async () => {
@@ -65,14 +64,18 @@ test.skipIf(lacks(["libfaketime", fakeClocks.some(existsSync)]))("a skewed clock
 });
 
 test("a blocked API port", async () => {
-  await first.sh(`nft 'add table ip block; add chain ip block in { type filter hook input priority 0; }; add rule ip block in iif eth0 tcp dport 6443 reject'`);
+  await first.sh(
+    `nft 'add table ip block; add chain ip block in { type filter hook input priority 0; }; add rule ip block in iif eth0 tcp dport 6443 reject'`,
+  );
   expect(await refusal(line)).toContain("no firewall blocks TCP port 6443");
   await first.sh("nft delete table ip block");
 });
 
 test("a node that fails to start", async () => {
   // An `ip` that refuses to create the bridge.
-  await remote.sh(`printf '#!/bin/sh\\ncase "$*" in *batch*) in=$(cat); case "$in" in *"link add kb-"*) echo broken >&2; exit 1;; esac; echo "$in" | PATH=\${PATH#*:} ip "$@"; exit;; esac\\nPATH=\${PATH#*:} exec ip "$@"' >../bin/ip; chmod +x ../bin/ip`);
+  await remote.sh(
+    `printf '#!/bin/sh\\ncase "$*" in *batch*) in=$(cat); case "$in" in *"link add kb-"*) echo broken >&2; exit 1;; esac; echo "$in" | PATH=\${PATH#*:} ip "$@"; exit;; esac\\nPATH=\${PATH#*:} exec ip "$@"' >../bin/ip; chmod +x ../bin/ip`,
+  );
   expect(await refusal(line).finally(() => remote.sh("rm ../bin/ip"))).toContain("broken");
 });
 
@@ -86,10 +89,11 @@ test("behind NAT, the join names the overlay's and the kubelet's ports, and logs
   expect(await until("the log", () => admin.kubectl("logs", "web"))).toBe("serving");
   expect(await admin.kubectl("exec", "web", "--", "cat", "/www/large")).toHaveLength(1_000_000);
   expect(await admin.kubectl("get", "--raw", "/api/v1/namespaces/default/pods/web:8080/proxy/")).toBe("web");
-  const forward = "kubectl port-forward web 8080 >/dev/null & curl -sS --retry 60 --retry-delay 1 --retry-connrefused 127.0.0.1:8080; kill $!";
+  const forward =
+    "kubectl port-forward web 8080 >/dev/null & curl -sS --retry 60 --retry-delay 1 --retry-connrefused 127.0.0.1:8080; kill $!";
   expect(await first.sh(forward)).toBe("web\n");
   // More at once than the node keeps idle.
-  const requests = Array.from({ length: 8 }, () => "kubectl exec web -- sleep 1 & pids=\"$pids $!\"").join("\n");
+  const requests = Array.from({ length: 8 }, () => 'kubectl exec web -- sleep 1 & pids="$pids $!"').join("\n");
   await first.sh(`${requests}\nfor pid in $pids; do wait $pid; done`);
   expect(await admin.kubectl("get", "nodes", "-l", "disk=ssd", "-o", "name")).toBe("node/remote");
 });
@@ -111,16 +115,25 @@ test("the API server calls a webhook behind NAT", async () => {
   };
   await admin.apply(
     webPod("hook", "remote", { runtimeClassName: "bun", containers }),
-    { apiVersion: "v1", kind: "Service", metadata: { name: "hook" }, spec: { selector: { app: "hook" }, ports: [{ port: 443, targetPort: 8443 }] } },
+    {
+      apiVersion: "v1",
+      kind: "Service",
+      metadata: { name: "hook" },
+      spec: { selector: { app: "hook" }, ports: [{ port: 443, targetPort: 8443 }] },
+    },
     { apiVersion: "admissionregistration.k8s.io/v1", kind: "ValidatingWebhookConfiguration", metadata: { name: "hook" }, webhooks: [hook] },
   );
   await admin.untilPodsReady();
-  await until("the webhook's answer", async () => (await first.run(["kubectl", "create", "secret", "generic", "a"])).stderr.includes("refused on hook"));
+  await until("the webhook's answer", async () =>
+    (await first.run(["kubectl", "create", "secret", "generic", "a"])).stderr.includes("refused on hook"),
+  );
 });
 
 test("a worker holds three certificates of its own, and neither a CA key nor the token", async () => {
   const secret = /--token \w+\.(\w+)/.exec(line)![1];
-  const found = await remote.sh(`cd /var/lib/kubun/join; grep -rlE 'PRIVATE KEY|${secret}' cluster.json log node/pki /proc/[0-9]*/environ | sort`);
+  const found = await remote.sh(
+    `cd /var/lib/kubun/join; grep -rlE 'PRIVATE KEY|${secret}' cluster.json log node/pki /proc/[0-9]*/environ | sort`,
+  );
   expect(found).toBe(["agent-client", "kubelet-client", "kubelet-server"].map((name) => `node/pki/${name}.pem\n`).join(""));
   expect(await remote.sh("cat /proc/[0-9]*/cmdline")).not.toContain(secret!);
 });

@@ -190,9 +190,7 @@ function hostTests({ flags, third, setup }: Shape): void {
     async () => {
       await three.sh("kubun leave");
       expect(await admin.kubectl("get", "nodes,pods", "-o", "name")).not.toContain("three");
-      expect(await three.sh("ls /var/lib /run; nft list ruleset; ls /sys/class/net; ip route")).not.toMatch(
-        /kubun|k[bfx]-|cv-|10\.244/,
-      );
+      expect(await three.sh("ls /var/lib /run; nft list ruleset; ls /sys/class/net; ip route")).not.toMatch(/kubun|k[bfx]-|cv-|10\.244/);
       await until("the rules to go", async () => !(await two.sh("nft list table inet guard")).includes(three.address));
     },
     TIMEOUT,

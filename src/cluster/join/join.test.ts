@@ -24,7 +24,13 @@ import { discover, parseServer } from "./discovery.ts";
 import { NodeIdentity } from "./identity.ts";
 import { clockProblem, versionProblem } from "./problems.ts";
 
-const settings = { clusterId: "0badcafe", firstNode: "first", podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/16", clusterDomain: "local" };
+const settings = {
+  clusterId: "0badcafe",
+  firstNode: "first",
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/16",
+  clusterDomain: "local",
+};
 const undo = new AsyncDisposableStack();
 const dir = mkdtempSync(join(tmpdir(), "kubun-join-"));
 let s: TestApiServer;
@@ -128,7 +134,9 @@ describe("certificates", () => {
 
   test("of a kubelet have no second name", async () => {
     const request = { ...kubeletRequest("one", ["one", "other", "192.0.2.11"]), labels: { [NODE_REQUEST_LABEL]: "true" } };
-    expect(await outcome(requestCertificate(one.kubelet, request, new AbortController().signal))).toContain("the node's name and one IP address");
+    expect(await outcome(requestCertificate(one.kubelet, request, new AbortController().signal))).toContain(
+      "the node's name and one IP address",
+    );
   });
 
   test("of an existing node go only to a token that is bound to its name", async () => {
@@ -191,12 +199,15 @@ describe("permissions", () => {
         spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Mi" } } },
       } as core.PersistentVolumeClaim);
     const [own, foreign] = await Promise.all([claimFor("one"), claimFor("other")]);
-    const volume = (claim: core.PersistentVolumeClaim, name: string) => volumeFor(claim, { metadata: {}, provisioner: "" }, { metadata: { name } } as core.Node, "/v");
+    const volume = (claim: core.PersistentVolumeClaim, name: string) =>
+      volumeFor(claim, { metadata: {}, provisioner: "" }, { metadata: { name } } as core.Node, "/v");
     const volumes = resource(one.agent, persistentVolumes);
     expect(await outcome(volumes.create(volume(own, "other")))).toContain("its own local volumes");
     expect(await outcome(volumes.create(volume(foreign, "one")))).toContain("a claim that was scheduled to node");
     const { metadata } = await volumes.create(volume(own, "one"));
-    expect(await outcome(volumes.patch(metadata.name!, "merge", { spec: { claimRef: { name: "other" } } }))).toContain("only change a volume's capacity");
+    expect(await outcome(volumes.patch(metadata.name!, "merge", { spec: { claimRef: { name: "other" } } }))).toContain(
+      "only change a volume's capacity",
+    );
     const theirs = await resource(admin, persistentVolumes).create(volume(foreign, "other"));
     expect(await outcome(volumes.delete(theirs.metadata.name!))).toContain("its own local volumes");
     expect(await outcome(volumes.delete(metadata.name!))).toBe("done");

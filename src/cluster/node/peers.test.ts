@@ -6,7 +6,13 @@ import { callsOf, parseChains } from "../../network/firewall/legacy.ts";
 import { overUdp } from "../../network/pod-network.ts";
 import { firewallOpenings, peersOf } from "./peers.ts";
 
-const cluster = { clusterId: "0badcafe", firstNode: "first", podCidr: "10.244.0.0/16", serviceCidr: "10.96.0.0/16", clusterDomain: "local" };
+const cluster = {
+  clusterId: "0badcafe",
+  firstNode: "first",
+  podCidr: "10.244.0.0/16",
+  serviceCidr: "10.96.0.0/16",
+  clusterDomain: "local",
+};
 const self = { name: "self", podCidrs: ["10.244.9.0/24"] };
 
 const node = (name: string, second: number, address: string, podCIDR: string): core.Node =>
@@ -34,7 +40,13 @@ test("a node gets no route for addresses that are not its own", () => {
 
 test("iptables lets in the ports of the current machines, and loses the rules of those that left", () => {
   const peers = peersOf([node("first", 1, "192.0.2.1,2001:db8::1", "10.244.0.0/24")], self, cluster);
-  const openings = firewallOpenings(peers, { network: overUdp(8472), hostId: "a", kubeletPort: 10250, podCidrs: [cluster.podCidr], podAddress: undefined });
+  const openings = firewallOpenings(peers, {
+    network: overUdp(8472),
+    hostId: "a",
+    kubeletPort: 10250,
+    podCidrs: [cluster.podCidr],
+    podAddress: undefined,
+  });
   const calls = (rules: string) =>
     parseChains(`-P INPUT DROP\n-P FORWARD DROP\n${rules}`, "tag").flatMap((chain) =>
       callsOf(chain.name, exactChangeOf(chain, openings) ?? { remove: [], add: [] }, "tag"),
@@ -46,5 +58,7 @@ test("iptables lets in the ports of the current machines, and loses the rules of
   ]);
   const listed = added.map((call) => call.map((word) => (word.includes(" ") ? `"${word}"` : word)).join(" ")).join("\n");
   expect(calls(listed)).toEqual([]);
-  expect(calls(`${listed}\n-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7 udp 8472" -j ACCEPT`)).toEqual([["-D", "INPUT", "3"]]);
+  expect(calls(`${listed}\n-A INPUT -s 192.0.2.7/32 -m comment --comment "tag from 192.0.2.7 udp 8472" -j ACCEPT`)).toEqual([
+    ["-D", "INPUT", "3"],
+  ]);
 });

@@ -1,12 +1,12 @@
 // Starts the nodes of this machine.
 
+import type * as core from "../../api/gen/core/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { nodes } from "../../client/resources.ts";
-import { machinesProblem } from "../model/cluster-settings.ts";
-import type * as core from "../../api/gen/core/v1.ts";
-import { isReady } from "../../api/rules/conditions.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
+import { machinesProblem } from "../model/cluster-settings.ts";
 import { labelsAndTaints } from "../model/node-flags.ts";
 import { firstNodeAddress, nodeHome, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";

@@ -87,7 +87,8 @@ export default command({
     await untilAnswering(config, server);
     if (!wasListening) note(`The API server now also listens on ${server}.`);
     await noteFirewall(server);
-    if (cluster.runtime === "none") note("A cluster with --control-plane-only has no DNS server and no default StorageClass for the pods of other machines.");
+    if (cluster.runtime === "none")
+      note("A cluster with --control-plane-only has no DNS server and no default StorageClass for the pods of other machines.");
     for (const { id, expires } of await listTokens(api)) if (expires !== undefined && expires < Date.now()) await revokeToken(api, id);
     const token = await createToken(api, { ttl, description, nodeName });
     process.stdout.write(`kubun join ${shown ?? server} --token ${formatToken({ ...token, caHash: caHashOf(config.ca!) })}\n`);
