@@ -156,6 +156,8 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
         else settle();
       } catch (error) {
         if (signal.aborted) return;
+        // The server is back after a restart: the delays of its outage no longer apply.
+        if (isGone(error) && listed) backoff.reset();
         if (isGone(error)) listed = false;
         else if (!listed && this.#streamInitial && error instanceof StatusError && (error.code === 400 || error.code === 422)) {
           this.#streamInitial = false; // An apiserver before KEP-3157.
