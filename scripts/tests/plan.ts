@@ -65,10 +65,20 @@ const onOtherStores: readonly string[] = ["hello"];
 const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "client-node", "resilience"];
 
 /** These run several control planes, whose elections and health checks time out after a second. */
-const highlyAvailable: readonly string[] = ["certificates", "console", "control-planes"];
+const highlyAvailable: readonly string[] = ["certificates", "console", "control-planes", "control-plane-machines"];
 
 /** Started first, so that no long job is left to run alone at the end. */
-const longestFirst: readonly string[] = ["control-planes", "console", "docs", "nodes", "install", "machines", "upgrade", "pods"];
+const longestFirst: readonly string[] = [
+  "control-planes",
+  "control-plane-machines",
+  "console",
+  "docs",
+  "nodes",
+  "install",
+  "machines",
+  "upgrade",
+  "pods",
+];
 
 const nameOf = (file: string): string => basename(file, ".test.ts");
 

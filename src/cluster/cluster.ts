@@ -54,6 +54,6 @@ async function runSteps(start: Start): Promise<StatusSources> {
     api: addons.api,
     controlPlane: start.shown,
     members: async () => plane.machine?.status(),
-    further: async () => (await Promise.all([node?.components() ?? [], plane.rows?.() ?? [], workers?.components() ?? []])).flat(),
+    further: async () => (await Promise.all([node?.components() ?? [], workers?.components() ?? []])).flat(),
   };
 }

@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
 import { bridgeName } from "../network/bridge.ts";
 import { reservedBy } from "./catalog/catalog.ts";
+import { readMembership } from "./control-plane/machines/membership.ts";
 import { stateProblems } from "./health/data-dir.ts";
 import { faultsFile } from "./hosts/faults.ts";
 import { checkNetworks, chooseNetworks } from "./machine/choose-networks.ts";
@@ -74,7 +75,8 @@ export function settle(options: UpOptions, dir: DataDir, given: ReadonlySet<stri
       others.flatMap((n) => n.ipv6 ?? []),
     );
     checkNodesV6(ipv6 ?? {}, options.nodes);
-    const asked = given.has("port");
+    // All API servers of a cluster have the same port.
+    const asked = given.has("port") || (stored !== undefined && readMembership(dir) !== undefined);
     // The process in front of several control planes outlives an `up` that was killed, and keeps its port.
     const kept = (stored?.controlPlanes ?? 1) > 1;
     const port = kept

@@ -15,10 +15,11 @@ export default partCommand({
   summary: "Runs the load balancer of a high-availability control plane (used by up --control-planes)",
   index: [0, "index of the load balancer; always 0", [0, 0]],
   async start({ dir, cluster }) {
-    const { listen, backends } = JSON.parse(readFileSync(balancerFile(cluster), "utf8")) as BalancerFile;
+    const { listen, otherHosts, backends } = JSON.parse(readFileSync(balancerFile(cluster), "utf8")) as BalancerFile;
     const ca = readFileSync(dir.file("pki/ca.crt"), "utf8");
     const balancer = new Balancer({
       listen,
+      otherHosts,
       backends,
       isBusy: ({ name }) =>
         processesOf(dir, "control-plane").some(({ index, process }) => backends[index]?.name === name && isBusy(process)),

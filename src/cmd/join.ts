@@ -27,6 +27,10 @@ import { needsRoot } from "./model/sudo.ts";
 const flags = {
   token: optionalText("TOKEN", "the token from 'kubun token create' (default: $KUBUN_TOKEN); not needed to start the node again"),
   server: optionalText("URL", "URL of the API server, instead of the argument"),
+  "control-plane": bool(
+    false,
+    "also run the API server, etcd, the controllers and the scheduler; needs a token from 'kubun token create --control-plane'",
+  ),
   "data-dir": optionalText("DIR", "directory for the node's certificates, images and volumes (default: /var/lib/kubun/join)"),
   mtu: integer("BYTES", 0, "MTU between machines, before any tunnel overhead; 0 uses that of the node's interface", [0, 65_535]),
   runtime: choice(["embedded", "containerd"], "embedded", "container runtime that kubun starts"),
@@ -127,7 +131,7 @@ async function undoJoin(dir: DataDir): Promise<void> {
 
 export default command({
   name: "join",
-  summary: "Adds this machine to a cluster as a worker node, or starts that node again",
+  summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",
   usage: "[URL]",
   maxArguments: 1,
   suggestions: { "-d": "--detach", "--discovery-token-ca-cert-hash": "--token", "--hostname-override": "--node-name" },
@@ -152,6 +156,10 @@ export default command({
     if (values.v === 0) setLogWriter(() => {});
     const stored = dir.read();
     const choices = await choicesOf(values, given);
+    if (values["control-plane"] || stored?.joinedControlPlane) {
+      const [{ joinControlPlane }, { upWith }] = await Promise.all([import("./join/control-plane.ts"), import("./up.ts")]);
+      return joinControlPlane({ dir, server, token, choices, detach: values.detach, verbosity: values.v, upWith });
+    }
     // Without the token, which would stay visible in the list of processes.
     const run = (main: MainProcess) =>
       values.detach ? detach(main, ["join", `--data-dir=${dir.path}`, `--v=${values.v}`]) : runInForeground(main, values.v);

@@ -1,8 +1,12 @@
 // `kubun leave`: undoes `kubun join`.
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
+import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
 import { deregister, isConnected } from "../cluster/join/leave.ts";
-import { isWorker } from "../cluster/join/worker-dir.ts";
+import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
+import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHome } from "../cluster/model/node-layout.ts";
 import { readableNames, stateDir } from "../cluster/model/state-dir.ts";
@@ -16,13 +20,35 @@ import { checkMayChange } from "./model/sudo.ts";
 /** The default directory of `join`. Data is never deleted on a guess, so another one is only suggested. */
 function defaultDir(): DataDir {
   const dir = new DataDir(join(stateDir(), "join"));
-  const others = knownClusters().filter(({ cluster }) => isWorker(cluster));
+  const others = knownClusters().filter(({ cluster, path }) => isWorker(cluster) || existsSync(join(path, MEMBERSHIP_FILE)));
   if (dir.read() || others.length === 0) return dir;
   throw new UsageError(`no node in ${dir.path}: add ${others.map(({ path }) => `--data-dir ${path}`).join(" or ")}`);
 }
 
 const isInstalled = (dir: DataDir): boolean =>
   dir.path === folderOf("join") && Object.values(inits).some(({ file }) => installed([{ name: "join" }], "", file).length > 0);
+
+/** Returns whether the cluster knows. */
+async function leaveAsWorker(dir: DataDir, cluster: WorkerFile, force: boolean): Promise<boolean> {
+  const connected = await isConnected(dir, cluster);
+  if (!connected && !force)
+    throw new Error(`the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`);
+  await takeDown(dir, impatient());
+  if (connected) await deregister(dir, cluster);
+  return connected;
+}
+
+async function leaveAsControlPlane(dir: DataDir, cluster: ClusterFile, force: boolean): Promise<boolean> {
+  const { leaveControlPlane, otherMachines } = await import("../cluster/join/control-plane-leave.ts");
+  const others = await otherMachines(dir, cluster).catch((error: Error) => {
+    if (force) return undefined;
+    throw new Error(`no API server with a quorum responds (${error.message}): try again later, or add --force`);
+  });
+  const stop = () => takeDown(dir, impatient());
+  await (others ? leaveControlPlane(dir, cluster, others, stop) : stop());
+  for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
+  return others !== undefined;
+}
 
 export default command({
   name: "leave",
@@ -41,22 +67,21 @@ export default command({
     const dir = values["data-dir"] === undefined ? defaultDir() : new DataDir(values["data-dir"]);
     const cluster = dir.read();
     if (!cluster) return void process.stdout.write(`no node in ${dir.path}: this machine has not joined a cluster\n`);
-    if (!isWorker(cluster)) throw new UsageError(`${dir.path} holds a cluster of its own: 'kubun down --purge' deletes it`);
+    if (!isWorker(cluster) && !existsSync(dir.file(MEMBERSHIP_FILE)))
+      throw new UsageError(`${dir.path} holds a cluster of its own: 'kubun down --purge' deletes it`);
     checkMayChange(cluster);
     const volumes = readableNames(join(nodeHome(dir, cluster, 0).dir, "volumes"));
     if (volumes.length > 0 && !values.purge)
       throw new UsageError(
         `this node holds the data of the PersistentVolumes ${volumes.join(", ")}: delete their claims first, or add --purge`,
       );
-    const connected = await isConnected(dir, cluster);
-    if (!connected && !values.force)
-      throw new Error(`the API server at ${cluster.server} does not answer or refuses this node: try again later, or add --force`);
-    await takeDown(dir, impatient());
-    if (connected) await deregister(dir, cluster);
+    const connected = await (isWorker(cluster)
+      ? leaveAsWorker(dir, cluster, values.force)
+      : leaveAsControlPlane(dir, cluster, values.force));
     await dir.purge();
     const { nodeName } = cluster;
     process.stdout.write(
-      `node ${nodeName} ${connected ? "has left the cluster" : `is stopped: run 'kubectl delete node ${nodeName}' in its cluster`}\n`,
+      `node ${nodeName} ${connected ? "has left the cluster" : `is stopped: run 'kubun machines remove ${nodeName}' on a control plane machine`}\n`,
     );
     if (isInstalled(dir)) process.stdout.write("'kubun uninstall join' removes its service\n");
   },

@@ -1,6 +1,8 @@
 // `kubun node`: the process of one node of `up`.
 import { readFileSync } from "node:fs";
-import { Renewal } from "../cluster/certificates/renewal.ts";
+import type { LeafSpec } from "../cluster/certificates/pki.ts";
+import { type Certificate, Renewal } from "../cluster/certificates/renewal.ts";
+import { SERVERS_FILE, ServerList } from "../cluster/control-plane/machines/server-list.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
 import { issuedCredentials } from "../cluster/node/credentials.ts";
 import { firstHost, namespaceHost } from "../cluster/node/host.ts";
@@ -12,14 +14,20 @@ import { type PartStart, partCommand } from "./part.ts";
 const read = (file: string): string => readFileSync(file, "utf8");
 
 /** It shares the control plane's machine, and the main process issues and renews its certificates. */
-function startFirst({ dir, cluster, progress }: PartStart, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
+async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProcessFile, undo: AsyncDisposableStack): Promise<RunningNode> {
   const renewal = undo.adopt(new Renewal(), (renewal) => renewal.stop());
-  const node = { nodeName: nodeName(cluster, 0), address: file.ip, server: file.server, ca: read(dir.file("pki/ca.crt")) };
-  const credentials = issuedCredentials(node, ({ name }) => {
+  const node = { nodeName: nodeName(cluster, 0), address: file.ip, ca: read(dir.file("pki/ca.crt")) };
+  const servers = undo.adopt(new ServerList(dir.file(SERVERS_FILE), { local: file.server }), (servers) => servers.stop());
+  const follow = ({ name }: LeafSpec): Certificate => {
     const [cert, key] = [dir.file("pki", `${name}.crt`), dir.file("pki", `${name}.key`)];
     return renewal.followFiles(cert, () => ({ cert: read(cert), key: read(key) }));
-  });
-  return startNode(credentials, firstHost(dir, cluster, file.hostNetworks ?? []), file.settings, progress);
+  };
+  const credentials = issuedCredentials(node, follow, servers.pool);
+  servers.follow(credentials.agent);
+  const host = cluster.joinedControlPlane
+    ? await (await import("../cluster/node/machine-host.ts")).machineHost(dir, cluster, file.ip)
+    : firstHost(dir, cluster, file.hostNetworks ?? []);
+  return startNode(credentials, host, file.settings, progress);
 }
 
 /** It joins as another machine does. */

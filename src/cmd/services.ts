@@ -16,7 +16,7 @@ export const services: readonly Service[] = [
     isLarge: true,
     needsBun: true,
     service: "Kubernetes node",
-    summary: "Adds this machine to a cluster as a worker node, or starts that node again",
+    summary: "Adds this machine to a cluster as a worker or a control plane, or starts it again",
     load: async () => (await import("./join.ts")).default,
   },
   {

@@ -81,6 +81,23 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./uninstall.ts")).default,
       },
       {
+        name: "machines list",
+        aliases: ["ls"],
+        summary: "Lists the machines of a cluster with their roles",
+        load: async () => (await import("./machines/list.ts")).default,
+      },
+      {
+        name: "machines remove",
+        aliases: ["rm"],
+        summary: "Removes a machine that can no longer run 'kubun leave' from the cluster",
+        load: async () => (await import("./machines/remove.ts")).default,
+      },
+      {
+        name: "machines recover",
+        summary: "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
+        load: async () => (await import("./machines/recover.ts")).default,
+      },
+      {
         name: "hosts list",
         summary: "Lists the hosts of a multi-node or high-availability cluster",
         load: async () => (await import("./hosts/list.ts")).default,

@@ -1,6 +1,7 @@
 // `kubun up`: a whole cluster, in the foreground or detached.
 
 import { gateWarnings } from "../cluster/components/model/gate-warnings.ts";
+import { checkMemberOptions } from "../cluster/control-plane/machines/membership.ts";
 import { LOCAL } from "../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
@@ -21,7 +22,7 @@ import { connectKubectl } from "./model/connect-kubectl.ts";
 import { consoleLine } from "./model/console-line.ts";
 import { clusterToStart } from "./model/find-cluster.ts";
 import type { FlagValues } from "./model/flags.ts";
-import { command, UsageError } from "./model/flags.ts";
+import { command, parseFlags, UsageError } from "./model/flags.ts";
 import { answers, detach, type MainProcess, runAsDetachedChild, runInForeground } from "./model/main-process.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
 import { checked, flags } from "./up/flags.ts";
@@ -68,7 +69,7 @@ const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProces
   hint: () => hint(options.kubeconfig, options.dataDir),
 });
 
-async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>): Promise<number> {
+async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, argv = process.argv.slice(2)): Promise<number> {
   setVerbosity(values.v);
   const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
   const checkedValues = { ...checked({ ...values, "data-dir": dir.path }), name };
@@ -88,6 +89,7 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>):
   if (values["detached-child"]) return runAsDetachedChild(mainProcess(options, said));
   checkRuntimeAndUser(options);
   checkMayChange(stored);
+  if (stored) checkMemberOptions(dir, stored, options);
   const runs = isRunning(stored) && !isRestarting(stored) && (await answers(stored));
   if (stored) checkChanges(settingRows, settings, stored, runs, dir.path);
   if (runs) {
@@ -112,10 +114,10 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>):
   for (const note of settle(options, dir, said)) process.stdout.write(`${note}\n`);
   if (node?.overlay) (await import("../cluster/machine/runtime-fs.ts")).enableRuntimeFs(dir);
   const main = mainProcess(keepSettings(asked, dir.read(), said), said);
-  return values.detach ? detach(main, process.argv.slice(2)) : runInForeground(main, values.v);
+  return values.detach ? detach(main, argv) : runInForeground(main, values.v);
 }
 
-export default command({
+const upCommand = command({
   name: "up",
   summary: "Starts a cluster on this machine",
   suggestions: {
@@ -156,3 +158,11 @@ export default command({
     return (await import("./up/service.ts")).flagsForService(texts);
   },
 });
+
+export default upCommand;
+
+/** Runs `up` with these flags, for another command. */
+export function upWith(argv: readonly string[]): Promise<number> {
+  const { values, given } = parseFlags(upCommand, argv);
+  return up(values as FlagValues<typeof flags>, given, ["up", ...argv]);
+}

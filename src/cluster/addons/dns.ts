@@ -1,9 +1,13 @@
 // The cluster's DNS server, and the Service kube-dns in front of it.
+
 import { addressIn } from "../../api/rules/ip.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
+import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { DnsProcess } from "../dns/process.ts";
 import { DNS, type DnsEndpoint, dnsPorts, dnsSlice, MANAGED_BY, MANAGER } from "../model/dns-slice.ts";
+import { podNetwork } from "../model/network-choice.ts";
+import { nodeName } from "../model/node-layout.ts";
 import { apiAccess } from "../processes/api-access.ts";
 import type { PlaneContext } from "./addon.ts";
 import { type AddonObject, type Body, createIfMissing, dnsSliceTarget, find } from "./objects.ts";
@@ -56,6 +60,14 @@ export async function startDns(context: PlaneContext, host: string): Promise<voi
     if (!cluster.joinedControlPlane) await setup("dns-service", () => publishDns(api, addressIn(cluster.serviceCidr, 10), { host, port }));
     await plane.machine?.serveDns({ host, port });
   });
+}
+
+/** On a control plane machine that joined. The pods' bridge, where there is one, keeps it out of reach from outside the cluster. */
+export async function startJoinedDns(context: PlaneContext, machineAddress: string): Promise<void> {
+  const { api, cluster } = context;
+  const hasBridge = cluster.network?.name !== "none" && !(await podNetwork(cluster)).hasOwnIpam;
+  const podCidr = hasBridge ? (await resource(api, nodes).get(nodeName(cluster, 0))).spec?.podCIDR : undefined;
+  await startDns(context, podCidr ? addressIn(podCidr, 1) : machineAddress);
 }
 
 /** Frees the name and the address for another DNS server. A Service with a selector is the user's already. */

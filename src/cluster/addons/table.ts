@@ -17,9 +17,13 @@ const withdrawRegistry: NonNullable<Addon["uninstall"]> = async (api) => (await 
 
 export const addons: Readonly<Record<string, Addon>> = {
   dns: {
-    withControlPlane: async (context) => context.nodeIp && (await import("./dns.ts")).startDns(context, context.nodeIp),
-    afterNodes: async ({ api, cluster, nodeIp, setup }) =>
-      nodeIp && setup("dns-objects", async () => (await usual()).createDnsObjects(api, cluster.clusterDomain)),
+    withControlPlane: async (context) =>
+      context.nodeIp && !context.cluster.joinedControlPlane && (await import("./dns.ts")).startDns(context, context.nodeIp),
+    async afterNodes(context) {
+      const { api, cluster, nodeIp, setup } = context;
+      if (cluster.joinedControlPlane) await (await import("./dns.ts")).startJoinedDns(context, cluster.joinedControlPlane.address);
+      else if (nodeIp) await setup("dns-objects", async () => (await usual()).createDnsObjects(api, cluster.clusterDomain));
+    },
     uninstall: async (api) => Promise.all([(await import("./dns.ts")).removeDns(api), (await usual()).removeCorefile(api)]),
   },
   provisioner: {

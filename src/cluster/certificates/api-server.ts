@@ -4,11 +4,12 @@ import { hostname } from "node:os";
 import { addressIn } from "../../api/rules/ip.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { Pki } from "./pki.ts";
+import { type LeafSpec, Pki } from "./pki.ts";
 import { type PlanePki, PROXY_NAME } from "./plane-pki.ts";
 import type { Renewal } from "./renewal.ts";
 
 export const ADMIN = "system:masters";
+export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN] };
 
 /** A CA of its own, since no other client's certificate may say who a user is. */
 const frontProxyPki = (dir: DataDir): Pki => Pki.renewable(dir.file("pki/front-proxy"), "front-proxy-ca");

@@ -1,9 +1,9 @@
-import { HttpTransport } from "../../client/http.ts";
+import { HttpTransport, type HttpTransportOptions } from "../../client/http.ts";
 import type { Certificate } from "./renewal.ts";
 
 /** A client of the API server that authenticates with this certificate, and its successors. */
-export function transportWith(certificate: Certificate, server: string, ca: string): HttpTransport {
-  const transport = new HttpTransport({ server, ca, ...certificate.current });
+export function transportWith(certificate: Certificate, server: string, ca: string, fetch?: HttpTransportOptions["fetch"]): HttpTransport {
+  const transport = new HttpTransport({ server, ca, ...certificate.current }, { fetch });
   certificate.onRenewed((pair) => transport.useCertificate(pair));
   return transport;
 }

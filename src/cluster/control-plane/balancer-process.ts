@@ -12,6 +12,7 @@ import { inUse } from "./single.ts";
 /** What the process is told. */
 export interface BalancerFile {
   listen: { host: string; port: number };
+  otherHosts?: string[];
   backends: Backend[];
 }
 
@@ -20,12 +21,20 @@ export const balancerRunDir = (cluster: Pick<ClusterFile, "runDir">) => join(clu
 
 export class BalancerProcess implements Component {
   readonly name = "balancer";
-  readonly #options: Pick<UpOptions, "port" | "controlPlaneOnly">;
+  readonly #options: Pick<UpOptions, "port">;
+  readonly #listen: readonly string[];
   readonly #hosts: readonly { name: string; host: string }[];
   readonly group: ProcessGroup;
   #port: number;
 
-  constructor(options: UpOptions, dir: DataDir, cluster: ClusterFile, hosts: readonly { name: string; host: string }[]) {
+  constructor(
+    options: UpOptions,
+    dir: DataDir,
+    cluster: ClusterFile,
+    hosts: readonly { name: string; host: string }[],
+    listen: readonly string[],
+  ) {
+    this.#listen = listen;
     this.#options = options;
     this.#hosts = hosts;
     // Who takes any port keeps the one that clients know.
@@ -53,10 +62,11 @@ export class BalancerProcess implements Component {
   }
 
   #file(): BalancerFile {
-    const { controlPlaneOnly } = this.#options;
+    const [host = "127.0.0.1", ...otherHosts] = this.#listen;
     const port = this.#port;
     return {
-      listen: { host: controlPlaneOnly ? "127.0.0.1" : "0.0.0.0", port },
+      listen: { host, port },
+      otherHosts,
       backends: this.#hosts.map(({ name, host }) => ({ name, host, port })),
     };
   }

@@ -34,6 +34,8 @@ export interface Backend {
 
 export interface BalancerOptions {
   listen: { host: string; port: number };
+  /** More addresses to listen on, with the same port. */
+  otherHosts?: readonly string[] | undefined;
   backends: readonly Backend[];
   /**
    * Asks a server whether it is ready. Resolves where it is, rejects where not;
@@ -62,7 +64,7 @@ export class Balancer implements Component {
   readonly #options: BalancerOptions;
   readonly #backends: Target[];
   readonly #stop = new AbortController();
-  #server: Server | undefined;
+  readonly #servers: Server[] = [];
   #port = 0;
   #next = 0;
 
@@ -81,25 +83,27 @@ export class Balancer implements Component {
 
   /** Listens, and begins to look at the servers; rejects where the port is taken. */
   async start(): Promise<void> {
-    const server = createServer((socket) => this.#accept(socket));
-    const { host, port } = this.#options.listen;
-    await new Promise<void>((done, failed) => {
-      server.once("error", failed);
-      server.listen(port, host, done);
-    });
-    this.#server = server;
-    this.#port = (server.address() as { port: number }).port;
+    const { listen, otherHosts = [] } = this.#options;
+    for (const host of [listen.host, ...otherHosts]) {
+      const server = createServer((socket) => this.#accept(socket));
+      await new Promise<void>((done, failed) => {
+        server.once("error", failed);
+        server.listen(this.#port || listen.port, host, done);
+      });
+      this.#servers.push(server);
+      this.#port = (server.address() as { port: number }).port;
+    }
     for (const backend of this.#backends) void this.#watch(backend);
   }
 
   notReady(): string | undefined {
-    if (!this.#server) return "not started";
+    if (this.#servers.length === 0) return "not started";
     return this.#backends.some((b) => b.ready) ? undefined : "no apiserver is ready";
   }
 
   async stop(): Promise<void> {
     this.#stop.abort();
-    const closed = new Promise((done) => (this.#server ? this.#server.close(done) : done(undefined)));
+    const closed = Promise.all(this.#servers.map((server) => new Promise((done) => server.close(done))));
     for (const b of this.#backends) this.#cut(b);
     await closed;
   }

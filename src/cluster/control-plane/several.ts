@@ -19,7 +19,7 @@ import { ProcessGroup } from "../processes/process-group.ts";
 import type { ComponentStatus } from "../processes/status-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { BalancerProcess } from "./balancer-process.ts";
-import type { ControlPlane } from "./single.ts";
+import type { ControlPlane, PlaneAddresses } from "./single.ts";
 import { takeOver } from "./store-growth.ts";
 
 export const planeName = (index: number) => `control-plane-${index + 1}`;
@@ -90,11 +90,10 @@ export async function startControlPlanes(
   dir: DataDir,
   cluster: ClusterFile,
   net: HostNetwork,
-  /** Addresses of this machine that clients come to. */
-  ips: readonly string[],
+  { ips, listen }: PlaneAddresses,
   renewal: Renewal,
   progress: Progress,
-): Promise<ControlPlane & { rows(): Promise<ComponentStatus[]> }> {
+): Promise<ControlPlane> {
   const indexes = Array.from({ length: options.controlPlanes }, (_, i) => i);
   const hosts = indexes.map((i) => net.address(FIRST_PLANE + i));
   const components: Component[] = [];
@@ -109,6 +108,7 @@ export async function startControlPlanes(
       dir,
       cluster,
       indexes.map((i) => ({ name: planeName(i), host: hosts[i]! })),
+      listen,
     );
     const group = new ProcessGroup({
       dir,
@@ -160,7 +160,7 @@ export async function startControlPlanes(
     await keepKubeconfigs(dir, options.kubeconfig, { server, caPem: pki.ca.cert }, admin);
     // Nodes and add-ons have certificates of their own, so this process only ever is the administrator.
     const api = transportWith(admin, server, pki.ca.cert);
-    return { pki, server, components, transport: () => api, rows: () => planes.rows() };
+    return { pki, server, components, transport: () => api };
   } catch (e) {
     for (const c of components.reverse()) await c.stop();
     throw e;

@@ -6,7 +6,7 @@ import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
-import { ADMIN, issueApiServerCertificates } from "../certificates/api-server.ts";
+import { ADMIN, adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
 import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
@@ -14,7 +14,6 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeName } from "../model/node-layout.ts";
 import type { UpOptions } from "../model/up-options.ts";
-import type { ComponentStatus } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
 import { controlPlane } from "./control-plane.ts";
@@ -32,8 +31,6 @@ export interface ControlPlane {
   machine?: ControlPlaneMachine;
   /** Has the API server listen on one more address. Absent for replicas in namespaces. */
   listenAlso?(host: string): Promise<void>;
-  /** Components of control planes in processes of their own. */
-  rows?(): Promise<ComponentStatus[]>;
 }
 
 export function inUse(e: unknown, port: number): unknown {
@@ -77,13 +74,15 @@ export async function startControlPlane(
   return group.rollBackOnError(async () => {
     // The store opens while the certificates are made.
     const [store, { pki, certificates, admin }] = await Promise.all([
-      openStore(cluster, place, membership !== undefined).then((opened) => group.start(opened.component).then(() => opened)),
+      openStore(cluster, { ...place, progress }, membership !== undefined).then((opened) =>
+        group.start(opened.component).then(() => opened),
+      ),
       progress.run("certificates", async () => {
         const pki = Pki.open(dir.file("pki"));
         return {
           pki,
           certificates: issueApiServerCertificates(renewal, pki, dir, cluster, ips),
-          admin: renewal.issue(pki, { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN] }),
+          admin: renewal.issue(pki, adminSpec),
         };
       }),
     ]);
@@ -102,7 +101,7 @@ export async function startControlPlane(
     });
     const machine = new ControlPlaneMachine({
       ...place,
-      hasJoined: cluster.joinedControlPlane === true,
+      hasJoined: cluster.joinedControlPlane !== undefined,
       port: Number(new URL(api.address!).port),
       endpoint: ips[0] ?? address,
       ca: pki.ca.cert,

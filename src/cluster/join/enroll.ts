@@ -36,7 +36,7 @@ export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims
   return `the cluster's ${overlaps(clash.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${clash.by}: ${remedy}`;
 }
 
-async function addressOf(server: string, nodeIp: string | undefined): Promise<string> {
+export async function addressOf(server: string, nodeIp: string | undefined): Promise<string> {
   if (nodeIp !== undefined && !(await uplinkWith(nodeIp)))
     throw new UsageError(`--node-ip ${nodeIp}: no interface of this machine has this IPv4 address`);
   const address = nodeIp ?? (await chooseAddress(server));

@@ -24,7 +24,10 @@ export interface ClusterConfig extends ClusterSpec {
   /** Who can use the cluster without root, if root runs it for somebody. */
   owner?: Owner;
   /** Set on a machine that joined the cluster as a control plane. The rest is then a copy of the first machine's spec. */
-  joinedControlPlane?: true;
+  joinedControlPlane?: {
+    /** The node's address at its last start. */
+    address: string;
+  };
   /** Set on a machine that joined the cluster as a worker. The spec then has only what `down` needs. */
   worker?: Worker;
   createdAt: string;

@@ -38,7 +38,11 @@ export const firstPodCidrs = ({ podCidr, ipv6 }: Pick<ClusterFile, "podCidr" | "
 export const firstNodeIp = (clusterPodCidr: string): string => addressIn(podCidrOf(clusterPodCidr, 0), 1);
 
 /** The first node's InternalIP. */
-export const firstNodeAddress = ({ nodeIp, podCidr }: Pick<ClusterFile, "nodeIp" | "podCidr">): string => nodeIp ?? firstNodeIp(podCidr);
+export const firstNodeAddress = ({
+  nodeIp,
+  podCidr,
+  joinedControlPlane,
+}: Pick<ClusterFile, "nodeIp" | "podCidr" | "joinedControlPlane">): string => joinedControlPlane?.address ?? nodeIp ?? firstNodeIp(podCidr);
 
 /** The proxy's table in nftables, and the comment of the cluster's rules in others' tables. */
 export const proxyTable = (clusterId: string) => `kubun-proxy-${clusterId}`;

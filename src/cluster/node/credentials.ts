@@ -1,5 +1,7 @@
 // Who a node is in its cluster.
+
 import { AGENT_GROUP, AGENT_PREFIX, NODE_GROUP, NODE_PREFIX } from "../../api/rules/node-join.ts";
+import type { ServerPool } from "../../client/failover.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { transportWith } from "../certificates/client.ts";
 import type { LeafSpec } from "../certificates/pki.ts";
@@ -39,11 +41,12 @@ export function certificateSpecs(nodeName: string, address: string): NodeCertifi
  * @param obtain issues a certificate, or follows the files of the process that does
  */
 export function issuedCredentials(
-  { nodeName, address, server, ca }: Record<"nodeName" | "address" | "server" | "ca", string>,
+  { nodeName, address, ca }: Record<"nodeName" | "address" | "ca", string>,
   obtain: (spec: LeafSpec) => Certificate,
+  pool: ServerPool,
 ): NodeCredentials {
   const { kubelet, agent, serving } = certificateSpecs(nodeName, address);
-  const transport = (certificate: Certificate) => transportWith(certificate, server, ca);
+  const transport = (certificate: Certificate) => transportWith(certificate, pool.current, ca, pool.fetch);
   const agentCertificate = obtain(agent);
   return {
     nodeName,

@@ -14,10 +14,18 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   const ips = [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
   const listen = listenHosts(cluster, runtime !== "none", links);
-  const address = boundAddress(cluster) ?? nodeAddress() ?? "127.0.0.1";
+  const address = cluster.joinedControlPlane?.address ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress() ?? "127.0.0.1";
   const starting =
     several && hosts
-      ? (await import("../control-plane/several.ts")).startControlPlanes(options, dir, cluster, hosts, ips, renewal, progress)
+      ? (await import("../control-plane/several.ts")).startControlPlanes(
+          options,
+          dir,
+          cluster,
+          hosts,
+          { ips, listen, address },
+          renewal,
+          progress,
+        )
       : startControlPlane(options, dir, cluster, { ips, listen, address }, renewal, progress);
   loadAhead(several ? "none" : cluster.etcd ? "outside" : "own");
   const plane = await starting;

@@ -1,4 +1,5 @@
 // Prepares the machine for a start: kernel, file system, links and firewall.
+
 import { bridgeName } from "../../network/bridge.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
@@ -6,6 +7,7 @@ import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
 import { type BridgedNode, makeBridge } from "../machine/bridge.ts";
 import { firewallKeeper, prepareForPods } from "../machine/prepare.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs, type NodeHome, nodeHomes } from "../model/node-layout.ts";
@@ -14,12 +16,14 @@ import type { Start } from "./start.ts";
 export interface Machine {
   /** Undefined without a node. */
   network: PodNetwork | undefined;
-  /** The first node's address, on the pods' bridge. Undefined without a node. */
+  /** The first node's address, on the pods' bridge unless the machine has joined. Undefined without a node. */
   nodeIp: string | undefined;
   /** The network of the namespaces of worker nodes and control plane replicas, if there is one. */
   hosts: HostNetwork | undefined;
   /** Nodes that this start removed from the machine, and that the API still has. */
   removed: readonly NodeHome[];
+  /** On a machine that joined: the settings that the first machine published, once `prepareNodes` has read them. */
+  published?: ClusterSettings | undefined;
   /** Resolves when the machine's firewall lets the cluster's links through. */
   firewall: Promise<void> | undefined;
 }
@@ -30,6 +34,9 @@ export async function prepareMachine(start: Start): Promise<Machine> {
   const { options, cluster, runtime } = start;
   const network = runtime === "none" ? undefined : await podNetwork(cluster);
   if (network) await prepareForPods(start.dir, cluster, network, start.progress);
+  // The node makes its own bridge there, once the cluster has assigned its pod CIDR.
+  if (cluster.joinedControlPlane)
+    return { network, nodeIp: cluster.joinedControlPlane.address, hosts: undefined, removed: [], firewall: undefined };
   // A control plane alone leaves the nodes as they are.
   const removed = network ? await removeSurplusNodes(start) : [];
   const nodeIp = network && firstNodeIp(cluster.podCidr);

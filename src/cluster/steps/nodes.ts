@@ -5,15 +5,16 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_LABEL } from "../../api/rules/node-join.ts";
 import { nodes } from "../../client/resources.ts";
+import { readRecords } from "../control-plane/machines/records.ts";
 import type { ControlPlane } from "../control-plane/single.ts";
-import { machinesProblem } from "../model/cluster-settings.ts";
+import { type ClusterSettings, machinesProblem } from "../model/cluster-settings.ts";
 import { labelsAndTaints } from "../model/node-flags.ts";
 import { firstNodeAddress, nodeHome, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { NodeProcesses } from "../node/processes.ts";
 import { CONTAINERD_SOCKET, runtimeSocket } from "../node/runtime.ts";
-import { publishSettings } from "../tokens/published.ts";
+import { fetchSettings, publishSettings } from "../tokens/published.ts";
 import type { Machine } from "./machine.ts";
 import type { Setup } from "./setup-step.ts";
 import type { Start } from "./start.ts";
@@ -24,21 +25,34 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   const { network, removed, firewall } = machine;
   const api = plane.transport("system:kubun", "system:masters");
   if (removed.length > 0) await setup("node-removal", async () => (await import("../node/removal.ts")).forgetNodes(api, cluster, removed));
+  if (cluster.joinedControlPlane) {
+    machine.published = await fetchSettings(api);
+    // The settings are the first machine's to publish, for as long as it belongs to the cluster.
+    if ((await readRecords(api)).has(machine.published.firstNode)) return;
+  }
   const settings = nodeSettingsOf(start, machine).cluster;
   const conflict = machinesProblem(settings);
   if (conflict && (await api.list(nodes, { labelSelector: MACHINE_LABEL })).items.length > 0) throw new UsageError(conflict);
   await Promise.all([firewall, setup("node-settings", () => publishSettings(api, settings, plane.pki.stored("apiserver").cert))]);
   await setup("network-objects", async () =>
     network?.install?.(api, {
-      clusterId: cluster.id,
+      clusterId: settings.clusterId,
       clusterPodCidr: cluster.podCidr,
       ...(cluster.ipv6 ? { clusterPodCidrV6: cluster.ipv6.podCidr } : {}),
     }),
   );
 }
 
-const nodeSettingsOf = ({ options, cluster, runtime, nodeArguments }: Start, { hosts }: Machine): NodeSettings => ({
-  cluster: clusterSettings({ ...cluster, ...nodeArguments }, hosts?.cidr, options.nodes),
+/** What describes the machine on which the cluster was created, and has to be the same on all nodes. */
+const originOf = ({ clusterId, firstNode, hostCidr, hasNamespaces }: ClusterSettings) => ({
+  clusterId,
+  firstNode,
+  hostCidr,
+  hasNamespaces,
+});
+
+const nodeSettingsOf = ({ options, cluster, runtime, nodeArguments }: Start, { hosts, published }: Machine): NodeSettings => ({
+  cluster: { ...clusterSettings({ ...cluster, ...nodeArguments }, hosts?.cidr, options.nodes), ...(published && originOf(published)) },
   ...labelsAndTaints(cluster),
   runtime,
   runtimeEndpoint: options.containerRuntimeEndpoint,

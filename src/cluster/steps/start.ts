@@ -5,8 +5,10 @@ import { ComponentGroup } from "../../platform/component-group.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { NodeArguments } from "../components/node.ts";
 import { noteKubeconfig } from "../kubeconfig/kubeconfig.ts";
+import { nodeAddress } from "../machine/address.ts";
 import { withMtu } from "../machine/mtu.ts";
 import { tellNeighbours } from "../machine/neighbours.ts";
+import { uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { DataDir, processStartTime } from "../model/data-dir.ts";
 import { chooseRuntime } from "../model/kept-settings.ts";
@@ -38,7 +40,7 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
   const dir = new DataDir(wanted.dataDir);
   const before = dir.read()?.controlPlanes ?? 1;
   const opened = await prepareSpec(noteKubeconfig(dir.open(wanted, given), wanted.kubeconfig), dir);
-  const cluster = await withMtu(dir, opened, wanted, given);
+  const cluster = await withMtu(dir, await withJoinedAddress(opened), wanted, given);
   const nodes = given.has("nodes") ? wanted.nodes : (cluster.nodes ?? wanted.nodes);
   const options = { ...wanted, nodes, controlPlanes: cluster.controlPlanes ?? 1 };
   if (options.controlPlanes > before && !cluster.etcd) {
@@ -64,6 +66,14 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
     group: new ComponentGroup(progress),
     shown: [],
   };
+}
+
+/** A machine that joined may have another address than at its last start. */
+async function withJoinedAddress(cluster: ClusterFile): Promise<ClusterFile> {
+  if (!cluster.joinedControlPlane) return cluster;
+  const before = cluster.joinedControlPlane.address;
+  const address = cluster.nodeIp ?? ((await uplinkWith(before)) ? before : (nodeAddress() ?? before));
+  return { ...cluster, joinedControlPlane: { address } };
 }
 
 /** Not those that a crash has left running, which are likely to be adopted. */

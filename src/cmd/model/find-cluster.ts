@@ -104,8 +104,8 @@ export async function findCluster(choice: ClusterChoice): Promise<{ dir: DataDir
 }
 
 /** `up` never guesses, so it may need a flag that this command did not. */
-export function upCommand({ dir, inferred }: Located, { name, worker }: ClusterFile): string {
-  if (worker) return `kubun join --data-dir ${dir.path}`;
+export function upCommand({ dir, inferred }: Located, { name, worker, joinedControlPlane }: ClusterFile): string {
+  if (worker || joinedControlPlane) return `kubun join --data-dir ${dir.path}`;
   return ["kubun up", name ? `--name ${name}` : inferred].filter((word) => word !== undefined).join(" ");
 }
 

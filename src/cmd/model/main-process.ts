@@ -3,6 +3,7 @@ import { spawn } from "node:child_process";
 import { closeSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RunningCluster } from "../../cluster/cluster.ts";
+import { QUORUM_STEP } from "../../cluster/control-plane/machines/membership.ts";
 import { keepRotatingLogs } from "../../cluster/log-rotation.ts";
 import { leaveSession } from "../../cluster/machine/systemd.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
@@ -68,6 +69,8 @@ export async function detach({ dir, hint }: MainProcess, argv: readonly string[]
         const message = JSON.parse(line) as DetachedMessage;
         if (message.type === "step") checklist.step(message.step);
         else if (message.type !== "problem") done(message);
+        // The machines of a control plane may be started one after the other, from one script.
+        if (message.type === "step" && message.step.name === QUORUM_STEP && message.step.state === "waiting") done(message);
       }
     });
     child.on("exit", () => done(undefined));
@@ -77,6 +80,12 @@ export async function detach({ dir, hint }: MainProcess, argv: readonly string[]
   child.stdout!.destroy();
   if (outcome?.type === "ready") {
     process.stdout.write(await hint());
+    return 0;
+  }
+  if (outcome?.type === "step") {
+    process.stdout.write(
+      "\nNot ready yet: etcd has no quorum. The start continues in the background once enough other control plane machines are up; 'kubun status' shows when.\n",
+    );
     return 0;
   }
   if (outcome?.type === "failed" && outcome.usage) throw new UsageError(outcome.message);

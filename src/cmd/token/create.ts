@@ -1,9 +1,12 @@
 // `kubun token create`: the line that adds another machine to the cluster.
+
 import { setTimeout as delay } from "node:timers/promises";
 import { duration } from "../../api/options/option.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
+import { CONTROL_PLANE_GROUP, newBundleKey, uploadBundle } from "../../cluster/control-plane/machines/bundle.ts";
 import { API_SERVER_NAME } from "../../cluster/join/connection.ts";
+import { bundleOf, checkGrowable, prepareForPeers } from "../../cluster/join/control-plane-token.ts";
 import { parseServer } from "../../cluster/join/discovery.ts";
 import { nodeAddress } from "../../cluster/machine/address.ts";
 import { boundAddress } from "../../cluster/model/bind-address.ts";
@@ -14,12 +17,15 @@ import { fetchSettings, publishClusterInfo } from "../../cluster/tokens/publishe
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
-import { command, optionalText, text, UsageError } from "../model/flags.ts";
+import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
+import { checkMayChange } from "../model/sudo.ts";
 import { openAdmin } from "./api.ts";
 
 /** Milliseconds that the API server has to begin listening on the address, and between checks. */
 const LISTEN_TIMEOUT = 10_000;
 const POLL = 50;
+/** Milliseconds, as for kubeadm's uploaded certificates. */
+const CONTROL_PLANE_TTL = 7_200_000;
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
@@ -64,21 +70,28 @@ export default command({
   examples: [
     ["kubun token create", "Print a 'kubun join' line that is valid for 24 hours"],
     ["kubun token create --ttl 10m --node-name worker-1", "Print one for ten minutes and a single node name"],
+    ["kubun token create --control-plane", "Print one that adds a control plane machine, for high availability"],
   ],
   flags: {
     ...clusterFlags,
     ttl: duration(86_400_000, "how long machines can join with the token; 0 for no expiry"),
+    "control-plane": bool(false, "let machines join as control planes, which get the cluster's CA keys; --ttl is then 2h by default"),
     description: text("TEXT", "", "what the token is for, shown by 'kubun token list'"),
     "node-name": optionalText("NAME", "the only node that can join with the token; it may replace an existing node of that name"),
     server: optionalText("URL", "URL to print for the API server, such as a DNS name or a NAT gateway (default: this machine's address)"),
   },
-  async run(values) {
-    const { ttl, description, "node-name": nodeName } = values;
+  async run(values, _args, given) {
+    const { description, "node-name": nodeName, "control-plane": isControlPlane } = values;
+    const ttl = isControlPlane && !given.has("ttl") ? CONTROL_PLANE_TTL : values.ttl;
     if (ttl !== 0 && ttl < 1000) throw new UsageError("--ttl must be at least 1s, or 0 for no expiry");
     if (nodeName !== undefined && nodeNameOf(nodeName) !== nodeName)
       throw new UsageError(`--node-name ${nodeName}: must be a DNS name in lower case, of at most 63 characters`);
     const shown = values.server === undefined ? undefined : parseServer(values.server);
-    const { cluster, config, api } = await openAdmin(values);
+    const { dir, cluster, config, api } = await openAdmin(values);
+    if (isControlPlane) {
+      checkMayChange(cluster);
+      checkGrowable(cluster);
+    }
     const problem = machinesProblem(await fetchSettings(api));
     if (problem) throw new UsageError(problem);
     const server = ownServer(cluster, config);
@@ -90,7 +103,11 @@ export default command({
     if (cluster.runtime === "none")
       note("A cluster with --control-plane-only has no DNS server and no default StorageClass for the pods of other machines.");
     for (const { id, expires } of await listTokens(api)) if (expires !== undefined && expires < Date.now()) await revokeToken(api, id);
-    const token = await createToken(api, { ttl, description, nodeName });
-    process.stdout.write(`kubun join ${shown ?? server} --token ${formatToken({ ...token, caHash: caHashOf(config.ca!) })}\n`);
+    if (isControlPlane) await prepareForPeers(dir, cluster, api);
+    const token = await createToken(api, { ttl, description, nodeName, groups: isControlPlane ? [CONTROL_PLANE_GROUP] : [] });
+    const key = isControlPlane ? newBundleKey() : undefined;
+    if (key) await uploadBundle(api, token.id, bundleOf(dir, cluster, Number(new URL(config.server).port)), key);
+    const text = formatToken({ ...token, caHash: caHashOf(config.ca!), key });
+    process.stdout.write(`kubun join ${shown ?? server}${isControlPlane ? " --control-plane" : ""} --token ${text}\n`);
   },
 });

@@ -1,4 +1,5 @@
 // `kubun token list`
+import { CONTROL_PLANE_GROUP } from "../../cluster/control-plane/machines/bundle.ts";
 import { listTokens } from "../../cluster/tokens/secrets.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
@@ -15,15 +16,22 @@ export default command({
     const { api } = await openAdmin(values);
     const tokens = (await listTokens(api))
       .filter(({ expires }) => expires === undefined || expires > Date.now())
-      .map(({ id, expires, nodeName = "", description }) => ({
+      .map(({ id, expires, nodeName = "", description, groups }) => ({
         id,
+        role: groups.includes(CONTROL_PLANE_GROUP) ? "control-plane" : "worker",
         expires: expires === undefined ? "" : new Date(expires).toISOString().replace(/\.\d+/, ""),
         nodeName,
         description,
       }));
     if (values.output === "json") return void process.stdout.write(`${JSON.stringify(tokens, null, 2)}\n`);
     if (tokens.length === 0) return void process.stderr.write("no tokens: 'kubun token create' creates one\n");
-    const rows = tokens.map(({ id, expires, nodeName, description }) => [id, expires || "never", nodeName || "any", description]);
-    process.stdout.write(`${columns([["ID", "EXPIRES", "NODE", "DESCRIPTION"], ...rows])}\n`);
+    const rows = tokens.map(({ id, expires, nodeName, role, description }) => [
+      id,
+      expires || "never",
+      nodeName || "any",
+      role,
+      description,
+    ]);
+    process.stdout.write(`${columns([["ID", "EXPIRES", "NODE", "ROLE", "DESCRIPTION"], ...rows])}\n`);
   },
 });

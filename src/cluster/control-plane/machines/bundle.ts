@@ -16,6 +16,9 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const RBAC = "rbac.authorization.k8s.io";
 
+/** Marks the tokens that have a bundle, for `kubun token list`. It has no permissions. */
+export const CONTROL_PLANE_GROUP = "system:bootstrappers:kubun:control-plane";
+
 export interface Bundle {
   /** Its paths are relative to the data directory. */
   spec: ClusterSpec;

@@ -1,9 +1,17 @@
 // membership.json: present on each control plane machine of a cluster that has, or expects, several.
+
 import { randomUUID } from "node:crypto";
+import { UsageError } from "../../../api/options/usage-error.ts";
 import { readJson, writeDurable } from "../../../platform/files.ts";
+import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
+import { portOf } from "../../model/kept-settings.ts";
+import type { UpOptions } from "../../model/up-options.ts";
 
 export const MEMBERSHIP_FILE = "membership.json";
+
+/** The step of a start that lasts until enough other machines are up. */
+export const QUORUM_STEP = "etcd quorum";
 
 export interface Membership {
   /**
@@ -15,6 +23,8 @@ export interface Membership {
   ports?: { client: number; peer: number };
   /** Set until the join is complete, and the etcd member votes. */
   joining?: {
+    /** The URL of the API server that it joins through. */
+    server: string;
     /** Client URLs of the members that were there. */
     endpoints: string[];
   };
@@ -28,4 +38,17 @@ export const readMembership = (dir: DataDir): Membership | undefined => readJson
 
 export function writeMembership(dir: DataDir, membership: Membership): void {
   writeDurable(dir.file(MEMBERSHIP_FILE), `${JSON.stringify(membership, null, 2)}\n`);
+}
+
+/** Throws UsageError for what `up` cannot do on one of several control plane machines. */
+export function checkMemberOptions(dir: DataDir, stored: ClusterFile, { port, nodes, controlPlanes, controlPlaneOnly }: UpOptions): void {
+  const isMember = readMembership(dir) !== undefined;
+  if (stored.joinedControlPlane && !isMember) throw new UsageError(`the join in ${dir.path} was interrupted: run 'kubun join' again`);
+  if (!isMember) return;
+  const refuse = (flag: string, why: string) =>
+    new UsageError(`${flag}: this cluster has or expects several control plane machines, ${why}`);
+  if (controlPlanes > 1) throw refuse(`--control-planes ${controlPlanes}`, "which 'kubun token create --control-plane' adds");
+  if (port !== portOf(stored)) throw refuse(`--port ${port}`, `whose API servers all use port ${portOf(stored)}`);
+  if (stored.joinedControlPlane && (nodes > 1 || controlPlaneOnly))
+    throw refuse(controlPlaneOnly ? "--control-plane-only" : `--nodes ${nodes}`, "and one that joined has exactly one node");
 }

@@ -20,6 +20,9 @@ interface Stored {
 
 const serversOf = ({ seed, members }: Stored): string[] => (seed === undefined ? members : [seed, ...members]);
 
+/** The API servers of the control plane machines, as last seen. */
+export const storedServers = (file: string): string[] => readJson<Stored>(file)?.members ?? [];
+
 export class ServerList {
   readonly name = "API server list";
   readonly pool: ServerPool;

@@ -28,7 +28,7 @@ class Machine {
   /** With `first`, it has the keys that a join brings. */
   constructor(name: string, first?: Machine) {
     this.name = name;
-    const joining = first && { endpoints: [first.member.address!] };
+    const joining = first && { server: "", endpoints: [first.member.address!] };
     const [client = 0, peer = 0] = freePorts(2);
     writeMembership(this.dir, { ...newMembership(), ports: { client, peer }, joining });
     if (first) for (const file of ["ca.crt", "ca.key"]) cpSync(first.dir.file("pki/etcd", file), this.dir.file("pki/etcd", file));

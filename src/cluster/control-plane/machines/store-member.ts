@@ -14,9 +14,10 @@ import { Pki } from "../../certificates/pki.ts";
 import type { Certificate, Renewal } from "../../certificates/renewal.ts";
 import { freePort } from "../../machine/free-port.ts";
 import type { DataDir } from "../../model/data-dir.ts";
+import type { Progress } from "../../progress/progress.ts";
 import { EtcdMembers } from "./etcd-members.ts";
 import { addLearner } from "./learner.ts";
-import { type Membership, readMembership, writeMembership } from "./membership.ts";
+import { type Membership, QUORUM_STEP, readMembership, writeMembership } from "./membership.ts";
 import { httpsUrl } from "./records.ts";
 
 const log = logger("etcd");
@@ -39,6 +40,7 @@ export interface MemberPlace {
   /** At which other machines reach this one. */
   address: string;
   renewal: Renewal;
+  progress?: Progress;
   /** In place of etcd's defaults. */
   timing?: Pick<StoreOptions, "heartbeatInterval" | "electionTimeout">;
 }
@@ -98,8 +100,9 @@ export class StoreMember implements Component {
     if (this.#store) await this.#store.expose(this.#network);
     else await this.#open();
     this.#certificate!.onRenewed((pair) => this.store.useCertificate(pair));
-    await this.#updatePeerUrl();
-    await this.#waitForQuorum();
+    const { dir, progress } = this.#place;
+    const meet = () => this.#updatePeerUrl().then(() => this.#waitForQuorum());
+    await (progress && !readMembership(dir)!.joining ? progress.run(QUORUM_STEP, meet) : meet());
   }
 
   /** Gives the learner its vote. Never gives up, as a process that exits after an unconfirmed promotion could cost the quorum. */

@@ -1,0 +1,54 @@
+// How a command on a control plane machine reaches the API and etcd, also while this machine's own are down.
+
+import { ServerPool } from "../../../client/failover.ts";
+import { HttpTransport } from "../../../client/http.ts";
+import { adminAccess } from "../../kubeconfig/kubeconfig.ts";
+import type { ClusterFile } from "../../model/cluster-file.ts";
+import type { DataDir } from "../../model/data-dir.ts";
+import { EtcdMembers } from "./etcd-members.ts";
+import { readMembership } from "./membership.ts";
+import { httpsUrl, type MachineRecords } from "./records.ts";
+import { SERVERS_FILE, storedServers } from "./server-list.ts";
+import { etcdClientTls } from "./store-member.ts";
+
+/** Milliseconds for a request, which includes a failover. */
+const TIMEOUT = 20_000;
+const PROBE_TIMEOUT = 5000;
+
+/** Throws EACCES unless this user may read the cluster's keys. */
+export function adminApi(dir: DataDir, cluster: ClusterFile, servers: readonly string[], timeout = TIMEOUT): HttpTransport & Disposable {
+  const pool = new ServerPool({ servers });
+  const { caPem: ca, certPem: cert, keyPem: key } = adminAccess(dir, { ...cluster, server: pool.current });
+  const api = new HttpTransport(
+    { server: pool.current, ca, cert, key, tlsServerName: "kubernetes.default.svc" },
+    { fetch: pool.fetch, timeout },
+  );
+  return Object.assign(api, { [Symbol.dispose]: () => pool[Symbol.dispose]() });
+}
+
+/** Undefined unless the built-in etcd is open to peers. This machine's member is asked first. */
+export function etcdMembersOf(dir: DataDir, records: MachineRecords): EtcdMembers | undefined {
+  const { ports, joining } = readMembership(dir) ?? {};
+  if (!ports) return undefined;
+  const others = Array.from(records.values(), ({ etcd }) => etcd).filter((url) => url !== undefined);
+  return new EtcdMembers([httpsUrl("127.0.0.1", ports.client), ...new Set([...others, ...(joining?.endpoints ?? [])])], etcdClientTls(dir));
+}
+
+/** This machine's API server, and the others that its node has learned of. */
+export const knownServers = (dir: DataDir, { port = 0 }: ClusterFile): string[] => [
+  httpsUrl("127.0.0.1", port),
+  ...storedServers(dir.file(SERVERS_FILE)),
+  ...[readMembership(dir)?.joining?.server].filter((server) => server !== undefined),
+];
+
+/** Whether any control plane machine that this one knows can serve a linearizable read. */
+export async function hasQuorum(dir: DataDir, cluster: ClusterFile): Promise<boolean> {
+  const probes = knownServers(dir, cluster).map(async (server) => {
+    using api = adminApi(dir, cluster, [server], PROBE_TIMEOUT);
+    await api.raw("/readyz/etcd");
+  });
+  return Promise.any(probes).then(
+    () => true,
+    () => false,
+  );
+}

@@ -1,0 +1,66 @@
+// Takes this control plane machine out of its cluster, through the others.
+import { existsSync } from "node:fs";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { removeNode } from "../../controllers/nodejoin/removal.ts";
+import { adminApi, etcdMembersOf, knownServers } from "../control-plane/machines/admin.ts";
+import { EtcdMembers } from "../control-plane/machines/etcd-members.ts";
+import { readMembership } from "../control-plane/machines/membership.ts";
+import { deleteRecord, type MachineRecords, readRecords } from "../control-plane/machines/records.ts";
+import { removeMember } from "../control-plane/machines/removal.ts";
+import { etcdClientTls } from "../control-plane/machines/store-member.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeHomes, nodeName } from "../model/node-layout.ts";
+
+/** The other control plane machines. Rejects unless the cluster has a quorum. */
+export async function otherMachines(dir: DataDir, cluster: ClusterFile): Promise<MachineRecords> {
+  using api = adminApi(dir, cluster, knownServers(dir, cluster));
+  const records = new Map(await readRecords(api));
+  records.delete(nodeName(cluster, 0));
+  return records;
+}
+
+/**
+ * @param stop stops this machine. etcd needs it until its member is removed, and it would register again if it ran afterwards
+ * @throws UsageError, before anything has changed, if the rest would not be a working control plane
+ */
+export async function leaveControlPlane(
+  dir: DataDir,
+  cluster: ClusterFile,
+  others: MachineRecords,
+  stop: () => Promise<unknown>,
+): Promise<void> {
+  const name = nodeName(cluster, 0);
+  if (others.size === 0) throw new UsageError(`${name} is the only control plane machine; 'kubun down --purge' deletes the cluster`);
+  const servers = Array.from(others.values(), ({ server }) => server);
+  using api = adminApi(dir, cluster, servers);
+  await readRecords(api).catch((error: Error) => {
+    throw new UsageError(`no other control plane machine responds (${error.message}), and the cluster needs one`);
+  });
+  const etcd = etcdMembersOf(dir, others);
+  if (etcd) await removeMember(etcd, name);
+  await stop();
+  await deleteRecord(api, name);
+  for (const index of new Set([0, ...nodeHomes(dir, cluster).map((home) => home.index)])) await removeNode(api, nodeName(cluster, index));
+}
+
+/**
+ * Removes from the cluster what a stopped join has added.
+ * @returns false if its etcd member votes, or may: the data directory then has to stay
+ */
+export async function abandonJoin(dir: DataDir, cluster: ClusterFile): Promise<boolean> {
+  const { joining, ports } = readMembership(dir) ?? {};
+  if (!joining) return false;
+  const name = nodeName(cluster, 0);
+  if (ports) {
+    const etcd = new EtcdMembers(joining.endpoints, etcdClientTls(dir));
+    const members = await etcd.list().catch(() => undefined);
+    const peer = `${cluster.joinedControlPlane?.address}:${ports.peer}`;
+    const own = members?.find(({ peerURLs }) => peerURLs.some((url) => new URL(url).host === peer));
+    if (existsSync(dir.file("etcd/wal")) && (!members || own?.isLearner === false)) return false;
+    if (own?.isLearner) await etcd.remove(own.ID);
+  }
+  using api = adminApi(dir, cluster, [joining.server]);
+  await removeNode(api, name);
+  return true;
+}

@@ -1,0 +1,77 @@
+// The part of `kubun token create --control-plane` that a worker's token lacks.
+import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { COPIES } from "../components/model/paths.ts";
+import type { Bundle } from "../control-plane/machines/bundle.ts";
+import { newMembership, readMembership, writeMembership } from "../control-plane/machines/membership.ts";
+import { readRecords } from "../control-plane/machines/records.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeName } from "../model/node-layout.ts";
+import { type ClusterSpec, ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
+import { settingRows } from "../spec/table.ts";
+
+/** Milliseconds that the control plane has to get ready for peers, and between checks. */
+const READY_TIMEOUT = 60_000;
+const POLL = 100;
+
+/** Leaf certificates stay: each machine issues its own. */
+const sharedKeys = ["ca.crt", "ca.key", "sa.key", "sa.pub", "front-proxy/ca.crt", "front-proxy/ca.key", "etcd/ca.crt", "etcd/ca.key"];
+
+/** Settings that describe one machine. */
+const machineSettings: readonly string[] = ["nodeName", "nodeIp", "nodeLabels", "nodeTaints", "bindAddress", "manifests"];
+
+const isLocalUrl = (url: string): boolean => /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
+
+/** Throws UsageError if no other machine can be a control plane of this cluster. */
+export function checkGrowable({ controlPlanes = 1, etcd }: ClusterFile): void {
+  if (controlPlanes > 1)
+    throw new UsageError("the control planes of --control-planes are network namespaces of this machine, which no other machine can join");
+  const local = etcd?.servers.find(isLocalUrl);
+  if (local) throw new UsageError(`other machines cannot reach etcd at ${local}: restart the cluster with other --etcd-servers`);
+}
+
+/** Has the running control plane open etcd to peers and stand for election. Idempotent. */
+export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: ApiTransport): Promise<void> {
+  if (!readMembership(dir)) writeMembership(dir, newMembership());
+  const deadline = performance.now() + READY_TIMEOUT;
+  while (!(await readRecords(api)).has(nodeName(cluster, 0))) {
+    if (performance.now() > deadline) {
+      throw new Error(
+        "the control plane did not get ready for more machines: see 'kubun logs', and restart it if an earlier version of kubun runs it",
+      );
+    }
+    await delay(POLL);
+  }
+}
+
+function sharedSpec(cluster: ClusterFile): ClusterSpec {
+  const { podCidr, serviceCidr, ipv6, clusterDomain, loadBalancers, network, storageMediaType, featureGates, encryptionKey } = cluster;
+  const settings = Object.entries(cluster).filter(([key]) => key in settingRows && !machineSettings.includes(key));
+  const fixed = { podCidr, serviceCidr, ipv6, clusterDomain, loadBalancers, network, storageMediaType, featureGates, encryptionKey };
+  return { ...Object.fromEntries(settings), ...fixed };
+}
+
+function filesBelow(dir: DataDir, name: string): string[] {
+  if (!existsSync(dir.file(name))) return [];
+  const paths = readdirSync(dir.file(name), { recursive: true, encoding: "utf8" }).map((path) => join(name, path));
+  return paths.filter((path) => statSync(dir.file(path)).isFile());
+}
+
+/** After `prepareForPeers`, which creates etcd's CA. */
+export function bundleOf(dir: DataDir, cluster: ClusterFile, port: number): Bundle {
+  const paths = [...sharedKeys.map((name) => `pki/${name}`), ENCRYPTION_FILE, ...filesBelow(dir, COPIES)];
+  const sources = new Map(paths.map((path) => [path, dir.file(path)] as const).filter(([, source]) => existsSync(source)));
+  const etcd: EtcdSettings | undefined = cluster.etcd && { ...cluster.etcd };
+  for (const key of ["caFile", "certFile", "keyFile"] as const) {
+    if (!etcd?.[key]) continue;
+    const path = `pki/external-etcd/${key.replace("File", "")}.pem`;
+    sources.set(path, etcd[key]);
+    etcd[key] = path;
+  }
+  const files = Object.fromEntries(Array.from(sources, ([path, source]) => [path, readFileSync(source).toString("base64")]));
+  return { spec: { ...sharedSpec(cluster), etcd }, port, files };
+}

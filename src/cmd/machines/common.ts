@@ -1,0 +1,21 @@
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts";
+import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { type ClusterStatus, fetchStatus } from "../../cluster/processes/status-socket.ts";
+import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
+
+/** Milliseconds for the status, which waits for machines that do not respond. */
+const STATUS_TIMEOUT = 15_000;
+
+/** The control plane that runs on this machine. Throws UsageError if there is none. */
+export async function runningControlPlane(
+  choice: ClusterChoice,
+): Promise<{ dir: DataDir; cluster: ClusterFile & RunState; status: ClusterStatus }> {
+  const { dir, cluster } = await findCluster(choice);
+  if (cluster.worker) throw new UsageError("this machine is a worker node: run the command on a control plane machine");
+  if (!isRunning(cluster))
+    throw new UsageError(`the cluster in ${dir.path} is not running: start it, or use another control plane machine`);
+  const status = await fetchStatus(cluster.runDir, STATUS_TIMEOUT);
+  if (status.starting) throw new UsageError("this machine is still starting: 'kubun status' shows what it is waiting for");
+  return { dir, cluster, status };
+}

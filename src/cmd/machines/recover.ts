@@ -1,0 +1,44 @@
+// `kubun machines recover`
+
+import { hasQuorum } from "../../cluster/control-plane/machines/admin.ts";
+import { readMembership } from "../../cluster/control-plane/machines/membership.ts";
+import { BEFORE_RECOVERY, recoverStore } from "../../cluster/control-plane/machines/recover.ts";
+import { endMainProcess } from "../../cluster/processes/supervisor.ts";
+import { clusterFlags, findCluster, locateCluster, upCommand } from "../model/find-cluster.ts";
+import { bool, command, UsageError } from "../model/flags.ts";
+import { checkMayChange } from "../model/sudo.ts";
+
+export default command({
+  name: "machines recover",
+  working: "recovering etcd",
+  summary: "Makes this machine the only control plane machine, after etcd has lost its quorum for good",
+  examples: [["kubun machines recover --force", "Rebuild etcd from this machine's data; pods keep running"]],
+  flags: {
+    ...clusterFlags,
+    force: bool(false, "confirm that the other control plane machines will not come back, and that writes which this one missed are lost"),
+  },
+  async run(values) {
+    const { dir, cluster } = await findCluster(values);
+    checkMayChange(cluster);
+    if (cluster.etcd) throw new UsageError("this cluster uses an external etcd: restore its quorum with etcd's own tools");
+    if (!readMembership(dir)?.ports) throw new UsageError(`the cluster in ${dir.path} does not have several control plane machines`);
+    if (await hasQuorum(dir, cluster))
+      throw new UsageError("etcd has a quorum, so there is nothing to recover: remove dead machines with 'kubun machines remove'");
+    if (!values.force) {
+      throw new UsageError(
+        "this drops all other control plane machines from the cluster, and loses the writes that this machine did not receive; if they are lost for good, run it again with --force",
+      );
+    }
+    await endMainProcess(dir, cluster);
+    await recoverStore(dir);
+    const up =
+      upCommand(await locateCluster(values), cluster) +
+      (values["data-dir"] === undefined || cluster.joinedControlPlane ? "" : ` --data-dir ${dir.path}`);
+    process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(BEFORE_RECOVERY)}.
+
+1. Start it with '${up} --detach', or start its service.
+2. Remove each lost machine with 'kubun machines remove MACHINE'.
+3. Join new ones with 'kubun token create --control-plane'.
+`);
+  },
+});
