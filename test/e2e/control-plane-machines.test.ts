@@ -231,10 +231,9 @@ describe.skipIf(lacks(...needs))("three control plane machines and a worker", ()
         expect(existsSync(joinedDir(worker))).toBe(false);
         await untilHealthy([one, two, three]);
 
-        const joining = worker.run(["sh", "-c", `${line} --detach --data-dir=/var/lib/kubun/join`], { timeout: SETTLE });
+        await worker.sh(`${line} --detach --data-dir=/var/lib/kubun/join >join.log 2>&1 &`);
         await poll("a learner", async () => (await problemsOf(one)).includes("JoinIncomplete"));
         await killKubun(worker);
-        await joining;
         await worker.sh("nft delete table inet block");
         await worker.sh(`${line} --detach`);
         await untilHealthy([one, two, three, worker]);

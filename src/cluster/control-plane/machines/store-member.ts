@@ -153,15 +153,15 @@ export class StoreMember implements Component {
       const peerUrl = this.#network.peerUrls[0]!;
       const hasData = existsSync(join(dataDir, "wal"));
       // Without a quorum, this member's vote may be the one that is missing.
-      const listed = hasData ? await members.list().catch(() => undefined) : undefined;
-      const wasDropped = listed?.every((member) => member.name !== name && !member.peerURLs.includes(peerUrl));
-      if (!hasData || wasDropped) {
-        // Another join took the place of this learner while it was down.
+      let all = hasData ? await members.list().catch(() => undefined) : undefined;
+      // Another join may have taken the place of this learner while it was down.
+      if (!hasData || all?.every((member) => member.name !== name && !member.peerURLs.includes(peerUrl))) {
         rmSync(dataDir, { recursive: true, force: true });
-        const all = await addLearner(members, { name, peerUrl }, this.#stop.signal);
-        const entries = all.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
-        Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
+        all = await addLearner(members, { name, peerUrl }, this.#stop.signal);
       }
+      // Also needed with data, if the leader has never reached this member.
+      const entries = all?.flatMap(({ ID, peerURLs }) => peerURLs.map((url) => `${url === peerUrl ? name : ID}=${url}`));
+      if (entries) Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
     } else if (!existsSync(join(dataDir, "wal"))) {
       throw new UsageError(
         `${dataDir} is missing: run 'kubun machines remove ${name}' on another control plane machine and 'kubun leave' here, and join again`,
