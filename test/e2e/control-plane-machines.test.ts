@@ -2,16 +2,21 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Pki } from "../../src/cluster/certificates/pki.ts";
+import { fakeClocks } from "../../scripts/debian.ts";
+import type * as discovery from "../../src/api/gen/discovery/v1.ts";
+import { expiryOf, Pki } from "../../src/cluster/certificates/pki.ts";
 import { containers, exhaustive, hosts, lacks } from "../../src/testing/needs.ts";
-import { until } from "./support/cluster.ts";
+import { Clock } from "../soak/clock.ts";
+import { program, until } from "./support/cluster.ts";
 import { cutOff, killKubun, kubectl, Load, problemsOf, reconnect, SETTLE, statusOf, untilHealthy } from "./support/control-plane-hosts.ts";
 import { type TestHost, TestNetwork } from "./support/hosts.ts";
+import { checkOutRelease, releaseInHistory, releases } from "./support/release.ts";
 
 const TIMEOUT = 900_000;
+const DAY = 86_400;
+const history = await releaseInHistory(releases.first);
 const needs = [...containers, ...hosts, "kubectl", "nft"];
 
-const words = (text: string): string[] => text.split(/\s+/).filter(Boolean).sort();
 const joinedDir = (host: TestHost): string => join(host.dir, "lib/kubun/join");
 const tokenLine = async (host: TestHost, flags = "--control-plane"): Promise<string> =>
   (await host.sh(`kubun token create ${flags}`)).trim();
@@ -27,15 +32,13 @@ async function roles(host: TestHost): Promise<string[]> {
 }
 
 /** The ready addresses of a Service. */
-const endpointsOf = async (host: TestHost, service: string): Promise<string[]> =>
-  words(
-    await kubectl(
-      host,
-      `get endpointslices -A -l kubernetes.io/service-name=${service} -o 'jsonpath={.items[*].endpoints[?(@.conditions.ready==true)].addresses[0]}'`,
-    ),
-  );
+async function endpointsOf(host: TestHost, service: string): Promise<string[]> {
+  const listed = await kubectl(host, `get endpointslices -A -l kubernetes.io/service-name=${service} -o json`);
+  const endpoints = (JSON.parse(listed) as { items: discovery.EndpointSlice[] }).items.flatMap((slice) => slice.endpoints ?? []);
+  return endpoints.filter(({ conditions }) => conditions?.ready).flatMap(({ addresses }) => addresses);
+}
 
-/** The machines on which the controller manager, and the scheduler, are active. */
+/** On how many machines the controller manager, and the scheduler, are active. */
 async function leadersAmong(planes: readonly TestHost[]): Promise<number[]> {
   const rows = (await Promise.all(planes.map(statusOf))).flatMap(({ components }) => components);
   return ["kube-controller-manager", "kube-scheduler"].map(
@@ -304,6 +307,40 @@ describe.skipIf(lacks(...needs, exhaustive))("control plane machines, failing in
       await load.check(two);
       await two.sh("kubun machines remove one");
       expect(await roles(two)).toEqual(["two control-plane Ready"]);
+    },
+    TIMEOUT,
+  );
+
+  test.skipIf(lacks(history, ["libfaketime", fakeClocks.some(existsSync)]))(
+    "a cluster of the first release grows to five, renews its certificates on day 800, and outlives two",
+    async () => {
+      await using release = await checkOutRelease(releases.first);
+      using clock = new Clock();
+      await using network = await TestNetwork.create();
+      const planes: TestHost[] = [];
+      for (const name of ["one", "two", "three", "four", "five"]) planes.push(await network.host(name));
+      const [one, two, three] = planes as [TestHost, TestHost, TestHost];
+      one.install(release.program);
+      await one.sh("kubun up --detach; kubectl --kubeconfig .kubun/admin.kubeconfig create configmap old; kubun down");
+      one.install(program);
+      await one.sh("kubun up --detach");
+      const line = await tokenLine(one);
+      await Promise.all(planes.slice(1).map((host) => host.sh(`${line} --detach`)));
+
+      clock.jump(800 * DAY);
+      const isRenewed = (host: TestHost, name: string): boolean => {
+        const file = join(host === one ? join(one.home, ".kubun") : joinedDir(host), "pki", name);
+        return expiryOf(readFileSync(file, "utf8")) > Date.now() + 800 * DAY * 1000;
+      };
+      await poll("renewals", async () =>
+        planes.every((host) => ["etcd/member.crt", "apiserver.crt", "admin.crt"].every((name) => isRenewed(host, name))),
+      );
+      // Its new connections need the renewed certificates on both ends.
+      await killKubun(three);
+      await three.sh("kubun join --detach");
+      await untilHealthy(planes);
+      await Promise.all([one, two].map(killKubun));
+      expect(await poll("a write", () => kubectl(three, "annotate configmap old --overwrite survived=true"))).toContain("annotated");
     },
     TIMEOUT,
   );
