@@ -57,7 +57,10 @@ export async function settingsText(
     ...(before === undefined ? Object.entries(defaults).map(([name, text]) => [name, [text]] as const) : []),
     ...flags,
   ]);
-  for (const [name, texts] of all) document.set(name, texts.length === 1 ? texts[0] : texts);
+  for (const [name, texts] of all) {
+    if (texts.length === 0) document.delete(name);
+    else document.set(name, texts.length === 1 ? texts[0] : texts);
+  }
   if ((document.contents as unknown as { items: unknown[] }).items.length === 0) return before ?? header;
   return document.toString();
 }

@@ -47,7 +47,10 @@ export interface Command<F extends FlagTable> {
   readonly examples?: readonly (readonly [call: string, what: string])[];
   /** Flags of other tools, with the flag to suggest for each: { "--agents": "--nodes" }. They are not accepted. */
   readonly suggestions?: Readonly<Record<string, string>>;
-  /** Checks the flags that `kubun install` is about to save, and returns them as a service in another directory needs them. */
+  /**
+   * Checks the flags that `kubun install` is about to save, and returns them as a service in another directory needs them.
+   * A flag without texts is removed from the saved ones.
+   */
   forService?(texts: FlagTexts): Promise<FlagTexts>;
   run(values: FlagValues<F>, args: string[], given: ReadonlySet<keyof F>): Promise<number | void>;
 }

@@ -10,7 +10,7 @@ import { settingRows } from "../../cluster/spec/table.ts";
 import type { Said } from "../model/flag-file.ts";
 import { type FlagTexts, parseFlags } from "../model/flags.ts";
 import { allFlags } from "./fields.ts";
-import { withSpecFile } from "./spec-file.ts";
+import { readSpecFile, withSpecFile } from "./spec-file.ts";
 
 const absolute = (path: string): string => absolutePath(".", path);
 
@@ -25,7 +25,7 @@ export async function withAbsoluteArguments(texts: FlagTexts): Promise<FlagTexts
   const result = new Map(texts);
   for (const [key, { flag = dashed(key), placeholder, parse }] of Object.entries(settingRows as SettingTable)) {
     const args = placeholder === "FLAG=VALUE" ? texts.get(flag)?.flatMap(parse) : undefined;
-    if (args) result.set(flag, Object.values(await mapSpecPaths({ [key]: args }, absolute)).flat() as string[]);
+    if (args?.length) result.set(flag, Object.values(await mapSpecPaths({ [key]: args }, absolute)).flat() as string[]);
   }
   return result;
 }
@@ -35,5 +35,7 @@ export async function flagsForService(texts: FlagTexts): Promise<FlagTexts> {
   const argv = [...texts].flatMap(([name, each]) => each.map((text) => `--${name}=${text}`));
   const line = parseFlags({ name: "up", flags: allFlags }, argv);
   await (line.values.config ? withSpecFile(line.values.config as string, line, check) : check(line));
-  return withAbsoluteArguments(texts);
+  // What an earlier installation saved, and its defaults, would take precedence over the file.
+  const inFile = line.values.config ? [...(await readSpecFile(line.values.config as string)).places.keys()] : [];
+  return new Map([...inFile.map((flag) => [flag, []] as const), ...(await withAbsoluteArguments(texts))]);
 }

@@ -6,6 +6,7 @@ import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { checkChanges, droppedArguments, givenSettings } from "../../cluster/model/setting-changes.ts";
 import { settingRows } from "../../cluster/spec/table.ts";
 import { specFileOf } from "../config.ts";
+import { flagsIn, settingsText } from "../install/settings-file.ts";
 import { withFile } from "../model/flag-file.ts";
 import { parseFlags, UsageError } from "../model/flags.ts";
 import up from "../up.ts";
@@ -51,6 +52,7 @@ test("arguments are a mapping or a list, and paths are relative to the file", as
   args: { audit-policy-file: policy.yaml, oidc-required-claim: [a=b, c=d], feature-gates: { A: true, B: false } }
 kubelet: { args: [--max-pods=010] }
 etcd: { caFile: ca.crt }
+backup: { to: backups }
 addons: { manifests: ./manifests }
 `),
   );
@@ -63,6 +65,7 @@ addons: { manifests: ./manifests }
     ],
     "kubelet-arg": ["max-pods=010"],
     "etcd-cafile": `${dir}/ca.crt`,
+    "backup-to": `${dir}/backups`,
     manifests: `${dir}/manifests`,
   });
 });
@@ -131,4 +134,13 @@ test("a service gets absolute paths in arguments, and none that up would refuse"
   await expect(flagsForService(new Map([["config", [file]]]))).rejects.toThrow(
     `${file}:3: apiServer.args: --secure-port=1 is not supported`,
   );
+});
+
+test("an installed service reads its ClusterSpec, whose fields replace the flags that were saved before", async () => {
+  const file = save(`${HEAD}nodes: { count: 2 }\n`);
+  const saved = await settingsText("up", "nodes: 3\nport: 7443\n", {}, await flagsForService(await flagsIn(up, [`--config=${file}`])));
+  expect(saved).toBe(`port: 7443\nconfig: ${file}\n`);
+  writeFileSync(join(dir, "up.yaml"), saved);
+  const line = await withFile(up, parseFlags(up, [`--config=${join(dir, "up.yaml")}`]));
+  expect(await withSpecFile(line.values.config as string, line, async ({ values }) => values)).toMatchObject({ nodes: 2, port: 7443 });
 });

@@ -114,6 +114,10 @@ function parseField(source: Source, field: Field, written: unknown): unknown {
   return parseValue(field.flag, flag, written);
 }
 
+/** Some of these flags also take a URL. */
+const isPath = ({ flag }: Field, written: unknown): written is string =>
+  typeof written === "string" && /\b(FILE|DIR)\b/.test(allFlags[flag]!.placeholder ?? "") && !written.includes("://");
+
 /** Paths are relative to the file. Throws a UsageError that names the file, the line and the field. */
 export async function readSpecFile(path: string): Promise<SpecFile> {
   const source = new Source(path);
@@ -126,8 +130,7 @@ export async function readSpecFile(path: string): Promise<SpecFile> {
     const place = source.placeOf(field.field);
     places.set(field.flag, place);
     try {
-      const value = parseField(source, field, written);
-      values[field.flag] = allFlags[field.flag]!.placeholder === "FILE" ? absolute(value as string) : value;
+      values[field.flag] = parseField(source, field, isPath(field, written) ? absolute(written) : written);
     } catch (error) {
       throw new UsageError(`${place}: invalid value ${JSON.stringify(written)}: ${(error as Error).message}`);
     }
