@@ -29,6 +29,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/flannel.test.ts", name: "flanneld", reason: FLANNELD },
   { file: "test/e2e/upstream.test.ts", reason: "needs upstream's components; test:all downloads them" },
   { file: "test/e2e/join.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/configuration.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/nodes.test.ts", name: "silent for the grace period", reason: SLOW },
   { file: "test/e2e/failure-domains.test.ts", name: "hang for two minutes", reason: SLOW },
   { file: "test/e2e/backup.test.ts", name: "three control planes", reason: SLOW },

@@ -4,7 +4,7 @@ import { encodeYaml } from "../api/codec/yaml.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { mapSpecPaths } from "../cluster/spec/files.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
-import { bool, choice, command } from "./model/flags.ts";
+import { bool, choice, command, UsageError } from "./model/flags.ts";
 import { API_VERSION, fields, KIND, nested } from "./up/fields.ts";
 import { specSchema } from "./up/schema.ts";
 
@@ -41,6 +41,7 @@ export default command({
   async run(values) {
     if (values.schema) return void process.stdout.write(json(specSchema()));
     const { dir, cluster } = await findCluster(values);
+    if (cluster.worker) throw new UsageError(`${dir.path} holds a worker node: run 'kubun config' on a control plane machine`);
     const spec = await specFileOf(cluster, dir.path);
     process.stdout.write(values.output === "json" ? json(spec) : yaml(spec));
   },

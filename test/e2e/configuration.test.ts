@@ -1,4 +1,5 @@
 // What `up` can be configured with, from its flags and from a ClusterSpec file.
+
 import { expect, test } from "bun:test";
 import { generateKeyPairSync } from "node:crypto";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
@@ -7,8 +8,11 @@ import { join } from "node:path";
 import { exportJWK, SignJWT } from "jose";
 import type * as core from "../../src/api/gen/core/v1.ts";
 import { testPki } from "../../src/testing/certificates.ts";
+import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
+import { TestNetwork } from "./support/hosts.ts";
 import { BOX, buildBox } from "./support/images.ts";
+import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 
 /** An OIDC issuer on loopback, and an ID token of jane from it. */
@@ -151,3 +155,28 @@ test("a ClusterSpec configures every node, which waits for the user's CNI plugin
   await until("the pod of the manifest", async () => (await cluster.tryKubectl(["get", "pod", "a"])).stdout.includes("Running"));
   await cluster.kubectl(["exec", "a", "--", "sh", "-c", "nc -w 5 $KUBERNETES_SERVICE_HOST 443 </dev/null"]);
 }, 240_000);
+
+test.skipIf(lacks(exhaustive))(
+  "in test:all, a worker machine gets the cluster's kubelet settings below its own, and reaches a first node with --node-ip",
+  async () => {
+    await using network = await TestNetwork.create();
+    const [one, two] = [await network.host("one"), await network.host("two")];
+    const config = { apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration", maxPods: 33, kubeReserved: { cpu: "1m" } };
+    writeFileSync(join(one.dir, "kubelet.json"), JSON.stringify(config));
+    await one.sh(`kubun up --name dev --detach --node-ip ${one.address} --kubelet-arg config=${one.dir}/kubelet.json`);
+    rmSync(join(one.dir, "kubelet.json"));
+    const admin = new Admin(one);
+    await two.sh(`${await admin.joinLine()} --kubelet-arg max-pods=44 --node-label tier=edge --node-taint spare:PreferNoSchedule`);
+    const fields = "{range .items[*]}{.status.capacity.pods} {.status.allocatable.cpu} {.metadata.labels.tier} {.spec.taints[0].key};{end}";
+    expect(await admin.kubectl("get", "nodes", "-o", `jsonpath=${fields}`)).toMatch(/^33 \d*999m {2};44 \d*999m edge spare;$/);
+    await Promise.all([buildBoxOn(one), buildBoxOn(two)]);
+    await admin.apply(webPod("one", "one"), webPod("two", "two"));
+    await admin.untilPodsReady();
+    const urlOf = async (pod: string) => `http://${await admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIP}")}:8080`;
+    expect([await admin.fetchFrom("one", await urlOf("two")), await admin.fetchFrom("two", await urlOf("one"))]).toEqual([
+      ["two"],
+      ["one"],
+    ]);
+  },
+  300_000,
+);
