@@ -17,7 +17,7 @@ import { stateOfSnapshot } from "./from-snapshot.ts";
 import { surplus } from "./location.ts";
 import { readPages } from "./read-objects.ts";
 import { headerOf, readState } from "./read-state.ts";
-import { renumber } from "./renumber.ts";
+import { renumber, swapPodCidrs } from "./renumber.ts";
 import { repairStore } from "./repair.ts";
 import type { Entry, Part, StoredObject } from "./state.ts";
 import { writeState } from "./write-state.ts";
@@ -245,6 +245,13 @@ describe("renumbering", () => {
       "/r/networkpolicies/default/p": { cidrs: ["10.0.0.0/8", "10.245.1.5/32"] },
       "/r/configmaps/default/mine": { data: "10.96.0.10" },
     });
+  });
+
+  test("a machine that had joined trades pod CIDRs with the first", () => {
+    const node = (name: string, podCIDR: string) =>
+      object(`minions/${name}`, { metadata: { name }, spec: { podCIDR, podCIDRs: [podCIDR] } });
+    const nodes = (...thirds: number[]) => ["a", "b", "c"].map((name, i) => node(name, `10.244.${thirds[i]}.0/24`));
+    expect(swapPodCidrs(nodes(0, 1, 2), "/r/", "c", ["10.244.0.0/24"])).toEqual(nodes(2, 1, 0));
   });
 
   test("is refused for objects that are encrypted", () => {

@@ -1,4 +1,5 @@
 // Moves the addresses in stored objects to other networks. A core.
+import type * as core from "../../api/gen/core/v1.ts";
 import {
   type Address,
   contains,
@@ -96,5 +97,30 @@ export function renumber(objects: readonly StoredObject[], prefix: string, moves
     const [, address] = /^ipaddresses\/(.+)$/.exec(nameOf(object)) ?? [];
     const key = address ? Buffer.from(`${prefix}ipaddresses/${replace(address, address)}`) : object.key;
     return { ...object, key, value: Buffer.from(changed) };
+  });
+}
+
+/**
+ * Gives a node these pod CIDRs, and its own to the node that had them.
+ *
+ * @throws CannotRenumber
+ */
+export function swapPodCidrs(
+  objects: readonly StoredObject[],
+  prefix: string,
+  nodeName: string,
+  wanted: readonly string[],
+): StoredObject[] {
+  const nodes = new Map<StoredObject, core.Node>();
+  for (const object of objects) {
+    const name = Buffer.from(object.key).toString().slice(prefix.length);
+    if (name.startsWith("minions/")) nodes.set(object, JSON.parse(jsonOf(name, object.value)) as core.Node);
+  }
+  const own = [...nodes.values()].find(({ metadata }) => metadata.name === nodeName)?.spec.podCIDRs;
+  return objects.map((object) => {
+    const node = nodes.get(object);
+    if (!node || (node.metadata.name !== nodeName && node.spec.podCIDR !== wanted[0])) return object;
+    const podCIDRs = node.metadata.name === nodeName ? wanted : own;
+    return { ...object, value: Buffer.from(JSON.stringify({ ...node, spec: { ...node.spec, podCIDR: podCIDRs?.[0], podCIDRs } })) };
   });
 }

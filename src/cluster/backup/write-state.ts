@@ -10,10 +10,11 @@ import { planeDir } from "../control-plane/several.ts";
 import { markGrowing } from "../control-plane/store-growth.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { rangesOf } from "../model/dual-stack.ts";
+import { nodeV6, rangesOf } from "../model/dual-stack.ts";
+import { nodeName, podCidrOf } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
 import { copyOf, networksFor } from "./adapt.ts";
-import { CannotRenumber, type Move, renumber } from "./renumber.ts";
+import { CannotRenumber, type Move, renumber, swapPodCidrs } from "./renumber.ts";
 import { type Header, type Part, prefixOf, type StoredObject } from "./state.ts";
 import { TreeWriter } from "./write-tree.ts";
 
@@ -66,6 +67,13 @@ function moveNetworks(cluster: ClusterFile, objects: StoredObject[], options: Wr
   }
 }
 
+/** A machine that had joined becomes the cluster's first, whose node has the first part of the pod network. */
+function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
+  if (!cluster.joinedControlPlane) return objects;
+  const first = [podCidrOf(cluster.podCidr, 0), ...(cluster.ipv6?.podCidr ? [nodeV6(cluster.ipv6.podCidr, 0).podCidr] : [])];
+  return swapPodCidrs(objects, prefixOf(cluster), nodeName(cluster, 0), first);
+}
+
 async function writeStore(path: string, objects: readonly StoredObject[], revision: number): Promise<void> {
   const versions = objects.map(
     (o) => new Version(o.key, o.value, o.createRevision, o.modRevision, o.version, o.isLeased ? EXPIRING : NO_LEASE, 0),
@@ -100,7 +108,11 @@ async function stage(parts: AsyncIterable<Part>, staging: string, options: Write
   if (tree.lostXattrs.size > 0) options.note(`These extended attributes could not be set here: ${[...tree.lostXattrs].join(", ")}.`);
   const { length } = prefixOf(header.cluster);
   const wanted = all.filter(({ key }) => !OF_CONTROL_PLANES.test(Buffer.from(key).toString("latin1", length)));
-  const [cluster, objects] = moveNetworks(copyOf(header.cluster, options.name, options.note), wanted, options);
+  const [cluster, objects] = moveNetworks(
+    copyOf(header.cluster, options.name, options.note),
+    asFirstMachine(header.cluster, wanted),
+    options,
+  );
   await writeStore(join(staging, "etcd"), objects, revision);
   return { cluster, header, objects: objects.length };
 }

@@ -60,16 +60,6 @@ export function neighbours(): Neighbour[] {
     .filter(isThere);
 }
 
-/** What to do where a folder has no cluster: whoever is in the wrong one is told of those that run. */
-export function noClusterIn(path: string): string {
-  const others = neighbours().flatMap(({ dataDir }) => (dataDir && existsSync(join(dataDir, "cluster.json")) ? [dataDir] : []));
-  const where =
-    others.length > 0
-      ? `use --data-dir to select the one in ${others.join(", ")}`
-      : "'kubun up' creates one, and --data-dir selects another directory";
-  return `no cluster in ${path}: ${where}`;
-}
-
 const LOCK_EX = 2;
 const LOCK_FILE = "lock";
 
