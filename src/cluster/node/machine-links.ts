@@ -3,8 +3,9 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
+import { isReady } from "../../api/rules/conditions.ts";
 import { MACHINE_ADDRESS, MACHINE_LABEL } from "../../api/rules/node-join.ts";
-import { realClock } from "../../client/clock.ts";
+import { realClock, wait } from "../../client/clock.ts";
 import { Informer } from "../../client/informer.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -23,8 +24,11 @@ import { podCidrsOf } from "./registration.ts";
 
 const log = logger("machine-network");
 
-/** Milliseconds between checks of the kernel's state, and after a failure. */
+/** Milliseconds between checks of the kernel's state. */
 const PERIOD = 15_000;
+/** Milliseconds that the first machine has to publish its address, and between checks for it. */
+const PUBLISH_TIMEOUT = 30_000;
+const POLL = 100;
 
 export interface MachineLinksOptions {
   transport: ApiTransport;
@@ -74,7 +78,20 @@ export class MachineLinks implements Component {
 
   /** Resolves once the pod network is seen to work, or with why it does not. */
   async check(): Promise<string | undefined> {
+    const { transport, nodeName, cluster } = this.#options;
+    const { signal } = this.#end;
     await this.#known.promise;
+    const first = await resource(transport, nodes)
+      .get(cluster.firstNode)
+      .catch(() => undefined);
+    if (!first || !isReady(first) || cluster.firstNode === nodeName) return undefined;
+    // The first machine publishes its address only once it has seen another.
+    const deadline = realClock.elapsed() + PUBLISH_TIMEOUT;
+    while (!this.#peers.some(({ name }) => name === cluster.firstNode) && !signal.aborted) {
+      if (realClock.elapsed() > deadline) return `node ${cluster.firstNode} has not connected to this machine: see 'kubun status' there`;
+      await wait(realClock, POLL, signal);
+    }
+    this.#probe.start();
     return (await this.#probe.outcome()) && this.notReady();
   }
 

@@ -1,7 +1,7 @@
 // Finds out whether the pod network leads to another machine. A blocked overlay has no other symptom on
 // the node: it is Ready, and its pods run without DNS.
 
-import { type Clock, realClock, wait } from "../../client/clock.ts";
+import { realClock, wait } from "../../client/clock.ts";
 import { canConnect } from "../../platform/can-connect.ts";
 import type { Peer } from "./peers.ts";
 
@@ -28,10 +28,10 @@ export class NetworkProbe {
   }
 
   /** Idempotent. */
-  start(clock: Clock = realClock, reaches: typeof canConnect = canConnect): void {
+  start(): void {
     if (this.#first) return;
     this.#first = Promise.withResolvers();
-    void this.#run(clock, reaches).finally(this.#first.resolve);
+    void this.#run().finally(this.#first.resolve);
   }
 
   /** The problem after the first success, or after the grace period. */
@@ -44,17 +44,17 @@ export class NetworkProbe {
     this.#end.abort();
   }
 
-  async #run(clock: Clock, reaches: typeof canConnect): Promise<void> {
+  async #run(): Promise<void> {
     const { signal } = this.#end;
     let failingSince: number | undefined;
     while (!signal.aborted) {
-      const [peer, started] = [this.#peer(), clock.elapsed()];
-      const works = !peer?.probe || (await reaches(peer.probe));
+      const [peer, started] = [this.#peer(), realClock.elapsed()];
+      const works = !peer?.probe || (await canConnect(peer.probe));
       failingSince = works ? undefined : (failingSince ?? started);
-      const isBroken = clock.elapsed() - (failingSince ?? Number.POSITIVE_INFINITY) >= GRACE;
+      const isBroken = realClock.elapsed() - (failingSince ?? Number.POSITIVE_INFINITY) >= GRACE;
       this.#problem = isBroken ? `pods here cannot reach node ${peer!.name} at ${peer!.address}: ${this.#requirement}` : undefined;
       if (works || isBroken) this.#first!.resolve();
-      await wait(clock, works ? intervals.working : isBroken ? intervals.broken : intervals.failing, signal);
+      await wait(realClock, works ? intervals.working : isBroken ? intervals.broken : intervals.failing, signal);
     }
   }
 }
