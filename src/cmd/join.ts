@@ -86,14 +86,15 @@ async function checkMachine(dir: DataDir, { ipv6, network }: ClusterSettings, { 
   return Boolean(facts.overlay);
 }
 
-async function joinFirstTime(dir: DataDir, server: string, token: JoinToken, choices: WorkerChoices): Promise<void> {
+async function joinFirstTime(dir: DataDir, server: string, token: JoinToken, choices: WorkerChoices): Promise<{ isNewNode: boolean }> {
   const found = await discover(server, token);
   const needsRuntimeFs = await checkMachine(dir, found.settings, choices);
   const checklist = new Checklist();
-  await checklist
+  const enrolled = await checklist
     .run("TLS bootstrap", () => enroll(dir, server, token, found, { runtime: "embedded", owner: sudoUser(), ...choices }))
     .finally(() => checklist.close());
   if (needsRuntimeFs) enableRuntimeFs(dir);
+  return enrolled;
 }
 
 /** Throws a UsageError for a flag that can't change, or not while pods run. */
@@ -122,10 +123,11 @@ async function prepareRestart(dir: DataDir, cluster: WorkerFile, token: JoinToke
 }
 
 /** Leaves nothing of a first start that failed, on the machine or in the cluster. */
-async function undoJoin(dir: DataDir): Promise<void> {
+async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
   const [{ takeDown }, { tryDeregister }] = await Promise.all([import("../cluster/take-down.ts"), import("../cluster/join/leave.ts")]);
   await takeDown(dir, { gracePeriod: 0 });
-  for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
+  // A Node that this machine was to replace stays as it is.
+  if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);
   await dir.purge();
 }
 
@@ -175,7 +177,7 @@ export default command({
     }
     if (!server || !token)
       throw new UsageError("a first join needs a URL and --token: 'kubun token create' on the control plane prints the line");
-    await joinFirstTime(dir, server, token, choices);
+    const { isNewNode } = await joinFirstTime(dir, server, token, choices);
     let wasReady = false;
     const hint = () => {
       wasReady = true;
@@ -184,7 +186,7 @@ export default command({
     try {
       return await run({ ...main, hint });
     } finally {
-      if (!wasReady) await undoJoin(dir);
+      if (!wasReady) await undoJoin(dir, isNewNode);
     }
   },
 });

@@ -51,7 +51,7 @@ export async function enroll(
   token: JoinToken,
   found: Discovered,
   choices: WorkerChoices,
-): Promise<WorkerFile> {
+): Promise<{ isNewNode: boolean }> {
   const { ca, settings } = found;
   const problem = machinesProblem(settings) ?? networkProblem(settings, machineClaims(undefined));
   if (problem) throw new UsageError(problem);
@@ -65,11 +65,11 @@ export async function enroll(
     mkdirSync(nodeHome(dir, cluster, 0).dir, { mode: 0o700 });
     await using session = openSession(dir, cluster, bearerOf(token));
     await session.identity.start();
-    await createNode(session.identity.kubelet, { name, ...nodeSettingsOf(cluster) }).catch((error: unknown) => {
+    const node = await createNode(session.identity.kubelet, { name, ...nodeSettingsOf(cluster) }).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
       if (found.nodeName !== name) throw new UsageError(`another machine has just joined as ${name}: choose another name with --node-name`);
     });
-    return cluster;
+    return { isNewNode: node !== undefined };
   } catch (error) {
     await dir.purge();
     throw error;

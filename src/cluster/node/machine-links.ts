@@ -4,10 +4,10 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
-import { MACHINE_ADDRESS, MACHINE_LABEL } from "../../api/rules/node-join.ts";
+import { MACHINE_ADDRESS, MACHINE_LABEL, settingsConfigMap } from "../../api/rules/node-join.ts";
 import { realClock, wait } from "../../client/clock.ts";
 import { Informer } from "../../client/informer.ts";
-import { nodes, resource } from "../../client/resources.ts";
+import { configMaps, nodes, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { Firewall } from "../../network/firewall/firewall.ts";
 import type { BetweenMachines, NodeNetwork, Uplink } from "../../network/pod-network.ts";
@@ -17,6 +17,7 @@ import { logger } from "../../platform/log.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { machinesTag } from "../model/node-layout.ts";
+import { readSettings } from "../tokens/published.ts";
 import type { Host } from "./host.ts";
 import { NetworkProbe } from "./network-probe.ts";
 import { firewallOpenings, type Peer, peersOf } from "./peers.ts";
@@ -45,11 +46,14 @@ export class MachineLinks implements Component {
   readonly name = "machine-network";
   readonly #options: MachineLinksOptions;
   readonly #informer: Informer<core.Node>;
+  /** On a machine that joined: the first one may be restarted with nodes in network namespaces. */
+  readonly #settings: Informer<core.ConfigMap> | undefined;
   readonly #firewall: Firewall;
   readonly #probe: NetworkProbe;
   readonly #end = new AbortController();
   readonly #known = Promise.withResolvers<void>();
   #peers: readonly Peer[] = [];
+  #cluster: ClusterSettings;
   #uplink: Uplink;
   #onUplink: (uplink: Uplink) => void = () => {};
   #opened: { rules: readonly string[]; generation: number | undefined } | undefined;
@@ -60,6 +64,10 @@ export class MachineLinks implements Component {
     this.#options = options;
     this.#uplink = options.host.uplink;
     this.#informer = new Informer<core.Node>(options.transport, nodes, { labelSelector: MACHINE_LABEL });
+    const { namespace, name } = settingsConfigMap;
+    if (options.nodeName !== options.cluster.firstNode)
+      this.#settings = new Informer<core.ConfigMap>(options.transport, configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
+    this.#cluster = options.cluster;
     this.#firewall = new Firewall(machinesTag(options.host.id));
     this.#probe = new NetworkProbe(() => this.#peers.find(({ probe }) => probe), options.between.requirement);
   }
@@ -112,6 +120,12 @@ export class MachineLinks implements Component {
     };
     this.#informer.on({ add: onChange, update: onChange, delete: onChange });
     this.#informer.start();
+    const onSettings = (configMap: core.ConfigMap): void => {
+      this.#cluster = readSettings(configMap);
+      onChange();
+    };
+    this.#settings?.on({ add: onSettings, update: (_, configMap) => onSettings(configMap) });
+    this.#settings?.start();
     void this.#informer.synced.then(onChange);
   }
 
@@ -124,7 +138,7 @@ export class MachineLinks implements Component {
     this.#end.abort();
     this.#known.resolve();
     this.#probe.stop();
-    await Promise.all([this.#informer.stop(), this.#resync?.ended]);
+    await Promise.all([this.#informer.stop(), this.#settings?.stop(), this.#resync?.ended]);
   }
 
   get #own(): core.Node | undefined {
@@ -141,8 +155,8 @@ export class MachineLinks implements Component {
   }
 
   #currentPeers(): Peer[] {
-    const { nodeName: name, podCidrs, cluster } = this.#options;
-    return peersOf(this.#informer.lister.list(), { name, podCidrs }, cluster);
+    const { nodeName: name, podCidrs } = this.#options;
+    return peersOf(this.#informer.lister.list(), { name, podCidrs }, this.#cluster);
   }
 
   async #look(): Promise<void> {

@@ -1,6 +1,8 @@
 // What a cluster publishes for the nodes that join it.
+
 import { X509Certificate } from "node:crypto";
 import { deepEqual } from "../../api/equal.ts";
+import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { API_NAMES_KEY, SETTINGS_KEY, settingsConfigMap } from "../../api/rules/node-join.ts";
@@ -41,8 +43,7 @@ export async function publishSettings(api: ApiTransport, settings: ClusterSettin
 }
 
 /** Throws a UsageError for the settings of a kubun that is too new. */
-export async function fetchSettings(api: ApiTransport): Promise<ClusterSettings> {
-  const { data } = await resource(api, configMaps, settingsConfigMap.namespace).get(settingsConfigMap.name);
+export function readSettings({ data }: core.ConfigMap): ClusterSettings {
   const { format, ...settings } = JSON.parse(data?.[SETTINGS_KEY] ?? "{}") as ClusterSettings & { format: number };
   if (format !== FORMAT)
     throw new UsageError(
@@ -50,6 +51,9 @@ export async function fetchSettings(api: ApiTransport): Promise<ClusterSettings>
     );
   return settings;
 }
+
+export const fetchSettings = async (api: ApiTransport): Promise<ClusterSettings> =>
+  readSettings(await resource(api, configMaps, settingsConfigMap.namespace).get(settingsConfigMap.name));
 
 /** For a node that starts again, also while the API server is down. */
 export const currentSettings = (api: ApiTransport, stored: ClusterSettings): Promise<ClusterSettings> =>

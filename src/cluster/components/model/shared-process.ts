@@ -5,7 +5,10 @@ import { each, type UnusedFlags } from "./unused-flags.ts";
 export const ofOwnProcess: UnusedFlags = {
   ...verbosityIsShared,
   ...each("kubeconfig master", managed("the component calls the API server in the same process")),
-  ...each("bind-address secure-port tls-cert-file tls-private-key-file cert-dir", managed("metrics are served on upstream's port unless you give --disable metrics-endpoints")),
+  ...each(
+    "bind-address secure-port tls-cert-file tls-private-key-file cert-dir",
+    managed("metrics are served on upstream's port unless you give --disable metrics-endpoints"),
+  ),
   "leader-elect": managed("replicas always elect a leader, and a single control plane does not", "true", "false"),
   ...each(
     "leader-elect-lease-duration leader-elect-renew-deadline leader-elect-retry-period leader-elect-resource-name leader-elect-resource-namespace",
