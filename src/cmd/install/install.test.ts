@@ -38,6 +38,10 @@ test("what is installed into a file system is gone after its end, and what the u
   expect(installed).toMatchObject({ status: 0, output: expect.stringContaining("installed: kubun;") });
   const program = join(root, PROGRAM);
   // From the installed program there is nothing to compile.
+  expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "join", "https://192.0.2.1:6443", "--token", "a.b").status).toBe(0);
+  expect(readFileSync(join(root, "etc/kubun/join.yaml"), "utf8")).toMatch(/^server: https:\/\/192\.0\.2\.1:6443\ntoken: a\.b$/m);
+  expect(readFileSync(join(root, "etc/systemd/system/kubun-join.service"), "utf8")).toContain("KillMode=process");
+  expect(kubun(program, "uninstall", `--root=${root}`, "--init=systemd", "join").status).toBe(0);
   expect(kubun(program, "install", `--root=${root}`, "--init=systemd", "store", "--name=one").status).toBe(0);
   expect(files()).toEqual([
     "etc/kubun/notes",
