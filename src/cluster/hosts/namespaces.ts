@@ -101,13 +101,17 @@ const namespaces = (clusterId: string) => {
 export async function removeHost(clusterId: string, index: number, net: HostNetwork | undefined): Promise<void> {
   const own = hostNamespace(clusterId, index);
   const gateways = [net?.address(index), net?.v6?.address(index)].filter((address) => address !== undefined);
-  const flush = gateways.map((via) => `route flush root ${via.includes(":") ? "::/0" : "0.0.0.0/0"} via ${via}`);
-  await new IpRoute().apply("ip", [
-    ...flush.map((command) => `${command} dev ${hostBridge(clusterId)}`),
-    `link del ${outsideLink(clusterId, index)}`,
-    `netns del ${own}`,
-  ]);
-  for (const ns of namespaces(clusterId)) if (ns !== own) await new IpRoute(inside(ns)).apply("ip", flush);
+  const others = namespaces(clusterId).filter((ns) => ns !== own);
+  for (const ip of [new IpRoute(), ...others.map((ns) => new IpRoute(inside(ns)))]) {
+    // In a batch, `route flush` knows only IPv4.
+    const [routes] = await ip.list<{ dst: string; gateway?: string }>("ip", ["route show table all"]);
+    const through = routes!.rows.filter(({ gateway = "" }) => gateways.includes(gateway));
+    await ip.apply(
+      "ip",
+      through.map(({ dst, gateway }) => `route del ${dst} via ${gateway}`),
+    );
+  }
+  await new IpRoute().apply("ip", [`link del ${outsideLink(clusterId, index)}`, `netns del ${own}`]);
 }
 
 /** Removes hosts, bridge and routes, whatever of them there is, and what let them through the machine's firewall. */
