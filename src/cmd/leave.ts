@@ -71,7 +71,8 @@ export default command({
       throw new UsageError(`${dir.path} holds a cluster of its own: 'kubun down --purge' deletes it`);
     checkMayChange(cluster);
     // The service has the token, and would join again.
-    if (isInstalled(dir)) throw new UsageError("this node is a system service: 'kubun uninstall join' removes that and leaves the cluster");
+    if (isWorker(cluster) && isInstalled(dir))
+      throw new UsageError("this node is a system service: 'kubun uninstall join' removes that and leaves the cluster");
     const volumes = readableNames(join(nodeHome(dir, cluster, 0).dir, "volumes"));
     if (volumes.length > 0 && !values.purge)
       throw new UsageError(
@@ -85,5 +86,6 @@ export default command({
     process.stdout.write(
       `node ${nodeName} ${connected ? "has left the cluster" : `is stopped: run 'kubun machines remove ${nodeName}' on a control plane machine`}\n`,
     );
+    if (isInstalled(dir)) process.stdout.write("'kubun uninstall join' removes its service\n");
   },
 });
