@@ -21,6 +21,13 @@ async function digestOfFile(file: string, algorithm: string): Promise<string> {
   return `${algorithm}:${hash.digest("hex")}`;
 }
 
+/** The first and the last byte that a Range header asks for (RFC 9110, section 14.1.2). Undefined for anything but one range. */
+function rangeOf(header: string, size: number): { start: number; end: number } | undefined {
+  const [, first, last] = /^bytes=(\d*)-(\d*)$/.exec(header) ?? [];
+  if (first) return { start: Number(first), end: Math.min(last ? Number(last) : size, size - 1) };
+  return last ? { start: Math.max(0, size - Number(last)), end: size - 1 } : undefined;
+}
+
 export class Blobs {
   readonly #storage: Storage;
   /** The uploads that a request is writing to or completing. */
@@ -35,9 +42,9 @@ export class Blobs {
     if (!blob) throw unknown(reference);
     const { path, size } = blob;
     const always = { "content-type": "application/octet-stream", "docker-content-digest": reference, "accept-ranges": "bytes" };
-    const [, first, last] = /^bytes=(\d+)-(\d*)$/.exec(String(headers.range)) ?? [];
-    if (first === undefined) return { status: 200, headers: { ...always, "content-length": size }, body: () => createReadStream(path) };
-    const [start, end] = [Number(first), Math.min(last ? Number(last) : size, size - 1)];
+    const asked = rangeOf(String(headers.range), size);
+    if (asked === undefined) return { status: 200, headers: { ...always, "content-length": size }, body: () => createReadStream(path) };
+    const { start, end } = asked;
     if (start > end) return { status: 416, headers: { "content-range": `bytes */${size}` } };
     const range = { "content-length": end - start + 1, "content-range": `bytes ${start}-${end}/${size}` };
     return { status: 206, headers: { ...always, ...range }, body: () => createReadStream(path, { start, end }) };

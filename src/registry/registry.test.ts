@@ -57,6 +57,7 @@ test("a blob is uploaded in chunks, in order, and read in ranges", async () => {
   expect((await send("HEAD", blob)).headers.get("content-length")).toBe("11");
   const part = await send("GET", blob, undefined, { range: "bytes=6-" });
   expect([part.status, part.headers.get("content-range"), await part.text()]).toEqual([206, "bytes 6-10/11", "world"]);
+  expect(await (await send("GET", blob, undefined, { range: "bytes=-3" })).text()).toBe("rld");
 });
 
 test("a repository has another one's blob only once it is mounted", async () => {
