@@ -5,7 +5,7 @@ import { type TestHost, TestNetwork } from "./support/hosts.ts";
 import { kubectlOnPath } from "./support/tools.ts";
 
 const allNodes = ["one", "one-2", "two"];
-const up = `kubun up --detach --data-dir data --runtime ${runtime}`;
+const up = `kubun up --detach --data-dir data --kubeconfig config --runtime ${runtime}`;
 const SKOPEO = "skopeo --insecure-policy";
 
 let network: TestNetwork;
@@ -13,9 +13,7 @@ let one: TestHost;
 let two: TestHost;
 
 const sh = async (script: string) =>
-  (
-    await one.sh(`export KUBUN_CLUSTER=./data KUBECONFIG=data/admin.kubeconfig; kubectl() { '${kubectlOnPath()}' "$@"; }\n${script}`)
-  ).trim();
+  (await one.sh(`export KUBUN_CLUSTER=./data KUBECONFIG=config; kubectl() { '${kubectlOnPath()}' "$@"; }\n${script}`)).trim();
 
 /** Builds an image whose container prints the text. */
 const build = (text: string, flags: string) => sh(`echo ${text} >app/text; kubun image build app ${flags}`);

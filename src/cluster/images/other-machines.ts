@@ -1,8 +1,7 @@
 // Finds the nodes of a running cluster that are not on this machine.
 import { isReady } from "../../api/rules/conditions.ts";
 import { isNotFound } from "../../api/status.ts";
-import { HttpTransport } from "../../client/http.ts";
-import { loadKubeconfig } from "../../client/kubeconfig.ts";
+import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { nodes, resource } from "../../client/resources.ts";
 import type { NodeImages } from "../../runtime/targets/target.ts";
 import { REAL_NODES } from "./real-nodes.ts";
@@ -20,28 +19,29 @@ export interface OtherMachines extends Disposable {
   problems: string[];
 }
 
-export async function otherMachines(kubeconfig: string, local: ReadonlySet<string>): Promise<OtherMachines> {
-  const config = await loadKubeconfig(kubeconfig);
-  const [probe, api] = [new HttpTransport(config, { timeout: PROBE_TIMEOUT }), new HttpTransport(config, { timeout: CALL_TIMEOUT })];
-  const found: OtherMachines = { byName: new Map(), notReady: [], problems: [], [Symbol.dispose]: () => api.close() };
-  const open = async (name: string) => {
-    try {
-      await remoteImages(probe, name).transfers();
-      found.byName.set(name, remoteImages(api, name));
-    } catch (error) {
-      // A kubelet that runs by itself has no such endpoint.
-      if (!isNotFound(error)) found.problems.push(`node ${name} is left out: ${(error as Error).message}`);
-    }
-  };
+/** @param admin gives an administrator's credentials */
+export async function otherMachines(admin: () => Promise<RestConfig>, local: ReadonlySet<string>): Promise<OtherMachines> {
+  const connections = new DisposableStack();
+  const found: OtherMachines = { byName: new Map(), notReady: [], problems: [], [Symbol.dispose]: () => connections.dispose() };
   try {
+    const config = await admin();
+    const connect = (timeout: number) => connections.adopt(new HttpTransport(config, { timeout }), (transport) => transport.close());
+    const [probe, api] = [connect(PROBE_TIMEOUT), connect(CALL_TIMEOUT)];
+    const open = async (name: string) => {
+      try {
+        await remoteImages(probe, name).transfers();
+        found.byName.set(name, remoteImages(api, name));
+      } catch (error) {
+        // A kubelet that runs by itself has no such endpoint.
+        if (!isNotFound(error)) found.problems.push(`node ${name} is left out: ${(error as Error).message}`);
+      }
+    };
     const { items } = await resource(probe, nodes).list({ labelSelector: REAL_NODES, resourceVersion: "0" });
     const others = items.filter(({ metadata }) => !local.has(metadata.name!));
     found.notReady = others.flatMap((node) => (isReady(node) ? [] : [node.metadata.name!]));
     await Promise.all(others.filter(isReady).map(({ metadata }) => open(metadata.name!)));
   } catch (error) {
     found.problems.push(`any nodes on other machines are left out: ${(error as Error).message}`);
-  } finally {
-    probe.close();
   }
   return found;
 }

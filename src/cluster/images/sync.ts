@@ -1,4 +1,6 @@
 // Gives the imported images to each node that becomes Ready: one that was added, joined, or down during an import.
+import { execFile } from "node:child_process";
+import { promisify } from "node:util";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { Informer } from "../../client/informer.ts";
@@ -6,7 +8,6 @@ import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
-import { run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { REAL_NODES } from "./real-nodes.ts";
 
@@ -23,7 +24,7 @@ export class ImageSync implements Component {
   readonly #firstNode: string;
   #running: Promise<void> | undefined;
   #isDue = false;
-  #isStopped = false;
+  readonly #stop = new AbortController();
   #retry: ReturnType<typeof setTimeout> | undefined;
   #delay = FIRST_RETRY;
 
@@ -61,19 +62,19 @@ export class ImageSync implements Component {
   async #work(): Promise<void> {
     // The nodes of one list are served by one run.
     await Promise.resolve();
-    while (this.#isDue && !this.#isStopped) {
+    const { signal } = this.#stop;
+    while (this.#isDue && !signal.aborted) {
       this.#isDue = false;
       clearTimeout(this.#retry);
-      // In a process of its own, because it packs and reads whole images.
-      const { code, stdout, stderr } = await run(selfCommand("image", "sync", `--data-dir=${this.#dataDir}`)).catch((error: Error) => ({
-        code: 1,
-        stdout: "",
-        stderr: error.message,
-      }));
-      for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
-      if (code === 0 || this.#isStopped) this.#delay = FIRST_RETRY;
-      else {
-        log.warn("Failed to copy imported images to a node; will retry", { err: stderr.trim() });
+      try {
+        // In a process of its own, because it packs and reads whole images.
+        const [program, ...args] = selfCommand("image", "sync", `--data-dir=${this.#dataDir}`);
+        const { stdout } = await promisify(execFile)(program!, args, { signal });
+        for (const line of stdout.split("\n").filter(Boolean)) log.info("Copied an image", { copy: line });
+        this.#delay = FIRST_RETRY;
+      } catch (error) {
+        if (signal.aborted) return;
+        log.warn("Failed to copy imported images to a node; will retry", { err: (error as { stderr?: string }).stderr?.trim() || error });
         this.#retry = setTimeout(() => this.#request(), this.#delay);
         this.#delay = Math.min(2 * this.#delay, MAX_RETRY);
       }
@@ -81,7 +82,7 @@ export class ImageSync implements Component {
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true;
+    this.#stop.abort();
     clearTimeout(this.#retry);
     await this.#nodes.stop();
   }

@@ -1,8 +1,10 @@
 // Opens the image stores of a cluster's nodes, in whichever runtime they use.
 
 import { existsSync } from "node:fs";
+import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { type Nodes, onEvery } from "../../cluster/images/nodes.ts";
 import type { OtherMachines } from "../../cluster/images/other-machines.ts";
+import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
@@ -40,9 +42,9 @@ export function openFirstNode(dir: DataDir, cluster: ClusterFile): Promise<Image
 }
 
 /** Warns of the nodes that it leaves out. They get imported images when they become Ready. */
-async function openOtherMachines(dir: DataDir, local: readonly string[]): Promise<OtherMachines> {
+async function openOtherMachines(dir: DataDir, cluster: ClusterFile, local: readonly string[]): Promise<OtherMachines> {
   const { otherMachines } = await import("../../cluster/images/other-machines.ts");
-  const found = await otherMachines(dir.file("admin.kubeconfig"), new Set(local));
+  const found = await otherMachines(async () => parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path), new Set(local));
   for (const problem of [...found.notReady.map((name) => `node ${name} is left out: it is not Ready`), ...found.problems])
     process.stderr.write(`kubun: warning: ${problem}\n`);
   return found;
@@ -64,7 +66,7 @@ export async function openTarget(choice: ClusterChoice): Promise<OpenNodes> {
   for (const home of nodeHomes(dir, cluster).filter(({ index }) => index > 0))
     byName.set(nodeName(cluster, home.index), stack.use(await openNode(dir, cluster, home)));
   // A joined worker has no administrator's credentials, so only its own images are changed there.
-  const remote = isRunning(cluster) && !cluster.worker ? stack.use(await openOtherMachines(dir, [...byName.keys()])) : undefined;
+  const remote = isRunning(cluster) && !cluster.worker ? stack.use(await openOtherMachines(dir, cluster, [...byName.keys()])) : undefined;
   for (const [name, images] of remote?.byName ?? []) byName.set(name, images);
   const opened = stack.move();
   return {
