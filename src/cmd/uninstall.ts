@@ -1,5 +1,6 @@
 // `kubun uninstall`: takes away what `install` made, and nothing else.
 import { existsSync, lstatSync, readlinkSync, rmSync } from "node:fs";
+import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts";
 import { readBackupRecord } from "../cluster/health/backups.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
@@ -36,6 +37,19 @@ async function removeData(root: string, name: string): Promise<string[]> {
   } else await removeTree(at(root, folderOf(name)));
   removeEmpty(at(root, SYSTEM_STATE_DIR));
   return left;
+}
+
+/** Deleting a member's data behind etcd's back can cost the other machines their quorum. */
+async function checkNoMember(dir: DataDir): Promise<void> {
+  const cluster = dir.read();
+  if (!cluster || !existsSync(dir.file(MEMBERSHIP_FILE))) return;
+  const { otherMachines } = await import("../cluster/join/control-plane-leave.ts");
+  // If none answers, there is no quorum left to protect.
+  const others = await otherMachines(dir, cluster).catch(() => undefined);
+  if (others?.size)
+    throw new UsageError(
+      `this machine shares a control plane with ${[...others.keys()].join(", ")}: run 'kubun leave --data-dir ${dir.path}' first`,
+    );
 }
 
 /** Has a component undo what it did to the machine, such as rules, mounts and cgroups. */
@@ -87,6 +101,8 @@ export default command({
       throw new UsageError(
         `${args.join(" ")} is not installed; ${there.length > 0 ? `installed: ${there.map(displayName).join(", ")}` : "nothing is"}`,
       );
+    if (root === "" && !o["keep-data"])
+      for (const name of names) if (hasDataDir.includes(name)) await checkNoMember(new DataDir(await clusterFolder(root, name)));
     const progress = new Checklist();
     const left: string[] = [];
     for (const name of names)
