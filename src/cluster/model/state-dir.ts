@@ -115,5 +115,8 @@ export function readIndex(): IndexEntry[] {
     const dir = join(state, StateSubdir.index);
     return readableNames(dir).flatMap((name) => (name.endsWith(".json") ? join(dir, name) : []));
   });
-  return files.flatMap((file) => readableJson<IndexEntry>(file) ?? []);
+  // One damaged entry must not break every command.
+  const isWhole = (entry: Partial<IndexEntry> | undefined): entry is IndexEntry =>
+    [entry?.id, entry?.path, entry?.runDir].every((field) => typeof field === "string");
+  return files.map((file) => readableJson<Partial<IndexEntry>>(file)).filter(isWhole);
 }
