@@ -25,7 +25,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
     "{apiserver,controllers,scheduler,store}/mod.ts",
     "apiserver/sockets.ts",
     "controllers/*/{controller,approver,cleaner,signer}.ts",
-    "cluster/addons/{classes,dns,images}.ts",
+    "cluster/addons/{classes,dns,gateway,images}.ts",
     "network/{bridge,firewall/keeper}.ts",
     ...rpc,
   ],
@@ -39,6 +39,9 @@ const always: Readonly<Record<string, readonly string[]>> = {
   ],
   dns: ["cmd/{main,addon}.ts", "cluster/dns/program.ts"],
 };
+
+/** The files that only preloaded processes run. Those have the time to parse them, and bytecode is three times the text's size. */
+const PRELOADED = /^(node|dns)_[a-z0-9]+\.js$/;
 
 const root = join(import.meta.dirname, "..");
 const src = join(root, "src");
@@ -139,15 +142,23 @@ async function compile(folder: string, pieces: ReadonlyMap<string, Piece>, outdi
       build.onLoad({ filter: /\.js$/ }, ({ path }) => ({ loader: "js", contents: required(path) }));
     },
   };
-  await Bun.build({
-    ...common,
-    entrypoints: [...entries.keys()].map((file) => join(folder, file)),
-    root: folder,
-    format: "cjs",
-    bytecode: true,
-    outdir,
-    plugins: [linked],
-  });
+  const build = (files: readonly string[], options: { bytecodeDepth?: number } = {}) =>
+    Bun.build({
+      ...common,
+      ...options,
+      entrypoints: files.map((file) => join(folder, file)),
+      root: folder,
+      format: "cjs",
+      bytecode: true,
+      outdir,
+      plugins: [linked],
+    });
+  const all = [...entries.keys()];
+  await build(all.filter((file) => !PRELOADED.test(file)));
+  await build(
+    all.filter((file) => PRELOADED.test(file)),
+    { bytecodeDepth: 0 },
+  );
 }
 
 const started = new Date();

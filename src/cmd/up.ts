@@ -12,6 +12,7 @@ import { isRoot } from "../cluster/model/owner.ts";
 import { checkChanges } from "../cluster/model/setting-changes.ts";
 import { isEnabled } from "../cluster/model/spec.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
+import { preloadProcesses } from "../cluster/processes/preload.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { checkEncryption } from "../cluster/spec/encryption.ts";
 import { settingRows } from "../cluster/spec/table.ts";
@@ -60,6 +61,7 @@ const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProces
   what: "cluster",
   // Not the flags of this start: they may name files and directories that are changed or deleted later.
   restart: ["up", `--data-dir=${options.dataDir}`, `--v=${options.verbosity}`],
+  preload: () => preloadProcesses(new DataDir(options.dataDir), options),
   load: () =>
     import("../cluster/start.ts").then(
       ({ startCluster }) =>

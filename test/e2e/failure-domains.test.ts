@@ -9,6 +9,7 @@ import { findProcesses } from "../../src/cluster/processes/find.ts";
 import type { ClusterStatus } from "../../src/cluster/processes/status-socket.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
+import { memoryAlone } from "./support/memory.ts";
 import { root } from "./support/tools.ts";
 
 /** MiB of proportional set size, over all processes of an idle cluster with one node. */
@@ -82,17 +83,15 @@ async function createService(name: string): Promise<void> {
 }
 
 test("an idle cluster stays within its memory budget", async () => {
-  const mib = (pid: number, field: string) =>
-    Number(new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))![1]) / 1024;
   const pids = Object.values(processes()).flat();
   expect(pids).toHaveLength(4);
-  await until("the memory to be within the budget", () => {
-    // Other tests' processes share Bun's pages, which would make the cluster look smaller than it is alone.
-    const files = Math.max(...pids.map((pid) => mib(pid, "Rss") - mib(pid, "Anonymous")));
-    const total = pids.reduce((sum, pid) => sum + mib(pid, "Anonymous"), files);
-    if (total > MEMORY_BUDGET) throw new Error(`${total.toFixed(0)} MiB`);
-    return true;
+  const total = await until("the memory to be within the budget", async () => {
+    await Bun.sleep(500);
+    const total = memoryAlone(pids);
+    if (total > MEMORY_BUDGET) throw new Error(`${total.toFixed(1)} MiB`);
+    return total;
   });
+  console.log(`${total.toFixed(1)} MiB`);
 });
 
 describe("with pods", () => {

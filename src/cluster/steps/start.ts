@@ -12,10 +12,7 @@ import { uplinkWith } from "../machine/uplink.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { DataDir, processStartTime } from "../model/data-dir.ts";
 import { chooseRuntime } from "../model/kept-settings.ts";
-import { isEnabled } from "../model/spec.ts";
 import type { UpOptions } from "../model/up-options.ts";
-import { type GroupCommand, MAIN_LOG, preload } from "../processes/launch.ts";
-import { processesOf } from "../processes/process-group.ts";
 import type { Progress } from "../progress/progress.ts";
 import { nodeArgumentsOf, prepareSpec } from "./spec.ts";
 
@@ -53,7 +50,6 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
   // Before the first component starts, so that `down` finds everything after a crash.
   dir.write({ ...cluster, ...thisProcess() });
   const runtime = options.controlPlaneOnly ? "none" : chooseRuntime(options);
-  if (runtime !== "none") preloadProcesses(dir, cluster, options.verbosity);
   const nodeArguments = await nodeArgumentsOf(cluster, dir);
   return {
     options,
@@ -74,14 +70,6 @@ async function withJoinedAddress(cluster: ClusterFile): Promise<ClusterFile> {
   const before = cluster.joinedControlPlane.address;
   const address = cluster.nodeIp ?? ((await uplinkWith(before)) ? before : (nodeAddress() ?? before));
   return { ...cluster, joinedControlPlane: { address } };
-}
-
-/** Not those that a crash has left running, which are likely to be adopted. */
-function preloadProcesses(dir: DataDir, cluster: ClusterFile, verbosity: number): void {
-  const commands: GroupCommand[] = isEnabled(cluster, "dns") ? ["node", "addon dns"] : ["node"];
-  for (const command of commands)
-    if (cluster.pid === undefined || processesOf(dir, command).length === 0)
-      preload({ dir, command, index: 0, verbosity, inside: [], logFile: MAIN_LOG });
 }
 
 /** Records what the start came to, such as the port where any free one would do. */

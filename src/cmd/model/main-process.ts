@@ -24,6 +24,8 @@ export interface MainProcess {
   what: "cluster" | "node";
   /** Imports the function that starts it, which the process in front of a detached one does not need. */
   load(): Promise<(progress: Progress, interrupt: AbortSignal) => Promise<RunningCluster>>;
+  /** Spawns the processes that can load their code at the same time. */
+  preload?: () => void;
   /** What to print once it is ready. */
   hint(): Promise<string>;
   /** The command and flags that start it again from its data directory alone, if those of this process do not. */
@@ -118,7 +120,9 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   const interrupt = new AbortController();
   void stop.then(() => interrupt.abort(new Error("interrupted")));
   const { dir } = main;
-  const [start] = await Promise.all([main.load(), progress instanceof DetachedProgress ? leaveSession(dir.read()!) : undefined]);
+  const left = progress instanceof DetachedProgress ? leaveSession(dir.read()!) : Promise.resolve();
+  // A process that is spawned earlier would stay in the login session.
+  const [, start] = await Promise.all([left.then(main.preload), main.load()]);
   const running = await start(progress, interrupt.signal).catch((error: Error) => {
     if (interrupt.signal.aborted) return undefined;
     throw inWords(error, dir.path);
