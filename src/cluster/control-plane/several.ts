@@ -67,7 +67,7 @@ class ControlPlanes implements Component {
   }
 
   /** What runs in these processes, which tell of themselves. */
-  async rows(): Promise<ComponentStatus[]> {
+  async components(): Promise<ComponentStatus[]> {
     return (await Promise.all([this.#front.group.components(), this.#group.components()])).flat();
   }
 }
