@@ -3,7 +3,8 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { servingCertificate } from "./health-server.ts";
+import { serveHttp } from "../platform/runtime/serve-http.ts";
+import { serveHealth, servingCertificate } from "./health-server.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-certs-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -28,4 +29,15 @@ test("half a pair, or a file that is not there, is refused by the flag's name", 
   const missing = { "tls-cert-file": "/none", "tls-private-key-file": "/none" };
   await expect(servingCertificate(missing, "a", "a")).rejects.toThrow("--tls-cert-file: ENOENT");
   await expect(servingCertificate({ ...none, "cert-dir": "/proc/none" }, "a", "a")).rejects.toThrow("--cert-dir /proc/none: ");
+});
+
+test("a port that is in use is an error, unless it is the default that `up` may have", async () => {
+  const other = serveHttp({ host: "127.0.0.1", port: 0 }, () => new Response());
+  try {
+    const options = { flag: "secure-port", host: "127.0.0.1", port: other.port, notReady: () => undefined };
+    expect(() => serveHealth(options)).toThrow("address already in use");
+    await serveHealth({ ...options, isDefaultPort: true }).stop();
+  } finally {
+    await other.stop();
+  }
 });

@@ -1,13 +1,13 @@
 // Nodes that a simulation makes itself.
+
 import type * as core from "../api/gen/core/v1.ts";
+import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { nodes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { inParallel } from "./parallel.ts";
 import { nodeStatus } from "./stage/fast.ts";
 
-/** Marks nodes that a simulation keeps, as KWOK has it. */
-export const FAKE = "kwok.x-k8s.io/node";
 const PREFIX = "simulated-";
 /** Networks of 256 addresses that no wire carries (240.0.0.0/4), so that the cluster's own are left to real nodes. */
 const FIRST_NETWORK = 248 << 16;
@@ -44,7 +44,7 @@ export function madeNode(index: number, { capacity, zones, taints }: NodeShape, 
   const node: core.Node = {
     apiVersion: "v1",
     kind: "Node",
-    metadata: { name, labels, annotations: { [FAKE]: "fake", "node.alpha.kubernetes.io/ttl": "0" } },
+    metadata: { name, labels, annotations: { [FAKE_NODE_ANNOTATION]: "fake", "node.alpha.kubernetes.io/ttl": "0" } },
     spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 ? { taints: taints.map(taint) } : {}) },
     status: { capacity: amounts, allocatable: amounts } as core.NodeStatus,
   };
@@ -63,7 +63,7 @@ export async function ensureNodes(
   const surplus: string[] = [];
   for (const { metadata } of present) {
     const name = metadata.name!;
-    if (metadata.annotations?.[FAKE] === undefined || !/^simulated-\d+$/.test(name)) continue;
+    if (metadata.annotations?.[FAKE_NODE_ANNOTATION] === undefined || !/^simulated-\d+$/.test(name)) continue;
     const index = Number(name.slice(PREFIX.length));
     if (index < count) known.add(index);
     else surplus.push(name);

@@ -1,9 +1,11 @@
 // Simulated nodes and what runs on them: no containers, only objects that change as
 // if there were some. Stands in for KWOK.
+
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { timestamp } from "../api/rules/time.ts";
+import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
 import { type Clock, realClock } from "../client/clock.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
@@ -15,7 +17,7 @@ import { PodAddresses } from "./addresses.ts";
 import { defineStages, definitions } from "./definition.ts";
 import { collectionOf } from "./kinds.ts";
 import { NodeLeases } from "./leases.ts";
-import { ensureNodes, FAKE } from "./made-nodes.ts";
+import { ensureNodes } from "./made-nodes.ts";
 import { Player } from "./player.ts";
 import { simulationOptions } from "./settings.ts";
 import { compileStage } from "./stage/compile.ts";
@@ -136,7 +138,7 @@ export class Simulation implements Component {
   }
 
   #isFake(node: core.Node | undefined): boolean {
-    return node !== undefined && (this.#options.allNodes || node.metadata.annotations?.[FAKE] !== undefined);
+    return node !== undefined && (this.#options.allNodes || node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined);
   }
 
   #nodeSeen(node: core.Node): void {

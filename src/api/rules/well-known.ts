@@ -31,3 +31,6 @@ export const storageFinalizers = {
   persistentvolumes: "kubernetes.io/pv-protection",
   volumeattributesclasses: "kubernetes.io/vac-protection",
 } as const;
+
+/** Marks a simulated node, as in KWOK. */
+export const FAKE_NODE_ANNOTATION = "kwok.x-k8s.io/node";

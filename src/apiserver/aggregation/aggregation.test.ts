@@ -277,6 +277,7 @@ test("a server with a certificate of somebody else's is not asked, unless that d
   const lines = (await metrics.text()).split("\n").filter((line) => line.startsWith("aggregator_unavailable_apiservice"));
   expect(lines).toContain('aggregator_unavailable_apiservice{name="v1.other.example.com"} 1');
   expect(lines).toContain('aggregator_unavailable_apiservice{name="v1.apps"} 0');
+  expect(lines.join("\n")).toContain('aggregator_unavailable_apiservice_total{name="v1.other.example.com",reason="FailedDiscoveryCheck"}');
   const tls = { ca: s.ca, cert: s.admin.cert, key: s.admin.key };
   expect((await directFetch(`${s.server}${GROUP}/things`, { tls })).status).toBe(503);
   await patch({ caBundle: null, insecureSkipTLSVerify: true });

@@ -213,6 +213,7 @@ test("the server says by which schema it has judged, and sends away whom a level
   expect(status.conditions[0]).toMatchObject({ type: "Dangling", status: "False", reason: "Found" });
   const metrics = await (await fetch(`${s.server}/metrics`, { headers: { authorization: "Bearer jane" }, tls: { ca: s.ca } })).text();
   expect(metrics).toContain('apiserver_flowcontrol_rejected_requests_total{priority_level="none",flow_schema="joe",reason="queue-full"} 1');
+  expect(metrics).toMatch(/^apiserver_request_terminations_total\{.*code="429"\} 1$/m);
 });
 
 test("lists take seats by what they show, and writes by who hears of them", () => {

@@ -1,18 +1,18 @@
 // Components that are pods in other distributions and processes here. Monitoring stacks find them
 // with Services in kube-system that select those pods' labels, so such Services get endpoints.
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
 import { endpointSlices, keyOf, nodes, services } from "../../client/resources.ts";
 import type { ControllerContext } from "../framework/context.ts";
 import { findPort, labels } from "./endpoints.ts";
 
 const NAMESPACE = "kube-system";
-/** Marks a simulated node, which has no proxy. */
-const SIMULATED = "kwok.x-k8s.io/node";
 export const DNS_SERVICE = "kube-system/kube-dns";
 
 /** What tells where components run. */
@@ -28,7 +28,7 @@ const addressesOf = (slice: discoveryV1.EndpointSlice | undefined): string[] =>
 
 function proxyAddress({ metadata, status }: coreV1.Node): string[] {
   const address = status?.addresses?.find(({ type }) => type === "InternalIP")?.address;
-  return address === undefined || metadata.annotations?.[SIMULATED] !== undefined ? [] : [address];
+  return address === undefined || metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined ? [] : [address];
 }
 
 /** The labels are those of kubeadm's pods. */
