@@ -72,8 +72,11 @@ export function supervise(options: SuperviseOptions): Disposable {
   let retry: ReturnType<typeof setTimeout> | undefined;
   const start = (failures: number): void => {
     const again = (error?: unknown) => {
-      log.warn("The supervisor is not running; restarting it", { err: error });
-      retry = setTimeout(() => start(error ? failures + 1 : 0), restartDelay(failures));
+      retry = setTimeout(() => {
+        // Not at once: `down` ends the supervisor a moment before this process.
+        log.warn("The supervisor is not running; restarting it", { err: error });
+        start(error ? failures + 1 : 0);
+      }, restartDelay(failures));
     };
     try {
       const output = dir.openLog("kubun.log");
