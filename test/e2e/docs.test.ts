@@ -2,7 +2,7 @@
 // like a clone, in the order of the page, in one shell. scripts/doc-blocks.ts tells
 // what the comment before each block says.
 import { expect, test } from "bun:test";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Block, blocksOf, pages } from "../../scripts/doc-blocks.ts";
 import { run } from "./support/cluster.ts";
@@ -82,9 +82,11 @@ test("who follows the README and the pages has a cluster that does what they say
     expect(said).toContain("Hello from hello-");
     expect(said).toContain("stopped; the data stays in");
   } finally {
-    await run(["env", "-C", clone.dir, "-u", "KUBUN_HOME", `HOME=${clone.dir}/home`, "bin/kubun", "down", "--name=dev", "--purge"], {
-      machine,
-    });
+    // Without the mount, this would find a developer's own cluster of that name.
+    if (existsSync(join(clone.dir, "state/clusters/dev")))
+      await run(["env", "-C", clone.dir, "-u", "KUBUN_HOME", `HOME=${clone.dir}/home`, "bin/kubun", "down", "--name=dev", "--purge"], {
+        machine,
+      });
   }
 }, 900_000);
 
