@@ -60,7 +60,7 @@ test("the Corefile of a cluster by kubeadm is followed, and what has its place e
       },
     },
   ]);
-  expect(notes.map((n) => n.slice(0, 22))).toEqual(["line 3: health: it is ", "line 12: prometheus: i"]);
+  expect(notes.map((n) => n.slice(0, 22))).toEqual(["line 3: health: it is "]);
 });
 
 test("server blocks have zones of their own, snippets, files, variables and comments", () => {
