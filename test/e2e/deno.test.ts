@@ -1,8 +1,9 @@
 // A control plane on Deno, as somebody starts it who has no Bun, and its data on both.
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { findProcesses } from "../../src/cluster/processes/find.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { ok, program, run, until } from "./support/cluster.ts";
 import { kubectlOnPath, onDeno } from "./support/tools.ts";
@@ -34,7 +35,9 @@ test("'deno task up' starts a control plane, and kubectl works with it", async (
 test("what was written on Deno is there on Bun, and the other way round, also after kill -9", async () => {
   for (const [i, on] of [program, deno].entries()) {
     await kubectl("create", "configmap", `before-${i}`);
-    process.kill(JSON.parse(readFileSync(join(data, "cluster.json"), "utf8")).pid, "SIGKILL");
+    // With its supervisor, which would start it again on the same runtime.
+    const all = findProcesses((args) => (args.includes(`--data-dir=${data}`) ? {} : undefined));
+    for (const signal of ["SIGSTOP", "SIGKILL"]) for (const found of all) process.kill(found.process.pid, signal);
     await up(on);
     expect(await kubectl("get", "configmap", `before-${i}`, "-o", "name")).toBe(`configmap/before-${i}\n`);
   }

@@ -40,6 +40,17 @@ const scriptOf = ({ page, line, text, first = "", check = "", stays }: Block) =>
     check,
   ].join("\n");
 
+/**
+ * Makes $1 this machine's /var/lib/kubun, where named clusters are. The mount point must be the machine's own too:
+ * when another test removes the shared directory, the kernel unmounts it everywhere.
+ */
+const OWN_STATE = `mkdir -p "$1" /run/lib/kubun
+for dir in /var/lib/*/; do
+  [ "$dir" = /var/lib/kubun/ ] || { mkdir "/run/\${dir#/var/}" && mount --rbind "$dir" "/run/\${dir#/var/}"; }
+done
+mount --bind "$1" /run/lib/kubun
+mount --rbind /run/lib /var/lib`;
+
 /** Runs blocks one after another; throws with what they printed since the last one began. */
 async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachine): Promise<string> {
   const script = join(clone.dir, "script.sh");
@@ -63,8 +74,7 @@ async function follow(wanted: readonly Block[], clone: Clone, machine: OwnMachin
   // The checkout may lie below /tmp itself.
   const ownTmp = 'cd "$1" && mount -t tmpfs tmpfs /tmp && { [ -d "$1" ] || { mkdir -p "$1" && mount --no-canonicalize --rbind . "$1"; }; }';
   await machine.ok(["sh", "-c", ownTmp, "sh", root]);
-  // Named clusters are in /var/lib/kubun, which has to be this machine's own, and on a disk.
-  await machine.ok(["sh", "-c", 'mkdir -p "$1" /var/lib/kubun && mount --bind "$1" /var/lib/kubun', "sh", join(clone.dir, "state")]);
+  await machine.ok(["sh", "-ec", OWN_STATE, "sh", join(clone.dir, "state")]);
   const { code } = await run(shell, { machine, timeout: 840_000 });
   const stdout = readFileSync(said, "utf8");
   if (code !== 0) throw new Error(`exit code ${code} in ${stdout.slice(stdout.lastIndexOf("\n== ") + 1)}`);

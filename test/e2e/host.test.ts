@@ -80,7 +80,12 @@ test("after sudo up on overlayfs, with a long host name, the user builds an imag
     await machine.ok(as(USER, kubun("logs")));
 
     const readable = (uid: number) => machine.run(as(uid, ["find", data, "-type", "f", "-readable", "-printf", "%P\n"]));
-    expect((await readable(USER)).stdout.trim().split("\n").sort()).toEqual(["admin.kubeconfig", "cluster.json", "log/kubun.log"]);
+    expect((await readable(USER)).stdout.trim().split("\n").sort()).toEqual([
+      ".gitignore",
+      "admin.kubeconfig",
+      "cluster.json",
+      "log/kubun.log",
+    ]);
     expect((await readable(USER + 1)).stdout).toBe("");
     const sockets = await machine.ok(["sh", "-c", "ls /run/kubun/*/*.sock"]);
     for (const socket of sockets.trim().split("\n")) expect((await machine.run(as(USER + 1, ["test", "-w", socket]))).code).toBe(1);

@@ -87,7 +87,7 @@ for (const [title, binary] of versions) {
         /^NAME\s+READY\s+STATUS\s+RESTARTS\s+AGE\s+IP\s+NODE\s+NOMINATED NODE\s+READINESS GATES\n/,
       );
       expect(await k(["get", "pods", "--show-labels"])).toContain("pod-template-hash=");
-      expect(await k(["get", "nodes"])).toMatch(/Ready\s+<none>\s+\d+\w*\s+v1\.35\./);
+      expect(await k(["get", "nodes"])).toMatch(/Ready\s+control-plane\s+\d+\w*\s+v1\.35\./);
       expect(await k(["get", "all"])).toContain("replicaset.apps/web-");
     });
 
