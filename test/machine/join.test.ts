@@ -21,10 +21,8 @@ const setClock = (): string => `date -s @${Math.floor(Date.now() / 1000)}`;
 
 const configure = (i: number): string => `
   hostname machine-${i + 1}
-  link=$(basename "$(dirname "$(grep -l ${macOf(i)} /sys/class/net/*/address)")")
-  if command -v nmcli; then nmcli device set "$link" managed no || true; fi
-  ip address add ${addresses[i]}/24 dev "$link"
-  ip link set "$link" up`;
+  ip address add ${addresses[i]}/24 dev lan0
+  ip link set lan0 up`;
 
 describe.skipIf(lacks(...virtualMachines))("two machines with Debian 13", () => {
   const undo = new AsyncDisposableStack();
@@ -35,7 +33,9 @@ describe.skipIf(lacks(...virtualMachines))("two machines with Debian 13", () => 
   beforeAll(async () => {
     const ports = [freePort(), freePort()];
     machines = [undo.use(await VirtualMachine.create()), undo.use(await VirtualMachine.create())];
-    await Promise.all(machines.map((vm, i) => vm.boot({ qemuArgs: card(i, ports) }).then(() => vm.root(configure(i)))));
+    // Under its usual name, the card would get the uplink's configuration.
+    const boot = (vm: VirtualMachine, i: number) => vm.boot({ qemuArgs: card(i, ports), kernelArgs: [`ifname=lan0:${macOf(i)}`] });
+    await Promise.all(machines.map((vm, i) => boot(vm, i).then(() => vm.root(configure(i)))));
   });
   afterAll(() => undo.disposeAsync());
 
