@@ -22,7 +22,9 @@ const setClock = (): string => `date -s @${Math.floor(Date.now() / 1000)}`;
 const configure = (i: number): string => `
   hostname machine-${i + 1}
   ip address add ${addresses[i]}/24 dev lan0
-  ip link set lan0 up`;
+  ip link set lan0 up
+  # Services would wait two minutes for this card to be configured.
+  systemctl mask systemd-networkd-wait-online`;
 
 describe.skipIf(lacks(...virtualMachines))("two machines with Debian 13", () => {
   const undo = new AsyncDisposableStack();

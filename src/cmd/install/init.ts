@@ -67,7 +67,8 @@ const systemd: Init = {
     }
   },
   stop: (unit) => void call("systemctl", "stop", unit),
-  runs: (unit) => succeeds("systemctl", "is-active", unit),
+  // One that still waits, for the network or for a control plane, has not exited.
+  runs: (unit) => /^(SubState=(running|start)|Job=[1-9]\d*)$/m.test(call("systemctl", "show", "--property=SubState,Job", unit)),
   why: (unit) => ended(unit, call("journalctl", "-u", unit, "-t", "kubun", "-n", "1", "-o", "cat"), `journalctl -u ${unit}`),
   leftovers: () => [],
 };
