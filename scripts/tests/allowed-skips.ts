@@ -28,6 +28,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/flannel.test.ts", name: "the arguments of the DaemonSet", reason: FLANNELD },
   { file: "test/e2e/flannel.test.ts", name: "flanneld", reason: FLANNELD },
   { file: "test/e2e/upstream.test.ts", reason: "needs upstream's components; test:all downloads them" },
+  { file: "test/e2e/upgrade.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/join.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/configuration.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/nodes.test.ts", name: "silent for the grace period", reason: SLOW },

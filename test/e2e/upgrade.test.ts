@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { identify } from "../../src/platform/process.ts";
-import { lacks } from "../../src/testing/needs.ts";
+import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { ok, program, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { machineState } from "./support/machine.ts";
@@ -62,10 +62,15 @@ spec:
       containers: [{ name: box, image: ${BOX}, imagePullPolicy: Never, command: [echo, result] }]
 `;
 
-for (const released of [releases.first, releases.latest])
-  describe.skipIf(lacks(await releaseInHistory(released)))(`a cluster of ${released}`, () => upgradeTests(released));
+for (const released of [releases.first, releases.latest]) {
+  const inHistory = await releaseInHistory(released);
+  describe.skipIf(lacks(inHistory))(`a cluster of ${released}`, () => upgradeTests(released, []));
+  describe.skipIf(lacks(inHistory, exhaustive))(`in test:all, one of ${released} with three control planes`, () =>
+    upgradeTests(released, ["--control-planes=3"]),
+  );
+}
 
-function upgradeTests(released: string): void {
+function upgradeTests(released: string, flags: readonly string[]): void {
   let release: Release | undefined;
   let cluster: TestCluster;
   let kinds: { namespaced: string; global: string };
@@ -105,7 +110,7 @@ function upgradeTests(released: string): void {
 
   beforeAll(async () => {
     release = await checkOutRelease(released);
-    cluster = await TestCluster.up(["--nodes=2"], { program: release.program });
+    cluster = await TestCluster.up(["--nodes=2", ...flags], { program: release.program });
     await buildBox(cluster);
     await cluster.kubectl(["create", "-f", join(root, "test/e2e/testdata/every-kind.yaml")]);
     if (released === releases.first) await cluster.kubectl(["create", "-f", "-"], { stdin: REFUSED_NOW });
