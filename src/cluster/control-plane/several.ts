@@ -67,7 +67,7 @@ class ControlPlanes implements Component {
   }
 
   /** What runs in these processes, which tell of themselves. */
-  async components(): Promise<ComponentStatus[]> {
+  async rows(): Promise<ComponentStatus[]> {
     return (await Promise.all([this.#front.group.components(), this.#group.components()])).flat();
   }
 }
