@@ -350,7 +350,8 @@ export const clusterCommands: Group = {
     ...["simple", "json", "table"].map((f) => ({ run: `member list -w ${f} --endpoints=$ENDPOINT1`, sort: true })),
     { run: "member add l1 --learner --peer-urls=http://127.0.0.1:1", sort: true, save: { l1: /Member\s+(\w+) added/ } },
     { run: "member list", sort: true },
-    "member add l2 --learner --peer-urls=http://127.0.0.1:1",
+    // etcd derives the ID from the URLs and the second: the same URLs would get either of two errors.
+    "member add l2 --learner --peer-urls=http://127.0.0.1:1,http://127.0.0.1:9",
     "member add l2 --learner --peer-urls=http://127.0.0.1:2",
     "member promote $l1",
     "member promote $ID1",
