@@ -7,7 +7,7 @@ import {
   ResponseHeaderSchema,
   TxnResponseSchema,
 } from "../../../src/rpc/gen/etcd/rpc_pb.ts";
-import type { Step } from "../support/etcdctl.ts";
+import type { Run, Step } from "../support/etcdctl.ts";
 
 export type Group = Record<string, Step[]>;
 
@@ -344,29 +344,39 @@ export const quotaCommands: Group = {
   ],
 };
 
+/** Sends the steps to one member. etcd 3.4 lists the members that it knows, and another may not have applied a change yet. */
+const at = (member: number, steps: readonly (string | Run)[]): Run[] =>
+  steps
+    .map((step) => (typeof step === "string" ? { run: step } : step))
+    .map((step) => ({ ...step, run: `${step.run} --endpoints=$ENDPOINT${member}` }));
+
 /** Of three members, of which the first leads. */
 export const clusterCommands: Group = {
   "members are listed, added, updated and removed": [
     ...["simple", "json", "table"].map((f) => ({ run: `member list -w ${f} --endpoints=$ENDPOINT1`, sort: true })),
-    { run: "member add l1 --learner --peer-urls=http://127.0.0.1:1", sort: true, save: { l1: /Member\s+(\w+) added/ } },
-    { run: "member list", sort: true },
-    // etcd derives the ID from the URLs and the second: the same URLs would get either of two errors.
-    "member add l2 --learner --peer-urls=http://127.0.0.1:1,http://127.0.0.1:9",
-    "member add l2 --learner --peer-urls=http://127.0.0.1:2",
-    "member promote $l1",
-    "member promote $ID1",
-    "member promote 123",
-    "member update $l1 --peer-urls=http://127.0.0.1:3,http://127.0.0.1:4",
-    "member update 123 --peer-urls=http://127.0.0.1:5",
-    "member update $ID1 --peer-urls=http://127.0.0.1:3",
-    "member remove $l1",
-    "member remove $l1",
-    "member remove 123",
-    { run: "member add v1 --peer-urls=http://127.0.0.1:6 -w json --endpoints=$ENDPOINT0", sort: true },
-    { run: "member list", sort: true, save: { v1: /(\w+), unstarted/ } },
-    { run: "member update $v1 --peer-urls=http://127.0.0.1:7,http://127.0.0.1:8" },
-    { run: "member list -w json --endpoints=$ENDPOINT0", sort: true },
-    "member remove $v1",
+    ...at(1, [
+      { run: "member add l1 --learner --peer-urls=http://127.0.0.1:1", sort: true, save: { l1: /Member\s+(\w+) added/ } },
+      { run: "member list", sort: true },
+      // etcd derives the ID from the URLs and the second: the same URLs would get either of two errors.
+      "member add l2 --learner --peer-urls=http://127.0.0.1:1,http://127.0.0.1:9",
+      "member add l2 --learner --peer-urls=http://127.0.0.1:2",
+      "member promote $l1",
+      "member promote $ID1",
+      "member promote 123",
+      "member update $l1 --peer-urls=http://127.0.0.1:3,http://127.0.0.1:4",
+      "member update 123 --peer-urls=http://127.0.0.1:5",
+      "member update $ID1 --peer-urls=http://127.0.0.1:3",
+      "member remove $l1",
+      "member remove $l1",
+      "member remove 123",
+    ]),
+    ...at(0, [
+      { run: "member add v1 --peer-urls=http://127.0.0.1:6 -w json", sort: true },
+      { run: "member list", sort: true, save: { v1: /(\w+), unstarted/ } },
+      "member update $v1 --peer-urls=http://127.0.0.1:7,http://127.0.0.1:8",
+      { run: "member list -w json", sort: true },
+      "member remove $v1",
+    ]),
   ],
   "every member answers": [
     "put /c/a 1",
