@@ -7,6 +7,7 @@ import { shownDefault } from "../src/cmd/model/help.ts";
 import { commands } from "../src/cmd/table.ts";
 import { allFlags, fields } from "../src/cmd/up/fields.ts";
 import { specSchema } from "../src/cmd/up/schema.ts";
+import { acceptedDifferences } from "../test/differential/accepted.ts";
 
 const root = join(import.meta.dirname, "..");
 const folder = join(root, "docs/components");
@@ -55,6 +56,19 @@ function metricsOf(rooms: string): string {
 
 const SCHEMA = "docs/cluster-spec.schema.json";
 
+function page(name: string, update: (before: string) => string): Page {
+  const before = readFileSync(join(root, name), "utf8");
+  return { file: join(root, name), before, after: update(before) };
+}
+
+function differencesPage(): Page {
+  const rows = acceptedDifferences
+    .filter(({ onlyAgainst }) => !onlyAgainst)
+    .map(({ area, difference, reason }) => `| ${area} | ${difference} | ${reason} |`);
+  const table = ["<!-- accepted -->", "| Component | Difference | Reason |", "| --- | --- | --- |", ...rows, "<!-- end -->"].join("\n");
+  return page("docs/differences.md", (before) => before.replace(/<!-- accepted -->[\s\S]*?<!-- end -->/, () => table));
+}
+
 /** The schema of a ClusterSpec, and the table of its fields in docs/configuration.md. */
 function specPages(): Page[] {
   const rows = fields
@@ -63,10 +77,6 @@ function specPages(): Page[] {
   const table = ["<!-- fields -->", "| Field | Flag | If the file leaves it out |", "| --- | --- | --- |", ...rows, "<!-- end -->"].join(
     "\n",
   );
-  const page = (name: string, update: (before: string) => string): Page => {
-    const before = readFileSync(join(root, name), "utf8");
-    return { file: join(root, name), before, after: update(before) };
-  };
   return [
     page(SCHEMA, () => `${JSON.stringify(specSchema(), null, 2)}\n`),
     page("docs/configuration.md", (before) => before.replace(/<!-- fields -->[\s\S]*?<!-- end -->/, table)),
@@ -94,7 +104,7 @@ export async function upToDate(): Promise<Page[]> {
       return { file, before, after };
     }),
   );
-  return [...pages, ...specPages()];
+  return [...pages, ...specPages(), differencesPage()];
 }
 
 if (import.meta.main) for (const { file, after } of await upToDate()) writeFileSync(file, after);

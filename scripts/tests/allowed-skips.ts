@@ -1,6 +1,7 @@
 // The tests that CI may skip. Any other skip fails it.
 
 export interface AllowedSkip {
+  /** A file, or a directory with a trailing slash. */
   file: string;
   /** A part of the test's name; without one, every test of the file. */
   name?: string;
@@ -27,6 +28,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/flannel.test.ts", name: "--ip-masq", reason: FLANNELD },
   { file: "test/e2e/flannel.test.ts", name: "the arguments of the DaemonSet", reason: FLANNELD },
   { file: "test/e2e/flannel.test.ts", name: "flanneld", reason: FLANNELD },
+  { file: "test/differential/", reason: "needs upstream's components, which are downloaded where micromamba is installed" },
   { file: "test/e2e/upstream.test.ts", reason: "needs upstream's components; test:all downloads them" },
   { file: "test/e2e/upgrade.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/join.test.ts", name: "in test:all", reason: SLOW },

@@ -1,5 +1,5 @@
 // Installs and downloads what the root tiers use, before jobs start that have no network.
-import { existsSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { installPackages } from "../../src/cmd/doctor/packages.ts";
 import { bundleOf } from "../../src/platform/program-files.ts";
@@ -7,18 +7,20 @@ import { unmet } from "../../src/testing/needs.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
 import { helm, kubectl135, onDeno, root } from "../../test/e2e/support/tools.ts";
+import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
 import { machinePackages, testPackages } from "../debian.ts";
 import type { Job } from "./plan.ts";
 
 /** Upstream's programs from conda-forge, where micromamba is installed and KUBUN_UPSTREAM names no others. */
-async function fetchUpstream(): Promise<void> {
-  if (process.env.KUBUN_UPSTREAM || !Bun.which("micromamba")) return;
-  const dir = join(root, ".cache/tools/upstream");
-  if (!existsSync(join(dir, "bin/kubelet"))) {
-    console.log("Downloading kubernetes-server from conda-forge ...");
-    await ok(["micromamba", "create", "-y", "-p", dir, "-c", "conda-forge", "kubernetes-server=1.34"], { timeout: 900_000 });
-  }
-  process.env.KUBUN_UPSTREAM = join(dir, "bin");
+async function fetchUpstream(isRequired: boolean): Promise<void> {
+  if (process.env.KUBUN_UPSTREAM || !Bun.which("micromamba") || existsSync(upstream("kubelet"))) return;
+  console.log("Downloading kubernetes-server from conda-forge ...");
+  const command = ["micromamba", "create", "-y", "-p", downloadDirectory, "-c", "conda-forge", "kubernetes-server=1.34"];
+  await ok(command, { timeout: isRequired ? 900_000 : 120_000 }).catch((error: Error) => {
+    if (isRequired) throw error;
+    console.log(`Failed to download kubernetes-server; skipping the differential tests: ${error.message}`);
+    rmSync(downloadDirectory, { recursive: true, force: true });
+  });
 }
 
 /** An S3 server from conda-forge, where micromamba is installed. */
@@ -35,12 +37,13 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (!process.env.KUBUN_MACHINE) installPackages(testPackages);
   if (jobs.some(({ tier }) => tier === "machine")) installPackages(machinePackages);
   if (!Bun.which("kubectl")) process.env.PATH = `${process.env.PATH}:${dirname(kubectl135())}`;
+  if (jobs.some(({ files }) => files[0]!.startsWith("test/differential/"))) await fetchUpstream(isExhaustive);
   const e2e = jobs.flatMap(({ tier, files }) => (tier === "e2e" ? files : []));
   if (e2e.length === 0) return;
   helm();
   onDeno();
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
-  if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream();
+  if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchMinio();
   // Users run the bundle, and each start from it takes a fraction of the CPU time.
   if (!bundleOf(root)) await ok([process.execPath, "scripts/bundle.ts"], { timeout: 600_000 });

@@ -42,7 +42,7 @@ function failureLines(log: string): string[] {
 export function unlistedSkips(outcomes: readonly Outcome[], allowed: readonly AllowedSkip[]): string[] {
   return outcomes
     .flatMap(({ files }) => files.flatMap(({ file, skipped }) => skipped.map((name) => ({ file, name }))))
-    .filter(({ file, name }) => !allowed.some((row) => row.file === file && name.includes(row.name ?? "")))
+    .filter(({ file, name }) => !allowed.some((row) => file.startsWith(row.file) && name.includes(row.name ?? "")))
     .map(({ file, name }) => `${file}: ${name}`);
 }
 

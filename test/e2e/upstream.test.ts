@@ -1,7 +1,7 @@
 // Each component of upstream's in the place of ours, with the same flags, while all
 // others stay. The same work has to come of it.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { lacks } from "../../src/testing/needs.ts";
+import { isExhaustive, lacks } from "../../src/testing/needs.ts";
 import { ComponentCluster } from "./support/components.ts";
 import { runMix } from "./support/mix.ts";
 import { keepKernelParameters, upstream, upstreamProgram } from "./support/upstream.ts";
@@ -26,28 +26,31 @@ const rows: Row[] = [
 
 const programs = [...new Set(rows.map((row) => row.component))].map(upstreamProgram);
 
-describe.skipIf(lacks(...programs))("upstream's components in a cluster of ours", () => {
-  let cluster: ComponentCluster;
-  beforeAll(async () => {
-    cluster = await ComponentCluster.start({ store: "kubun", kubeletCertificate: false });
-  }, 120_000);
-  afterAll(() => cluster?.[Symbol.asyncDispose](), 120_000);
+describe.skipIf(lacks(["KUBUN_UPSTREAM, or npm run test:all", isExhaustive || Boolean(process.env.KUBUN_UPSTREAM)], ...programs))(
+  "upstream's components in a cluster of ours",
+  () => {
+    let cluster: ComponentCluster;
+    beforeAll(async () => {
+      cluster = await ComponentCluster.start({ store: "kubun", kubeletCertificate: false });
+    }, 120_000);
+    afterAll(() => cluster?.[Symbol.asyncDispose](), 120_000);
 
-  test("ours do the work, each controller with no more rights than upstream's", async () => {
-    await runMix(cluster, "mix");
-    expect(/^.*forbidden.*$/im.exec(cluster.process("kube-controller-manager").log())?.[0]).toBeUndefined();
-  }, 120_000);
+    test("ours do the work, each controller with no more rights than upstream's", async () => {
+      await runMix(cluster, "mix");
+      expect(/^.*forbidden.*$/im.exec(cluster.process("kube-controller-manager").log())?.[0]).toBeUndefined();
+    }, 120_000);
 
-  for (const [i, { title, component, flags }] of rows.entries())
-    test(`${title} does the same`, async () => {
-      using _ = keepKernelParameters();
-      try {
-        await cluster.replace(component, upstream(component), flags);
-        await runMix(cluster, `mix-${i}`);
-      } catch (error) {
-        throw new Error(`${(error as Error).message}\n${cluster.logs()}`);
-      } finally {
-        await cluster.restore(component);
-      }
-    }, 180_000);
-});
+    for (const [i, { title, component, flags }] of rows.entries())
+      test(`${title} does the same`, async () => {
+        using _ = keepKernelParameters();
+        try {
+          await cluster.replace(component, upstream(component), flags);
+          await runMix(cluster, `mix-${i}`);
+        } catch (error) {
+          throw new Error(`${(error as Error).message}\n${cluster.logs()}`);
+        } finally {
+          await cluster.restore(component);
+        }
+      }, 180_000);
+  },
+);

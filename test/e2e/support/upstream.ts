@@ -3,15 +3,15 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Need } from "../../../src/testing/needs.ts";
 
-/** A folder with kube-apiserver, kube-scheduler, kube-controller-manager and kubelet of Kubernetes 1.35. */
-const folder = process.env.KUBUN_UPSTREAM;
+/** Where the test runner puts conda-forge's packages. */
+export const downloadDirectory: string = join(import.meta.dirname, "../../../.cache/tools/upstream");
 
-export const upstream = (program: string): string => join(folder ?? "", program);
+/** A directory with kube-apiserver, kube-scheduler, kube-controller-manager and kubelet. */
+const directory = process.env.KUBUN_UPSTREAM || join(downloadDirectory, "bin");
 
-export const upstreamProgram = (program: string): Need => [
-  `${program} in the directory KUBUN_UPSTREAM`,
-  Boolean(folder) && existsSync(upstream(program)),
-];
+export const upstream = (program: string): string => join(directory, program);
+
+export const upstreamProgram = (program: string): Need => [`${program} in the directory KUBUN_UPSTREAM`, existsSync(upstream(program))];
 
 /** Kernel parameters of the whole machine that upstream's kubelet sets, and leaves. */
 const tuned = ["kernel/panic", "kernel/panic_on_oops", "vm/overcommit_memory"].map((name) => `/proc/sys/${name}`);
