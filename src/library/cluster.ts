@@ -4,21 +4,9 @@ import { Client } from "../client/client.ts";
 import { applyManifests, type Manifests } from "../client/manifests.ts";
 import { builtin, type Collection, type Resource } from "../client/resources.ts";
 import { type Condition, hasCondition, type WaitOptions, waitFor } from "../client/wait-for.ts";
-import { Simulation, type Stage } from "../simulation/mod.ts";
-import type { Access } from "./access.ts";
-import { TurnableClock } from "./clock.ts";
-import { type ControlPlane, startControlPlane } from "./control-plane.ts";
+import type { Backend, ClusterOptions } from "./backend.ts";
+import type { TurnableClock } from "./clock.ts";
 import { type Fault, Faults } from "./faults.ts";
-import { type SpecOptions, specOf } from "./spec.ts";
-
-export interface ClusterOptions extends SpecOptions {
-  /** How many nodes there are: simulated-0, simulated-1 and so on; 0. */
-  nodes?: number;
-  /** Their containers are only said to run. Nodes that run containers come from `kubun up`. */
-  simulated?: true;
-  /** How simulated objects get from one state to the next, by KWOK's stages; pods are ready at once without. */
-  stages?: readonly Stage[];
-}
 
 /** A kind that comes with Kubernetes, such as "apps/v1/Deployment", or the collection of another (`collection`). */
 export type KindOrCollection = keyof Kinds | Collection<KubeObject>;
@@ -60,43 +48,25 @@ export class Cluster implements AsyncDisposable {
   readonly client: Client;
   /** The time of the cluster: `await cluster.clock.advance(3_600_000)` lets an hour pass. */
   readonly clock: TurnableClock;
-  readonly #plane: ControlPlane;
-  readonly #nodes: Simulation | undefined;
-  readonly #faults: Faults;
-  #access: Promise<Access> | undefined;
+  readonly #backend: Backend;
+  readonly #faults = new Faults();
   #stopped: Promise<void> | undefined;
 
-  private constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: TurnableClock) {
-    this.#plane = plane;
-    this.#nodes = nodes;
-    this.clock = clock;
-    this.#faults = new Faults();
+  private constructor(backend: Backend) {
+    this.#backend = backend;
+    this.clock = backend.clock;
     this.client = this.clientOf("kubernetes-admin", "system:masters");
   }
 
   /** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
-  static async start({ nodes: count = 0, simulated, stages, ...described }: ClusterOptions = {}): Promise<Cluster> {
-    if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
-    if (count > 0 && !simulated)
-      throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
-    if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
-    const clock = new TurnableClock();
-    const plane = await startControlPlane(specOf(described), clock);
-    const nodes = count > 0 ? simulationOf(plane, clock, count, stages) : undefined;
-    const cluster = new Cluster(plane, nodes, clock);
-    try {
-      // No pod can be made before its service account is there.
-      await Promise.all([nodes?.start(), cluster.waitFor("v1/ServiceAccount", "default", () => true)]);
-    } catch (error) {
-      await cluster.stop();
-      throw error;
-    }
-    return cluster;
+  static async start(options: ClusterOptions = {}): Promise<Cluster> {
+    const { startBackend } = await import("./in-process.ts");
+    return new Cluster(await startBackend(options));
   }
 
   /** A client with the rights of a user, for what has to do with fewer. */
   clientOf(user: string, ...groups: string[]): Client {
-    return new Client(this.#faults.around(this.#plane.transport(user, ...groups)), NAME);
+    return new Client(this.#faults.around(this.#backend.transport(user, ...groups)), NAME);
   }
 
   /**
@@ -161,32 +131,19 @@ export class Cluster implements AsyncDisposable {
    * Opens a port for other programs, such as kubectl or an operator in another
    * language, and resolves with the path of a kubeconfig for them. Both go with the cluster.
    */
-  async kubeconfig(): Promise<string> {
-    this.#access ??= import("./access.ts").then(({ openAccess }) => openAccess(this.#plane));
-    return (await this.#access).path;
+  kubeconfig(): Promise<string> {
+    return this.#backend.kubeconfig();
   }
 
   /** Ends all of it. Idempotent. */
   stop(): Promise<void> {
-    this.#stopped ??= this.#end();
+    this.#stopped ??= this.#backend.stop();
     return this.#stopped;
-  }
-
-  async #end(): Promise<void> {
-    // Where it could not be opened, whoever asked has heard so.
-    const access = await this.#access?.catch(() => undefined);
-    access?.close();
-    await this.#nodes?.stop();
-    await this.#plane.stop();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop();
   }
-}
-
-function simulationOf(plane: ControlPlane, clock: TurnableClock, simulatedNodes: number, stages?: readonly Stage[]): Simulation {
-  return new Simulation({ transport: plane.transport("kubun:simulation", "system:masters"), clock, simulatedNodes, stages });
 }
 
 const collectionOf = (kind: KindOrCollection): Collection<KubeObject> => (typeof kind === "string" ? builtin(kind) : kind);

@@ -1,0 +1,61 @@
+// A cluster that runs in this process.
+import { builtin } from "../client/resources.ts";
+import type { ApiTransport } from "../client/transport.ts";
+import { waitFor } from "../client/wait-for.ts";
+import { Simulation } from "../simulation/mod.ts";
+import type { Access } from "./access.ts";
+import type { Backend, ClusterOptions } from "./backend.ts";
+import { TurnableClock } from "./clock.ts";
+import { type ControlPlane, startControlPlane } from "./control-plane.ts";
+import { specOf } from "./spec.ts";
+
+class InProcess implements Backend {
+  readonly clock: TurnableClock;
+  readonly #plane: ControlPlane;
+  readonly #nodes: Simulation | undefined;
+  #access: Promise<Access> | undefined;
+
+  constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: TurnableClock) {
+    this.#plane = plane;
+    this.#nodes = nodes;
+    this.clock = clock;
+  }
+
+  transport(user: string, ...groups: string[]): ApiTransport {
+    return this.#plane.transport(user, ...groups);
+  }
+
+  async kubeconfig(): Promise<string> {
+    this.#access ??= import("./access.ts").then(({ openAccess }) => openAccess(this.#plane));
+    return (await this.#access).path;
+  }
+
+  async stop(): Promise<void> {
+    // Where it could not be opened, whoever asked has heard so.
+    const access = await this.#access?.catch(() => undefined);
+    access?.close();
+    await this.#nodes?.stop();
+    await this.#plane.stop();
+  }
+}
+
+/** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
+export async function startBackend({ nodes: count = 0, simulated, stages, ...described }: ClusterOptions): Promise<Backend> {
+  if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
+  if (count > 0 && !simulated)
+    throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
+  if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
+  const clock = new TurnableClock();
+  const plane = await startControlPlane(specOf(described), clock);
+  const admin = (user: string) => plane.transport(user, "system:masters");
+  const nodes = count > 0 ? new Simulation({ transport: admin("kubun:simulation"), clock, simulatedNodes: count, stages }) : undefined;
+  const backend = new InProcess(plane, nodes, clock);
+  try {
+    // No pod can be made before its service account is there.
+    await Promise.all([nodes?.start(), waitFor(admin("kubernetes-admin"), builtin("v1/ServiceAccount"), "default", () => true)]);
+  } catch (error) {
+    await backend.stop();
+    throw error;
+  }
+  return backend;
+}
