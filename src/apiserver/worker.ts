@@ -5,6 +5,7 @@ import { kindOf } from "../api/kinds/mod.ts";
 import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
 import { nameOfKind } from "../api/object.ts";
 import { badRequest, entityTooLarge, StatusError } from "../api/status.ts";
+import { collectGarbage } from "../platform/runtime/memory.ts";
 import { type CodecMessage, codecTasks } from "./offload/codec.ts";
 import type { Outcome } from "./offload/thread.ts";
 import type { Checker } from "./registry/checks.ts";
@@ -13,6 +14,8 @@ import type { TaskMessage, TaskResult } from "./registry/tasks.ts";
 
 /** More than a response has room for. */
 const MAX_WARNINGS = 1000;
+/** Milliseconds of work that leave tens of MiB of garbage, and beside which a collection costs little. */
+const LONG_TASK = 50;
 
 type Rules = Pick<Checker, "info" | "strategy">;
 
@@ -67,9 +70,11 @@ function failed(error: unknown): Outcome {
 }
 
 self.onmessage = async ({ data }: MessageEvent<TaskMessage | CodecMessage>) => {
+  const started = performance.now();
   try {
     self.postMessage({ value: await run(data) } satisfies Outcome);
   } catch (error) {
     self.postMessage(failed(error));
   }
+  if (performance.now() - started > LONG_TASK) setTimeout(collectGarbage);
 };
