@@ -1,25 +1,54 @@
-// The Kubernetes version that kubun implements, as /version and /metrics report it.
-import { family } from "../platform/metrics.ts";
+// The Kubernetes versions that kubun serves.
 
-export const version = {
-  major: "1",
-  minor: "35",
-  emulationMajor: "1",
-  emulationMinor: "35",
-  minCompatibilityMajor: "1",
-  minCompatibilityMinor: "34",
-  gitVersion: "v1.35.0+kubun",
-  gitCommit: "",
-  gitTreeState: "clean",
-  buildDate: "1970-01-01T00:00:00Z",
-  goVersion: "",
-  compiler: `bun ${process.versions.bun ?? ""}`.trim(),
-  platform: `${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}`,
-};
+/** Each minor version, oldest first, with the patch release whose behavior it has. */
+const patches = { "1.35": 12, "1.36": 8, "1.37": 3, "1.38": 0 } as const;
 
-export function buildInfoMetric(): string {
-  const { buildDate, compiler, gitCommit, gitTreeState, gitVersion, goVersion, major, minor, platform } = version;
-  const git = { git_commit: gitCommit, git_tree_state: gitTreeState, git_version: gitVersion };
-  const labels = { build_date: buildDate, compiler, ...git, go_version: goVersion, major, minor, platform };
-  return family("kubernetes_build_info", "Always 1, with the component's version in its labels.", "gauge", [[labels, 1]]);
+export type KubernetesVersion = keyof typeof patches;
+
+export const kubernetesVersions = Object.keys(patches) as readonly KubernetesVersion[];
+
+/** What runs when no version is given, and the version of a cluster that has no record of one. */
+export const DEFAULT_VERSION: KubernetesVersion = "1.35";
+
+/** The newest version whose default features all work: `latest`, and the version of new named clusters. */
+export const LATEST_VERSION: KubernetesVersion = "1.37";
+
+/** 36 for "1.36" and for "v1.36.2+build". */
+export const minorOf = (version: string): number => Number.parseInt(version.slice(version.indexOf(".") + 1), 10);
+
+/** "v1.36.8" for "1.36". */
+export const releaseOf = (version: KubernetesVersion): string => `v${version}.${patches[version]}`;
+
+export const isKubernetesVersion = (text: string): text is KubernetesVersion => Object.hasOwn(patches, text);
+
+/**
+ * Reads "1.36", "v1.36", "1.36.2" or "latest". Any patch number selects its minor version.
+ * @throws RangeError that lists the supported versions
+ */
+export function parseKubernetesVersion(text: string): KubernetesVersion {
+  if (text === "latest") return LATEST_VERSION;
+  const minor = /^v?(\d+\.\d+)(\.\d+)?$/.exec(text)?.[1];
+  if (minor && isKubernetesVersion(minor)) return minor;
+  const supported = `${kubernetesVersions.join(", ")} or latest (${LATEST_VERSION})`;
+  throw new RangeError(minor ? `Kubernetes ${minor} is not supported: use ${supported}` : `must be one of ${supported}`);
+}
+
+/** The body of /version. */
+export function versionInfo(version: KubernetesVersion) {
+  const minor = minorOf(version);
+  return {
+    major: "1",
+    minor: `${minor}`,
+    emulationMajor: "1",
+    emulationMinor: `${minor}`,
+    minCompatibilityMajor: "1",
+    minCompatibilityMinor: `${minor - 1}`,
+    gitVersion: `${releaseOf(version)}+kubun`,
+    gitCommit: "",
+    gitTreeState: "clean",
+    buildDate: "1970-01-01T00:00:00Z",
+    goVersion: "",
+    compiler: `bun ${process.versions.bun ?? ""}`.trim(),
+    platform: `${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}`,
+  };
 }

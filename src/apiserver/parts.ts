@@ -1,4 +1,4 @@
-import { FeatureGates } from "../api/features/gates.ts";
+import { gatesOf } from "../api/features/gates.ts";
 import type { Kind } from "../api/kinds/model/kind.ts";
 import { type Network, parseNetwork } from "../api/rules/ip.ts";
 import type { StoreClient } from "../client/etcd.ts";
@@ -59,7 +59,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     new Storage(encryption?.wrap(client, storePrefix) ?? client, storePrefix, protobufForm, { mediaType, leaseReuse });
   const storages = new Storages(options.store, options.storeOverrides ?? new Map(), open);
   const storage = storages.main;
-  const gates = new FeatureGates(options.featureGates);
+  const gates = gatesOf(options);
   const resources = new ResourceTable(storages, strategies, gates, options.runtimeConfig);
   const readsAccounts = gates.enabled("KubeletServiceAccountTokenForCredentialProviders");
   const rbac = new RbacAuthorizer(rbacSource(resources));
@@ -123,6 +123,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   });
   resources.onChange(() => documents.changed());
   const documents: Documents = new Documents({
+    version: gates.version,
     resources: () => served(resources),
     remote: () => availability.served(),
     serverAddress,

@@ -1,6 +1,6 @@
 // The entry of the worker thread for large requests (offload/thread.ts).
 import { parseExact } from "../api/codec/exact.ts";
-import { FeatureGates } from "../api/features/gates.ts";
+import { gatesOf } from "../api/features/gates.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
 import { nameOfKind } from "../api/object.ts";
@@ -39,7 +39,7 @@ async function runTask(message: TaskMessage): Promise<TaskResult> {
   const [{ tasks }, rules] = await Promise.all([import("./registry/tasks.ts"), rulesOf(message)]);
   const warnings: string[] = [];
   const warn = (text: string) => void (warnings.length < MAX_WARNINGS && warnings.push(text));
-  const scope: Checker = { ...rules, gates: new FeatureGates(message.gates), context: { ...message.context, warn } };
+  const scope: Checker = { ...rules, gates: gatesOf(message.features), context: { ...message.context, warn } };
   const input = message.definition === undefined ? JSON.parse(message.input) : parseExact(message.input);
   try {
     return { warnings, value: bounded(await tasks[message.task](scope, input)) };

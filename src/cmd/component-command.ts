@@ -1,7 +1,10 @@
 // The command of a component that stands in for one of Kubernetes': it takes all
 // flags of the original, and those that have nothing to do here say so.
+
+import type { Features } from "../api/features/gates.ts";
 import type { GivenGates } from "../api/features/option.ts";
 import { flagsByField } from "../api/options/settings.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import { type ConfigKind, configDirFlag, configFlag, readConfig } from "../cluster/components/model/component-config.ts";
 import { gateWarnings } from "../cluster/components/model/gate-warnings.ts";
 import { checkUnused, type UnusedFlags, unusedFlags } from "../cluster/components/model/unused-flags.ts";
@@ -45,7 +48,7 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
           .map(([name, text]) => `--${name}=${text}`);
         Object.assign(values, overlay(flags, { values: line, given }, parseFlags({ name: c.name, flags }, said)).values);
       }
-      if ("feature-gates" in own) warnings.push(...(await gateWarnings([c.name], values["feature-gates"] as GivenGates)));
+      if ("feature-gates" in own) warnings.push(...(await gateWarnings([c.name], featuresIn(values))));
       warnings.push(...checkUnused(unused, (name) => values[name]));
       const name = c.name === "kubelet" ? c.name : `kube-${c.name}`;
       for (const warning of warnings) logger(name).warn(warning);
@@ -53,3 +56,8 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
     },
   });
 }
+
+const featuresIn = (values: Record<string, unknown>): Features => ({
+  kubernetesVersion: values["kubernetes-version"] as KubernetesVersion | undefined,
+  featureGates: values["feature-gates"] as GivenGates | undefined,
+});

@@ -1,7 +1,7 @@
 // `kubun controller-manager`: kube-controller-manager with upstream's flags.
 
 import { readFileSync } from "node:fs";
-import { FeatureGates } from "../api/features/gates.ts";
+import { gatesOf } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import { HttpTransport } from "../client/http.ts";
@@ -48,7 +48,7 @@ export default componentCommand({
     const tokenKeyFlag = "service-account-private-key-file";
     const tokenKeyPem = readPem(tokenKeyFlag, o[tokenKeyFlag], /-----BEGIN .*PRIVATE KEY-----/, "private key");
     if (o["allocate-node-cidrs"] && !settings.clusterCidr) throw new UsageError("--allocate-node-cidrs needs --cluster-cidr");
-    const gates = new FeatureGates(settings.featureGates);
+    const gates = gatesOf(settings);
     const { controllers } = o;
     await checkControllers(controllers, gates, (warning) => logger("kube-controller-manager").warn(warning));
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});

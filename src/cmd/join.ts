@@ -48,7 +48,7 @@ async function withArguments(flags: NodeFlags): Promise<NodeFlags> {
   const { configureNode, expandNodeArguments } = await import("../cluster/components/node.ts");
   const warn = (warning: string) => void process.stderr.write(`${warning}\n`);
   const expanded = await expandNodeArguments(flags, process.cwd(), warn);
-  await configureNode([expanded], undefined, warn);
+  await configureNode([expanded], {}, warn);
   return {
     ...flags,
     ...(flags.kubeletArgs && { kubeletArgs: expanded.kubeletArgs }),

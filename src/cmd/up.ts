@@ -76,7 +76,7 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, 
   const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
   const checkedValues = { ...checked({ ...values, "data-dir": dir.path }), name };
   const stored = dir.read();
-  const warnings = await gateWarnings(["apiserver", "kubelet"], checkedValues.featureGates ?? {});
+  const warnings = await gateWarnings(["apiserver", "kubelet"], checkedValues);
   if (!values["detached-child"]) for (const warning of warnings) process.stderr.write(`${warning}\n`);
   const settings = await settingsToStore(values, given, dir);
   if (name && !stored) settings.bindAddress ??= LOCAL;

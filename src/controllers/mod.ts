@@ -1,7 +1,7 @@
 // kube-controller-manager: upstream's controllers, by upstream's names, on one
 // set of shared informers.
 
-import { FeatureGates } from "../api/features/gates.ts";
+import { gatesOf } from "../api/features/gates.ts";
 import type { KubeObject } from "../api/object.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { type Clock, realClock } from "../client/clock.ts";
@@ -53,7 +53,7 @@ export class ControllerManager implements Component {
   /** Throws a RangeError on a controller that does not exist. */
   constructor(options: ControllerManagerOptions) {
     enabled(options.controllers ?? ["*"]);
-    this.metrics = new Metrics(new FeatureGates(options.featureGates));
+    this.metrics = new Metrics(gatesOf(options));
     this.#options = { ...options, transport: this.metrics.requests.wrap(options.transport) };
     this.#log = options.log ?? logger("kube-controller-manager");
     this.#clock = options.clock ?? realClock;
@@ -74,7 +74,7 @@ export class ControllerManager implements Component {
       transport,
       clock: this.#clock,
       log: this.#log,
-      gates: new FeatureGates(this.#options.featureGates),
+      gates: gatesOf(this.#options),
       metrics: this.metrics.queues,
       events: (component) => this.#recorder(component),
     };

@@ -2,6 +2,7 @@
 // tells the apiserver of them and of the node.
 
 import { join } from "node:path";
+import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { UsageError } from "../api/options/usage-error.ts";
@@ -339,6 +340,7 @@ export class Kubelet implements Component {
     const files = new StaticPods({
       path,
       nodeName,
+      gates: gatesOf(this.#options),
       log: this.#log,
       put: (pod) => {
         manager.put(pod);

@@ -1,7 +1,7 @@
 // Puts together what all pods of a kubelet share.
 
 import { join } from "node:path";
-import { FeatureGates } from "../api/features/gates.ts";
+import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as nodeV1 from "../api/gen/node/v1.ts";
 import type { EventRecorder } from "../client/events.ts";
@@ -149,7 +149,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       singleProcessOOMKill: o.singleProcessOOMKill,
       hasCgroupFile: (name) => context.cgroups.hasMemoryFile(name),
       seccompDefault: o.seccompDefault,
-      gates: new FeatureGates(o.featureGates),
+      gates: gatesOf(o),
       users: new PodUsers(o.rootDir),
     },
     dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: inherited() }),

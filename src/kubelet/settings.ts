@@ -1,6 +1,6 @@
 // What a kubelet can be told, by upstream's names and with its defaults.
 import { parseDuration } from "../api/codec/time.ts";
-import { nodeGates } from "../api/features/option.ts";
+import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { bool, choice, duration, integer, list, type Option, optionalText, text } from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
@@ -124,6 +124,7 @@ const shutdownPeriods: Option<readonly ShutdownGroup[]> = {
 };
 
 export const kubeletOptions = {
+  kubernetesVersion,
   featureGates: nodeGates,
   nodeIP: optionalText(
     "IP",

@@ -1,5 +1,7 @@
 // The options of `Cluster.start` that describe the cluster as `kubun up` would.
-import { FeatureGates } from "../api/features/gates.ts";
+
+import { gatesOf } from "../api/features/gates.ts";
+import { DEFAULT_VERSION, parseKubernetesVersion } from "../api/version.ts";
 import { checkPair } from "../cluster/model/cidr.ts";
 import { readPair } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
@@ -11,6 +13,8 @@ export interface SpecOptions {
   podCidr?: string;
   /** As `--service-cidr`; "10.96.0.0/16". */
   serviceCidr?: string;
+  /** As `--kubernetes-version`: "1.36", "v1.36.2" or "latest"; "1.35". */
+  kubernetesVersion?: string;
   /** For all components: `{ MutatingAdmissionPolicy: true }`. */
   featureGates?: Readonly<Record<string, boolean>>;
   /** As `--apiserver-arg`: `["enable-admission-plugins=AlwaysPullImages"]`. */
@@ -25,13 +29,14 @@ export interface SpecOptions {
   disable?: readonly (typeof addons)[number][];
 }
 
-/** Throws for a CIDR, a feature gate or an add-on that is not valid. */
+/** Throws for a CIDR, a version, a feature gate or an add-on that is not valid. */
 export function specOf({ podCidr = "10.244.0.0/16", serviceCidr = "10.96.0.0/16", ...rest }: SpecOptions): ClusterSpec {
   const [pods, services] = [readPair(podCidr), readPair(serviceCidr)];
   checkPair(pods.ipv4, services.ipv4);
-  new FeatureGates(rest.featureGates);
+  const kubernetesVersion = parseKubernetesVersion(rest.kubernetesVersion ?? DEFAULT_VERSION);
+  gatesOf({ ...rest, kubernetesVersion });
   const unknown = rest.disable?.find((name) => !addons.includes(name));
   if (unknown !== undefined) throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);
   const ipv6 = pods.ipv6 || services.ipv6 ? { podCidr: pods.ipv6, serviceCidr: services.ipv6 } : undefined;
-  return { ...rest, podCidr: pods.ipv4, serviceCidr: services.ipv4, ipv6, clusterDomain: "cluster.local" };
+  return { ...rest, kubernetesVersion, podCidr: pods.ipv4, serviceCidr: services.ipv4, ipv6, clusterDomain: "cluster.local" };
 }

@@ -2,7 +2,7 @@
 // the table in the kernel follows. A resync finds what others did to it.
 
 import { networkInterfaces } from "node:os";
-import { FeatureGates } from "../api/features/gates.ts";
+import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
@@ -120,7 +120,7 @@ export class KubeProxy implements Component, Status {
   #stopped = false;
 
   constructor(options: ProxyOptions) {
-    this.metrics = new Metrics(new FeatureGates(options.featureGates));
+    this.metrics = new Metrics(gatesOf(options));
     const transport = this.metrics.requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
     this.#clock = options.clock ?? realClock;

@@ -21,8 +21,8 @@ export async function explainPod(
     configuration = {},
     plugins = [],
     transport,
-    featureGates,
-  }: Pick<SchedulerOptions, "configuration" | "plugins" | "transport" | "featureGates">,
+    ...features
+  }: Pick<SchedulerOptions, "configuration" | "plugins" | "transport" | "featureGates" | "kubernetesVersion">,
 ): Promise<Explanation> {
   const wanted = pod.spec.schedulerName || "default-scheduler";
   const cache = new Cache();
@@ -43,7 +43,7 @@ export async function explainPod(
   const namespaces = new Namespaces();
   for (const namespace of sources.namespaces.lister.list()) namespaces.set(namespace);
   const asked = await withOwnClaims(pod, sources.devices.claims, transport);
-  const devices = new Devices({ ...sources.devices, claims: asked.claims }, { transport, featureGates, explains: true, warn() {} });
+  const devices = new Devices({ ...sources.devices, claims: asked.claims }, { transport, ...features, explains: true, warn() {} });
   return explain(asked.pod, devices.profileFor(pod, profile), {
     cache,
     topology: new Topology(cache, { groups: sources.groups, namespaces, claims: sources.claims.lister }),

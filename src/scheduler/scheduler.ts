@@ -1,4 +1,4 @@
-import { FeatureGates } from "../api/features/gates.ts";
+import { featuresOf, gatesOf } from "../api/features/gates.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type Clock, realClock, type Timer } from "../client/clock.ts";
 import { type EventSink, SeriesRecorder } from "../client/events.ts";
@@ -89,7 +89,7 @@ export class Scheduler implements Component {
   /** @throws {Error} for a configuration that can't be followed */
   constructor(options: SchedulerOptions) {
     const { configuration = {}, plugins = [] } = options;
-    this.metrics = new Metrics(new FeatureGates(options.featureGates));
+    this.metrics = new Metrics(gatesOf(options));
     const transport = this.metrics.requests.wrap(options.transport);
     this.#clock = options.clock ?? realClock;
     const { random = Math.random } = options;
@@ -121,7 +121,7 @@ export class Scheduler implements Component {
     const volumeBinding = new VolumeBinding(transport, claims, this.#clock, this.#end.signal);
     this.#devices = new Devices(this.#sources.devices, {
       transport,
-      featureGates: options.featureGates,
+      ...featuresOf(options),
       warn: (message, error) => this.#log.error(message, error),
     });
     const topology = new Topology(this.#cache, { groups, namespaces: this.#namespaces, claims: claims.lister });

@@ -1,8 +1,9 @@
 // What kube-scheduler can be told, by upstream's names and with its defaults.
-import { planeGates } from "../api/features/option.ts";
+import { kubernetesVersion, planeGates } from "../api/features/option.ts";
 import { duration } from "../api/options/option.ts";
 
 export const schedulerOptions = {
+  kubernetesVersion,
   featureGates: planeGates,
   podMaxInUnschedulablePodsDuration: duration(300_000, "maximum time before an unschedulable pod is retried"),
 };

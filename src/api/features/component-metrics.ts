@@ -1,8 +1,15 @@
 // The metrics that every Kubernetes component has (k8s.io/component-base/metrics).
 import { family } from "../../platform/metrics.ts";
 import { processField, processMetrics } from "../../platform/process-metrics.ts";
-import { buildInfoMetric } from "../version.ts";
+import { type KubernetesVersion, versionInfo } from "../version.ts";
 import type { FeatureGates } from "./gates.ts";
+
+function buildInfoMetric(version: KubernetesVersion): string {
+  const { buildDate, compiler, gitCommit, gitTreeState, gitVersion, goVersion, major, minor, platform } = versionInfo(version);
+  const git = { git_commit: gitCommit, git_tree_state: gitTreeState, git_version: gitVersion };
+  const labels = { build_date: buildDate, compiler, ...git, go_version: goVersion, major, minor, platform };
+  return family("kubernetes_build_info", "Always 1, with the component's version in its labels.", "gauge", [[labels, 1]]);
+}
 
 /** Those of the Go runtime that have a counterpart here. go_goroutines has none. */
 function runtimeMetrics(): string {
@@ -13,4 +20,5 @@ function runtimeMetrics(): string {
   return heap + family("go_threads", "Number of OS threads.", "gauge", [[{}, Number(processField("status", "Threads:"))]]);
 }
 
-export const componentMetrics = (gates: FeatureGates): string => gates.metrics() + buildInfoMetric() + processMetrics() + runtimeMetrics();
+export const componentMetrics = (gates: FeatureGates): string =>
+  gates.metrics() + buildInfoMetric(gates.version) + processMetrics() + runtimeMetrics();

@@ -1,5 +1,7 @@
 // What kube-apiserver 1.35 answers to the same flags.
+
 import { describe, expect, test } from "bun:test";
+import { kubernetesVersions } from "../version.ts";
 import { defaultGates, FeatureGates } from "./gates.ts";
 import { nodeGates, planeGates } from "./option.ts";
 
@@ -47,6 +49,36 @@ describe("--feature-gates", () => {
       "Setting deprecated feature gate GitRepoVolumeDriver=true. It will be removed in a future release.",
     ]);
   });
+});
+
+describe("the version", () => {
+  const isOn = (gate: string) => kubernetesVersions.map((version) => new FeatureGates({}, version).allEnabled(gate));
+
+  test("decides the defaults, as in its newest patch", () => {
+    expect(isOn("MutatingAdmissionPolicy")).toEqual([false, true, true, true]);
+    expect(isOn("MaxUnavailableStatefulSet")).toEqual([false, false, true, true]);
+    expect(isOn("SchedulerAsyncAPICalls").slice(0, 2)).toEqual([false, false]);
+  });
+
+  test("does not know a gate before it was added", () => {
+    expect(() => new FeatureGates({ HPAGeneration: true }, "1.36")).toThrow("unrecognized feature gate: HPAGeneration");
+    expect(new FeatureGates({ AllAlpha: true, AllBeta: true }, "1.36").enabled("HPAScaleToZero")).toBe(true);
+    expect(new FeatureGates({ AllAlpha: true, AllBeta: true }, "1.36").allEnabled("HPAGeneration")).toBe(false);
+  });
+
+  test("keeps the feature of a removed gate as it was", () => {
+    expect(isOn("SidecarContainers")).toEqual([true, true, true, true]);
+    expect(() => new FeatureGates({ SidecarContainers: true }, "1.37")).toThrow("unrecognized feature gate: SidecarContainers");
+    expect(new FeatureGates({}, "1.37").metrics()).not.toContain("SidecarContainers");
+  });
+
+  test("locks gates", () => {
+    expect(new FeatureGates({ ImageVolume: false }, "1.35").allEnabled("ImageVolume")).toBe(false);
+    expect(() => new FeatureGates({ ImageVolume: false }, "1.36")).toThrow("feature is locked to true");
+  });
+
+  test("can be compared", () =>
+    expect(kubernetesVersions.map((version) => new FeatureGates({}, "1.36").atLeast(version))).toEqual([true, true, false, false]));
 });
 
 test("metrics tell each gate, its stage and whether it is on", () => {

@@ -1,9 +1,19 @@
-// Which features are on: the defaults of 1.35, and what --feature-gates says of them
+// Which features are on: the defaults of a Kubernetes version, and what --feature-gates says of them
 // (k8s.io/component-base/featuregate).
 import { MetricSet } from "../../platform/metrics.ts";
-import { type Asked, type Gate, type Stage, table } from "./table.ts";
+import { DEFAULT_VERSION, type KubernetesVersion, minorOf } from "../version.ts";
+import { type Asked, type Gate, gatesIn, type Stage } from "./table.ts";
 
-const gates: ReadonlyMap<string, Gate> = new Map(Object.entries(table));
+/** The settings that decide which features a component has. Every component's options include them. */
+export interface Features {
+  readonly kubernetesVersion?: KubernetesVersion | undefined;
+  readonly featureGates?: Readonly<Record<string, boolean>> | undefined;
+}
+
+/** Only these settings of a larger object. */
+export const featuresOf = ({ kubernetesVersion, featureGates }: Features): Features => ({ kubernetesVersion, featureGates });
+
+const tables = new Map<KubernetesVersion, ReadonlyMap<string, Gate>>();
 
 /** Gates that stand for all of a stage; what is said of a single one counts more. */
 const groups: ReadonlyMap<string, Stage> = new Map([
@@ -15,11 +25,11 @@ const groups: ReadonlyMap<string, Stage> = new Map([
 const together = (errors: readonly string[]) => new Error(errors.length === 1 ? errors[0] : `[${errors.join(", ")}]`);
 
 /** What has to hold of each gate by itself. */
-function check(given: Iterable<[name: string, on: boolean]>): void {
+function check(gates: ReadonlyMap<string, Gate>, given: Iterable<[name: string, on: boolean]>): void {
   const errors: string[] = [];
   for (const [name, on] of given) {
     const gate = gates.get(name);
-    if (!gate && !groups.has(name)) {
+    if ((!gate || gate.removed) && !groups.has(name)) {
       errors.push(`unrecognized feature gate: ${name}`);
       break;
     }
@@ -31,15 +41,22 @@ function check(given: Iterable<[name: string, on: boolean]>): void {
 const words: Partial<Record<Stage, string>> = { "": "GA", DEPRECATED: "deprecated" };
 
 export class FeatureGates {
+  readonly version: KubernetesVersion;
+  readonly #gates: ReadonlyMap<string, Gate>;
   readonly #given: ReadonlyMap<string, boolean>;
   readonly #on = new Set<string>();
 
   /** Throws an Error in upstream's words for a gate that there is not, or that can't be so. */
-  constructor(given: Readonly<Record<string, boolean>> = {}) {
+  constructor(given: Readonly<Record<string, boolean>> = {}, version: KubernetesVersion = DEFAULT_VERSION) {
+    this.version = version;
+    if (!tables.has(version)) tables.set(version, gatesIn(version));
+    const gates = tables.get(version)!;
+    this.#gates = gates;
     this.#given = new Map(Object.entries(given));
-    check(this.#given);
+    check(gates, this.#given);
     const ofStage = new Map([...groups].map(([group, stage]) => [stage, this.#given.get(group)]));
-    for (const [name, { stage, on }] of gates) if (this.#given.get(name) ?? ofStage.get(stage) ?? on) this.#on.add(name);
+    for (const [name, { stage, on, removed }] of gates)
+      if (removed ? on : (this.#given.get(name) ?? ofStage.get(stage) ?? on)) this.#on.add(name);
     const errors: string[] = [];
     for (const name of this.#on) {
       const off = (gates.get(name)?.needs ?? []).filter((other) => !this.#on.has(other));
@@ -49,10 +66,16 @@ export class FeatureGates {
   }
 
   /** What it was constructed with. */
-  get given(): Record<string, boolean> {
-    return Object.fromEntries(this.#given);
+  get features(): Features {
+    return { kubernetesVersion: this.version, featureGates: Object.fromEntries(this.#given) };
   }
 
+  /** For behavior that changed in a version without a gate. */
+  atLeast(version: KubernetesVersion): boolean {
+    return minorOf(this.version) >= minorOf(version);
+  }
+
+  /** False in versions before the gate. After its removal, its last default. */
   enabled(feature: Asked): boolean {
     return this.#on.has(feature);
   }
@@ -64,13 +87,13 @@ export class FeatureGates {
 
   /** Gates that were given another value than their default. */
   get changed(): string[] {
-    return [...this.#given].flatMap(([name, on]) => (gates.has(name) && gates.get(name)!.on !== on ? [name] : []));
+    return [...this.#given].flatMap(([name, on]) => (this.#gates.get(name)?.on === !on ? [name] : []));
   }
 
   /** What to say of gates that were given and will go. */
   get warnings(): string[] {
     return [...this.#given].flatMap(([name, on]) => {
-      const word = words[gates.get(name)?.stage ?? "ALPHA"];
+      const word = words[this.#gates.get(name)?.stage ?? "ALPHA"];
       return word ? [`Setting ${word} feature gate ${name}=${on}. It will be removed in a future release.`] : [];
     });
   }
@@ -80,9 +103,12 @@ export class FeatureGates {
     const set = new MetricSet();
     const value = set.gauge("kubernetes_feature_enabled", "Whether a feature gate is enabled, by name and stage.");
     for (const name of groups.keys()) value.set(this.#given.get(name) ? 1 : 0, { name, stage: groups.get(name)! });
-    for (const [name, { stage }] of gates) value.set(this.#on.has(name) ? 1 : 0, { name, stage });
+    for (const [name, { stage, removed }] of this.#gates) if (!removed) value.set(this.#on.has(name) ? 1 : 0, { name, stage });
     return set.text();
   }
 }
+
+/** Throws as the constructor does. */
+export const gatesOf = ({ featureGates, kubernetesVersion }: Features): FeatureGates => new FeatureGates(featureGates, kubernetesVersion);
 
 export const defaultGates = new FeatureGates();

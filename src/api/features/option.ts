@@ -1,6 +1,8 @@
-// --feature-gates, and featureGates of configuration files.
+// --kubernetes-version, --feature-gates, and featureGates of configuration files.
+
 import type { Option } from "../options/option.ts";
 import { switchOf } from "../options/switch.ts";
+import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, parseKubernetesVersion } from "../version.ts";
 
 /** Gates as they were given. What they have to fulfil together, FeatureGates checks. */
 export type GivenGates = Readonly<Record<string, boolean>>;
@@ -34,9 +36,16 @@ const gates = (help: string, read: (pairs: readonly string[]) => readonly string
   merge: (before, next) => ({ ...before, ...next }),
 });
 
-const HELP = "Kubernetes 1.35 feature gates to enable or disable";
+const HELP = "feature gates to enable or disable";
 
 /** Of the kubelet and kube-proxy. */
 export const nodeGates = gates(HELP);
 /** Of the control plane, where gates may name their component: "kube:GATE=BOOL". */
 export const planeGates = gates(`${HELP}; each may have the prefix "kube:"`, withoutComponent);
+
+export const kubernetesVersion: Option<KubernetesVersion> = {
+  placeholder: "VERSION",
+  fallback: DEFAULT_VERSION,
+  help: `Kubernetes version to run as: ${kubernetesVersions.join(", ")} or latest`,
+  parse: parseKubernetesVersion,
+};

@@ -1,6 +1,8 @@
 // Unusual input that upstream takes, and that real programs send.
+
 import { expect, test } from "bun:test";
 import { copy } from "../equal.ts";
+import { defaultGates } from "../features/gates.ts";
 import { kinds } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
@@ -15,7 +17,7 @@ function wrong(kind: string, object: Loose, before?: Loose): string[] {
     }) as Loose & {
       metadata: object;
     };
-    info.defaults?.(all);
+    info.defaults?.(all, defaultGates);
     return all;
   };
   return validate(info, made(object), before && made(before)).map((e) => `${e.field}: ${e.message}`);

@@ -1,6 +1,8 @@
 // Bad input by kind, and the field that upstream names for each.
+
 import { expect, test } from "bun:test";
 import { copy } from "../equal.ts";
+import { defaultGates } from "../features/gates.ts";
 import { kinds } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
@@ -11,7 +13,7 @@ function wrong(kind: string, object: Loose, group?: string): string[] {
   const info = kinds.findLast((k) => k.kind === kind && (group === undefined || k.group === group))!;
   const metadata = { name: "a", ...(info.namespaced ? { namespace: "default" } : {}), ...(object.metadata as object) };
   const made = copy({ ...object, metadata }) as Loose & { metadata: object };
-  info.defaults?.(made);
+  info.defaults?.(made, defaultGates);
   return [...new Set(validate(info, made).map((e) => e.field))];
 }
 

@@ -1,7 +1,9 @@
 // What is fixed stays, through whichever door a change comes; and what an older
 // version let in can still be changed.
+
 import { describe, expect, test } from "bun:test";
 import { copy } from "../equal.ts";
+import { defaultGates } from "../features/gates.ts";
 import { kinds } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
@@ -14,7 +16,7 @@ function change(kind: string, before: Loose, after: Loose, door = ""): string[] 
   const { namespace: _, ...clusterWide } = metadata;
   const made = (o: Loose) => {
     const object = copy({ metadata: info.namespaced ? metadata : clusterWide, ...o }) as Loose & { metadata: object };
-    info.defaults?.(object);
+    info.defaults?.(object, defaultGates);
     return object;
   };
   return validate(info, made(after), made(before), door).map((e) => `${e.field}: ${e.message}`);

@@ -3,10 +3,13 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { decodeJson } from "../codec/json.ts";
 import { dropDisabled } from "../features/fields.ts";
-import { defaultGates } from "../features/gates.ts";
+import { FeatureGates } from "../features/gates.ts";
 import { kinds } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
 import { validate } from "./mod.ts";
+
+/** As in 1.35.0; a later patch turned this gate off. */
+const gates = new FeatureGates({ MaxUnavailableStatefulSet: true });
 
 /** Objects, random ones and odd pods, and what upstream's strategies (1.35.0) said of them: a line each of kind, errors and object. */
 const recorded = readFileSync(join(import.meta.dir, "testdata/upstream.txt"), "utf8")
@@ -18,8 +21,8 @@ test(`${recorded.length} objects are taken or refused as upstream's strategies d
     const [name, expected = "", text = ""] = line.split("\t");
     const info = kinds.find((k) => `${k.group}/${k.version}/${k.kind}` === name)!;
     const object = decodeJson(info.schema, JSON.parse(text)).object as unknown as KubeObject;
-    info.defaults?.(object as never);
-    dropDisabled(info.schema, defaultGates, object, undefined);
+    info.defaults?.(object as never, gates);
+    dropDisabled(info.schema, gates, object, undefined);
     const found = validate(info, object).map((e) => `${e.field}: ${/^[A-Z][a-z]+( value| found| long| many)?/.exec(e.message)?.[0]}`);
     const said = [...new Set(found)].sort().join("; ");
     return said === expected ? [] : [{ name, expected, said }];

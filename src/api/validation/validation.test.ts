@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { copy } from "../equal.ts";
+import { defaultGates } from "../features/gates.ts";
 import { kindOf } from "../kinds/mod.ts";
 import { validate } from "./mod.ts";
 
@@ -9,9 +10,9 @@ function check(apiVersion: string, kind: string, object: Loose, old?: Loose): st
   const [group, version] = apiVersion.includes("/") ? apiVersion.split("/") : ["", apiVersion];
   const info = kindOf({ group: group!, version: version!, kind })!;
   const prepared = copy(object) as Loose;
-  info.defaults?.(prepared);
+  info.defaults?.(prepared, defaultGates);
   const before = old && (copy(old) as Loose);
-  if (before) info.defaults?.(before);
+  if (before) info.defaults?.(before, defaultGates);
   return validate(info, prepared, before).map((e) => `${e.field}: ${e.message}`);
 }
 

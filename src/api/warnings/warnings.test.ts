@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { copy } from "../equal.ts";
+import { defaultGates } from "../features/gates.ts";
 import type { Kinds } from "../gen/kinds.ts";
 import { kindNamed } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
@@ -10,7 +11,7 @@ import { warningsOf } from "./mod.ts";
 function told(name: keyof Kinds, object: object): string[] {
   const kind = kindNamed(name);
   const made = copy({ metadata: { name: "a" }, ...object }) as KubeObject;
-  kind.defaults?.(made);
+  kind.defaults?.(made, defaultGates);
   return warningsOf(kind, made, undefined);
 }
 

@@ -10,17 +10,15 @@ import type { GroupVersionKind } from "../../api/object.ts";
 import { v2ContentTypes, v2MediaTypes } from "../../api/openapi/media.ts";
 import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
-import { version } from "../../api/version.ts";
+import { type KubernetesVersion, releaseOf, versionInfo } from "../../api/version.ts";
 import { encoderOf } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { json, Reply } from "./reply.ts";
 
-/** As OpenAPI documents tell it. */
-const gitVersion = version.gitVersion.replace(/\+.*/, "");
-
 const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({ group: "apidiscovery.k8s.io", version: v, kind: "APIGroupDiscoveryList" }));
 
 export interface DocumentsOptions {
+  version: KubernetesVersion;
   /** Everything that is served now. */
   resources(): Iterable<Kind>;
   /** What other API servers serve behind this one. */
@@ -63,7 +61,9 @@ export class Documents {
 
   /** Its code is loaded when somebody asks for the documents. */
   #openapi(): Promise<OpenApi> {
-    this.#api ??= import("../../api/openapi/mod.ts").then((m) => new m.OpenApi(this.#options.resources(), gitVersion));
+    this.#api ??= import("../../api/openapi/mod.ts").then(
+      (m) => new m.OpenApi(this.#options.resources(), releaseOf(this.#options.version)),
+    );
     return this.#api;
   }
 
@@ -108,7 +108,7 @@ export class Documents {
   }
 
   version(): Reply {
-    return json(200, version);
+    return json(200, versionInfo(this.#options.version));
   }
 
   /** /api or /apis, in the form that the client asks for. */

@@ -1,5 +1,5 @@
 // What kube-apiserver can be told, with upstream's defaults.
-import { planeGates } from "../../api/features/option.ts";
+import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
 import { bool, choice, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { runtimeConfig } from "./runtime-config.ts";
@@ -55,6 +55,7 @@ const authorizationModes: Option<readonly AuthorizationMode[]> = {
 const requestTimeout = duration(60_000, "timeout of requests other than watches, logs and streams");
 
 export const apiServerOptions = {
+  kubernetesVersion,
   featureGates: planeGates,
   runtimeConfig,
   authorizationModes: as("authorization-mode", authorizationModes),

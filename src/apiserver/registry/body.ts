@@ -1,12 +1,21 @@
 // Bodies of requests into objects: decoding by the schema, upstream's words
 // for what does not fit, and defaults.
+
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { MAX_STRICT_ERRORS, truncated } from "../../api/limits.ts";
 import { apiVersion } from "../../api/object.ts";
 import { badRequest, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
 import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
+
+/** What a request's body is read as, and for whom. */
+export interface Scope {
+  readonly info: Kind;
+  readonly gates: FeatureGates;
+  readonly context: RequestContext;
+}
 
 export interface Body {
   /** Parsed JSON, YAML or CBOR, or an object of the kind that protobuf held. */
@@ -36,7 +45,7 @@ const cannot = (info: Kind, why: string) => new Undecodable(info, why);
  * A fresh, defaulted object of a kind. Throws 400 where the value is no such object, or not strictly.
  * @param alike other API versions in which the kind is the same
  */
-export function decodeBody(info: Kind, body: Body, context: RequestContext, alike: readonly string[] = []): Fresh {
+export function decodeBody({ info, gates, context }: Scope, body: Body, alike: readonly string[] = []): Fresh {
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw cannot(
@@ -61,7 +70,7 @@ export function decodeBody(info: Kind, body: Body, context: RequestContext, alik
   report(info, [...decoded.unknown, ...repeatedIn(body)], context);
   const object = decoded.object as Partial<Fresh> as Fresh;
   object.metadata ??= {};
-  info.defaults?.(object);
+  info.defaults?.(object, gates);
   return object;
 }
 

@@ -143,7 +143,16 @@ export async function remove(
     ending = new Ending();
     if (!current) throw notFound(named(resource), name);
     const old = (await seenBy(resource, current)) as Stored;
-    const request: AdmissionRequest = { operation: "delete", kind: info, resource, object: old as Fresh, old, context, ending };
+    const request: AdmissionRequest = {
+      operation: "delete",
+      kind: info,
+      resource,
+      object: old as Fresh,
+      old,
+      context,
+      gates: registry.gates,
+      ending,
+    };
     await admission.admit(request);
     await admission.validate(request);
     checkPreconditions(resource.info, old, options.preconditions);

@@ -1,4 +1,5 @@
 // metadata.managedFields: who set what (src/api/apply), as the verbs use it.
+
 import { apply, updateManagedFields } from "../../api/apply/mod.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -7,6 +8,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { badRequest } from "../../api/status.ts";
 import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
+import type { Scope } from "./body.ts";
 import { type Body, decodeBody, repeatedIn, report } from "./body.ts";
 
 const UNKNOWN_MANAGER = "unknown";
@@ -43,7 +45,8 @@ export function managedFieldsOf(
 }
 
 /** The current object after a server-side apply of the body. */
-export function applied(info: Kind, current: KubeObject | undefined, body: Body, context: RequestContext, subresource?: string): Fresh {
+export function applied(scope: Scope, current: KubeObject | undefined, body: Body, subresource?: string): Fresh {
+  const { info, context } = scope;
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw badRequest("error decoding YAML: the configuration is not an object");
@@ -59,5 +62,5 @@ export function applied(info: Kind, current: KubeObject | undefined, body: Body,
     force: context.force,
   });
   report(info, repeatedIn(body), context);
-  return decodeBody(info, { value: result.object }, context);
+  return decodeBody(scope, { value: result.object });
 }

@@ -1,4 +1,5 @@
 // The four kinds of PATCH as functions from the current object to the next.
+
 import { copy } from "../../api/equal.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -10,7 +11,7 @@ import type { MessageSchema } from "../../api/schema.ts";
 import { badRequest, entityTooLarge, invalid, StatusError, unknown } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
 import type { ApiObject, Fresh } from "../model/object.ts";
-import type { RequestContext } from "../model/request.ts";
+import type { Scope } from "./body.ts";
 import { type Body, decodeBody, Undecodable } from "./body.ts";
 
 const functions: Record<Exclude<PatchType, "apply">, (original: unknown, patch: unknown, schema: MessageSchema) => unknown> = {
@@ -20,14 +21,8 @@ const functions: Record<Exclude<PatchType, "apply">, (original: unknown, patch: 
 };
 
 /** The current object with a JSON, merge or strategic merge patch; what the patch brings is decoded strictly. */
-export function patched(
-  info: Kind,
-  type: Exclude<PatchType, "apply">,
-  current: KubeObject,
-  patch: Body,
-  context: RequestContext,
-  door = "",
-): Fresh {
+export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current: KubeObject, patch: Body, door = ""): Fresh {
+  const { info } = scope;
   let next: unknown;
   try {
     next = functions[type](current, patch.value, info.schema);
@@ -39,15 +34,15 @@ export function patched(
     throw unprocessable(error.message);
   }
   const spec = door === "status" ? keptSpec(info, current, next) : undefined;
-  const object = decodePatched(info, type, { ...patch, value: spec ? { ...(next as object), spec: undefined } : next }, patch, context);
+  const object = decodePatched(scope, type, { ...patch, value: spec ? { ...(next as object), spec: undefined } : next }, patch);
   if (spec) object.spec = spec;
   return object;
 }
 
 /** What is no object of the kind any more was one before: the patch is to blame. */
-function decodePatched(info: Kind, type: PatchType, next: Body, patch: Body, context: RequestContext): Fresh {
+function decodePatched(scope: Scope, type: PatchType, next: Body, patch: Body): Fresh {
   try {
-    return decodeBody(info, next, context);
+    return decodeBody(scope, next);
   } catch (error) {
     if (!(error instanceof Undecodable)) throw error;
     const value = type === "strategic" ? goText(patch.value) : JSON.stringify(next.value);

@@ -134,6 +134,7 @@ export interface AdmissionRequest {
   /** The server made the name up. */
   readonly generated?: boolean;
   readonly context: RequestContext;
+  readonly gates: FeatureGates;
   /** Tells a plugin that asks how the write ended, and stores more with the object. */
   readonly ending: Ending;
 }

@@ -132,7 +132,7 @@ function track({ registry, resource, kind: info, old, object, context, subresour
     if (entries) object.metadata.managedFields = entries;
     else delete object.metadata.managedFields;
   };
-  const entries = runTask("managedFields", { info, context }, input, large);
+  const entries = runTask("managedFields", { info, gates: registry.gates, context }, input, large);
   return entries instanceof Promise ? entries.then(record) : record(entries);
 }
 

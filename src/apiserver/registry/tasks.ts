@@ -1,8 +1,9 @@
 // The steps of a write whose cost grows with the object. Each is a pure function
 // of JSON values, so it runs the same on the main thread and in the worker.
+
 import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Features } from "../../api/features/gates.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
-import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import { type Status, StatusError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
@@ -10,15 +11,11 @@ import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import { taskThread } from "../offload/thread.ts";
 import { isLarge } from "../offload/weight.ts";
+import type { Scope } from "./body.ts";
 import { type Body, decodeBody } from "./body.ts";
-import { type Checker, check } from "./checks.ts";
+import { check } from "./checks.ts";
 import { applied, managedFieldsOf } from "./managed.ts";
 import { patched } from "./patch.ts";
-
-interface Scope {
-  readonly info: Kind;
-  readonly context: RequestContext;
-}
 
 interface Patch {
   readonly type: PatchType;
@@ -28,10 +25,9 @@ interface Patch {
 }
 
 export const tasks = {
-  decode: ({ info, context }: Scope, { body, alike }: { body: Body; alike?: readonly string[] }): Fresh =>
-    decodeBody(info, body, context, alike),
-  patch: ({ info, context }: Scope, { type, current, body, subresource }: Patch): Fresh =>
-    type === "apply" ? applied(info, current, body, context, subresource) : patched(info, type, current!, body, context, subresource),
+  decode: (scope: Scope, { body, alike }: { body: Body; alike?: readonly string[] }): Fresh => decodeBody(scope, body, alike),
+  patch: (scope: Scope, { type, current, body, subresource }: Patch): Fresh =>
+    type === "apply" ? applied(scope, current, body, subresource) : patched(scope, type, current!, body, subresource),
   managedFields: ({ info, context }: Scope, input: { live: KubeObject | undefined; next: Fresh; subresource: string; time: string }) =>
     managedFieldsOf(info, input.live, input.next, context, input.subresource, input.time),
   check,
@@ -45,7 +41,7 @@ export interface TaskMessage {
   readonly kind: GroupVersionKind;
   /** Of a custom kind, in JSON. */
   readonly definition: string | undefined;
-  readonly gates: Readonly<Record<string, boolean>> | undefined;
+  readonly features: Features;
   readonly context: Pick<RequestContext, "user" | "fieldManager" | "fieldValidation" | "force">;
   /** In JSON, which is written many times faster than a structured clone. */
   readonly input: string;
@@ -66,13 +62,13 @@ export function runTask<Name extends keyof Tasks>(
   return (tasks[name] as (scope: Scope, input: unknown) => ReturnType<Tasks[Name]>)(scope, input);
 }
 
-async function inWorker(task: keyof Tasks, { info, context, gates }: Scope & Partial<Checker>, input: unknown): Promise<unknown> {
+async function inWorker(task: keyof Tasks, { info, context, gates }: Scope, input: unknown): Promise<unknown> {
   const { user, fieldManager, fieldValidation, force } = context;
   const message = (): TaskMessage => ({
     task,
     kind: { group: info.group, version: info.version, kind: info.kind },
     definition: info.definition && JSON.stringify(info.definition),
-    gates: gates?.given,
+    features: gates.features,
     context: { user, fieldManager, fieldValidation, force },
     input: JSON.stringify(input),
   });
@@ -87,13 +83,13 @@ async function inWorker(task: keyof Tasks, { info, context, gates }: Scope & Par
 }
 
 /** {@link decodeBody} for a body of any size. */
-export const decode = (info: Kind, body: Body, context: RequestContext, alike?: readonly string[]): Fresh | Promise<Fresh> =>
-  runTask("decode", { info, context }, { body, alike }, isLarge(body.value));
+export const decode = (scope: Scope, body: Body, alike?: readonly string[]): Fresh | Promise<Fresh> =>
+  runTask("decode", scope, { body, alike }, isLarge(body.value));
 
 /** The object after a patch of any type and size. */
-export function patch(info: Kind, context: RequestContext, input: Patch): Fresh | Promise<Fresh> {
+export function patch(scope: Scope, input: Patch): Fresh | Promise<Fresh> {
   const { value } = input.body;
   // Copies make a small object large.
   const copies = input.type === "json" && Array.isArray(value) && value.some((operation) => operation?.op === "copy");
-  return runTask("patch", { info, context }, input, copies || isLarge(value) || isLarge(input.current));
+  return runTask("patch", scope, input, copies || isLarge(value) || isLarge(input.current));
 }

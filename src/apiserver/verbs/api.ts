@@ -13,7 +13,7 @@ import { forbiddenFor } from "../auth/rbac.ts";
 import type { Audited } from "../model/audit.ts";
 import type { Attributes, Decision, RequestContext } from "../model/request.ts";
 import { admitted } from "../registry/admit.ts";
-import type { Body } from "../registry/body.ts";
+import type { Body, Scope } from "../registry/body.ts";
 import { type Deleted, type DeleteOptions, remove, removeCollection } from "../registry/delete.ts";
 import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
@@ -203,7 +203,7 @@ export class Api {
     const body = typeof sent === "function" ? await sent() : sent;
     const virtual = this.virtual(target);
     if (virtual?.create) {
-      const object = await decode(virtual.info, body, context);
+      const object = await decode(this.#scope(virtual.info, context), body);
       context.audit?.requested(virtual.info, object);
       return { entry: await virtual.create(context, target, object), created: true };
     }
@@ -212,7 +212,7 @@ export class Api {
       const sub = this.subresource(resource, target.subresource);
       if (!sub.create || !target.name) throw methodNotAllowed({ group: target.group, resource: target.resource }, "create");
       const kind = sub.kind ?? resource.info;
-      const given = await decode(kind, body, context, sub.alike);
+      const given = await decode(this.#scope(kind, context), body, sub.alike);
       context.audit?.requested(kind, given);
       // The path says what it is about, where the body does not.
       given.metadata.name ||= target.name;
@@ -223,7 +223,7 @@ export class Api {
       return { entry: await sub.create(this.registry, resource, inner, target as Named, object), created: true };
     }
     if (target.name) throw methodNotAllowed({ group: target.group, resource: target.resource }, "create");
-    const object = await decode(resource.info, body, context);
+    const object = await decode(this.#scope(resource.info, context), body);
     context.audit?.requested(resource.info, object);
     return { entry: await create(this.registry, resource, context, target.namespace, object), created: true };
   }
@@ -235,7 +235,7 @@ export class Api {
     const resource = this.resource(target);
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
-    const object = await decode(info, body, context);
+    const object = await decode(this.#scope(info, context), body);
     context.audit?.requested(info, object);
     // Without a name the body may be meant for another object.
     if (!object.metadata.name) throw unnamed(target.name);
@@ -254,7 +254,7 @@ export class Api {
       target.name,
       () => {
         // The object is changed on its way; a second attempt needs a new one.
-        if (!first) return decode(resource.info, body, { ...context, fieldValidation: "Ignore" });
+        if (!first) return decode(this.#scope(resource.info, { ...context, fieldValidation: "Ignore" }), body);
         first = false;
         return object;
       },
@@ -276,7 +276,7 @@ export class Api {
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     if (sub?.write) {
-      const next = (current: KubeObject) => patch(info, context, { type, current, body, subresource: target.subresource });
+      const next = (current: KubeObject) => patch(this.#scope(info, context), { type, current, body, subresource: target.subresource });
       return sub.write(this.registry, resource, context, target, next, type === "apply");
     }
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
@@ -284,7 +284,7 @@ export class Api {
     const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true };
     const applying = type === "apply" && { create: () => this.authorize(context, "create", target), tracked: true };
     const transform = async (current: KubeObject | undefined) => {
-      const next = await patch(info, context, { type, current, body, subresource: target.subresource });
+      const next = await patch(this.#scope(info, context), { type, current, body, subresource: target.subresource });
       if (!next.metadata.name) throw unnamed(target.name);
       return next;
     };
@@ -304,6 +304,10 @@ export class Api {
     const resource = this.resource(target);
     if (!resource.info.deleteCollection) throw methodNotAllowed({ group: target.group, resource: target.resource }, "deletecollection");
     return removeCollection(this.registry, resource, context, target.namespace, options, selection);
+  }
+
+  #scope(info: Kind, context: RequestContext): Scope {
+    return { info, gates: this.registry.gates, context };
   }
 }
 

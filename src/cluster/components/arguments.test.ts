@@ -92,7 +92,7 @@ test("a node gets the fields of a configuration file, below the cluster's argume
   writeFileSync(join(root, "kubelet.json"), JSON.stringify(config));
   const published = await expandNodeArguments({ kubeletArgs: ["config=kubelet.json", "max-pods=10", "pod-max-pids=20"] }, root, ignore);
   rmSync(join(root, "kubelet.json"));
-  const { kubelet } = await configureNode([published, { kubeletArgs: ["max-pods=100"] }], undefined, ignore);
+  const { kubelet } = await configureNode([published, { kubeletArgs: ["max-pods=100"] }], {}, ignore);
   expect(kubelet.options).toMatchObject({ maxPods: 100, podPidsLimit: 20, containerLogMaxFiles: 3 });
   expect(kubelet.options).not.toHaveProperty("evictionHard");
 });

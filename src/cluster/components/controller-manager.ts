@@ -1,6 +1,6 @@
 // The controller manager's flags that work both in its own command and inside a cluster.
-import { FeatureGates } from "../../api/features/gates.ts";
-import type { GivenGates } from "../../api/features/option.ts";
+import type { Features } from "../../api/features/gates.ts";
+import { type FeatureGates, gatesOf } from "../../api/features/gates.ts";
 import { bool, list } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
@@ -50,10 +50,10 @@ export async function checkControllers(controllers: readonly string[], gates: Fe
 }
 
 /** The options that --controller-manager-arg stands for. Throws a UsageError that names the argument. */
-export function configureControllers(args: readonly string[], clusterGates: GivenGates | undefined, warn: Warn) {
+export function configureControllers(args: readonly string[], cluster: Features, warn: Warn) {
   return naming(managerFlags, async () => {
-    const { values, given, settings } = await resolveArguments(managerFlags, args, clusterGates, warn);
-    await checkControllers(values.controllers, new FeatureGates(settings.featureGates), warn);
+    const { values, given, settings } = await resolveArguments(managerFlags, args, cluster, warn);
+    await checkControllers(values.controllers, gatesOf(settings), warn);
     const flag = "use-service-account-credentials";
     return { ...settings, controllers: values.controllers, usesAccounts: given.has(flag) ? values[flag] : undefined };
   });

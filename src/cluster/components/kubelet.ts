@@ -1,5 +1,5 @@
 // The kubelet's flags that work both in its own command and inside a cluster.
-import type { GivenGates } from "../../api/features/option.ts";
+import type { Features } from "../../api/features/gates.ts";
 import { integer, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -58,9 +58,9 @@ export function credentialProvidersOf(o: Settings<typeof flags>): CredentialProv
  * The options that --kubelet-arg stands for. Throws a UsageError that names the argument.
  * @param args without `config`, as `expandConfig` returns them
  */
-export function configureKubelet(args: readonly string[], clusterGates: GivenGates | undefined, warn: Warn) {
+export function configureKubelet(args: readonly string[], cluster: Features, warn: Warn) {
   return naming(kubeletFlags, async () => {
-    const { values, given, settings } = await resolveArguments(kubeletFlags, args, clusterGates, warn);
+    const { values, given, settings } = await resolveArguments(kubeletFlags, args, cluster, warn);
     try {
       for (const label of Object.entries(settings.nodeLabels ?? {})) checkNodeLabel(label.join("="));
     } catch (error) {

@@ -1,4 +1,5 @@
 // The options that a ClusterSpec's arguments give the kubelet and kube-proxy.
+import type { Features } from "../../api/features/gates.ts";
 import type { ClusterSpec } from "../model/spec.ts";
 import { configureKubelet, kubeletFlags } from "./kubelet.ts";
 import { type ComponentFlags, expandConfig, naming, type Warn } from "./model/arguments.ts";
@@ -22,7 +23,10 @@ export async function expandNodeArguments(
 }
 
 /** @param layers expanded arguments; those of a later layer take precedence */
-export async function configureNode(layers: readonly NodeArguments[], gates: ClusterSpec["featureGates"], warn: Warn) {
+export async function configureNode(layers: readonly NodeArguments[], cluster: Features, warn: Warn) {
   const all = (key: keyof NodeArguments) => layers.flatMap((layer) => layer[key] ?? []);
-  return { kubelet: await configureKubelet(all("kubeletArgs"), gates, warn), proxy: await configureProxy(all("proxyArgs"), gates, warn) };
+  return {
+    kubelet: await configureKubelet(all("kubeletArgs"), cluster, warn),
+    proxy: await configureProxy(all("proxyArgs"), cluster, warn),
+  };
 }

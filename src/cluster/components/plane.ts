@@ -28,9 +28,8 @@ export function apiServerOptionsOf(spec: ClusterSpec, base: ApiServerBase, files
   );
 }
 
-export const controllerOptionsOf = (spec: ClusterSpec, warn: Warn) =>
-  configureControllers(spec.controllerManagerArgs ?? [], spec.featureGates, warn);
+export const controllerOptionsOf = (spec: ClusterSpec, warn: Warn) => configureControllers(spec.controllerManagerArgs ?? [], spec, warn);
 
 export function schedulerFactoryOf(spec: ClusterSpec, { dataDir = "." }: Files, warn: Warn): Promise<SchedulerFactory> {
-  return configureScheduler(locatePaths(schedulerFlags, spec.schedulerArgs ?? [], dataDir), spec.schedulerConfig, spec.featureGates, warn);
+  return configureScheduler(locatePaths(schedulerFlags, spec.schedulerArgs ?? [], dataDir), spec.schedulerConfig, spec, warn);
 }

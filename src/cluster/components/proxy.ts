@@ -1,5 +1,5 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
-import type { GivenGates } from "../../api/features/option.ts";
+import type { Features } from "../../api/features/gates.ts";
 import { bool, choice, type Option, text } from "../../api/options/option.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
@@ -48,9 +48,9 @@ export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
  * What --proxy-arg stands for. Throws a UsageError that names the argument.
  * @param args without `config`, as `expandConfig` returns them
  */
-export function configureProxy(args: readonly string[], clusterGates: GivenGates | undefined, warn: Warn): Promise<ProxyOverrides> {
+export function configureProxy(args: readonly string[], cluster: Features, warn: Warn): Promise<ProxyOverrides> {
   return naming(proxyFlags, async () => {
-    const { values, given, settings } = await resolveArguments(proxyFlags, args, clusterGates, warn);
+    const { values, given, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
     const addresses = (flag: "metrics-bind-address" | "healthz-bind-address") =>
       given.has(flag) ? (values[flag] ? [hostAndPort(values[flag])] : []) : undefined;
     return (base) => ({

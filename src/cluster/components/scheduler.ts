@@ -1,5 +1,5 @@
 // The scheduler's flags that work both in its own command and inside a cluster.
-import type { GivenGates } from "../../api/features/option.ts";
+import type { Features } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
@@ -41,12 +41,12 @@ export async function schedulerFactory(config: string | object | undefined, modu
 export function configureScheduler(
   args: readonly string[],
   inline: object | undefined,
-  clusterGates: GivenGates | undefined,
+  cluster: Features,
   warn: Warn,
 ): Promise<SchedulerFactory> {
   return naming(schedulerFlags, async () => {
     const expanded = await expandConfig(schedulerFlags, args, inline, warn);
-    const { values, settings } = await resolveArguments(schedulerFlags, expanded, clusterGates, warn);
+    const { values, settings } = await resolveArguments(schedulerFlags, expanded, cluster, warn);
     const file = args.map(splitArgument).findLast(([name]) => name === "config")?.[1];
     const create = await schedulerFactory(inline ?? file, values.plugin);
     return (options) => create({ ...options, ...settings });

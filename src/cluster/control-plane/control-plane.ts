@@ -1,6 +1,7 @@
 // The API server, controllers and scheduler of a ClusterSpec, joined by direct calls.
 // `up`, each high-availability replica and the library all start this one.
 
+import { featuresOf } from "../../api/features/gates.ts";
 import type { ApiServer, ApiServerOptions } from "../../apiserver/mod.ts";
 import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
@@ -82,7 +83,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
   const base: ApiServerOptions = {
     store,
     ...storageOptions(spec),
-    featureGates: spec.featureGates,
+    ...featuresOf(spec),
     listen,
     advertiseAddress,
     tls: { cert: "", key: "", ...serving?.current, clientCa: pki.ca.cert },
@@ -129,7 +130,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress() : spec.loadBalancerAddress) ?? "",
       components: monitoredComponents(spec, place),
-      featureGates: spec.featureGates,
+      ...featuresOf(spec),
       clock: place.clock,
       transportAs: (own?.usesAccounts ?? place.usesAccounts) ? asAccount : undefined,
       ...own,
@@ -140,6 +141,6 @@ async function schedulerOf(spec: ClusterSpec, transport: Transports, place: Plac
   const { Scheduler } = await import("../../scheduler/mod.ts");
   const hasArguments = spec.schedulerArgs?.length || spec.schedulerConfig;
   const create = hasArguments ? await (await configuration()).schedulerFactoryOf(spec, place, warnAs("kube-scheduler")) : undefined;
-  const options = { transport: transport("system:kube-scheduler"), featureGates: spec.featureGates, clock: place.clock };
+  const options = { transport: transport("system:kube-scheduler"), ...featuresOf(spec), clock: place.clock };
   return () => create?.(options) ?? new Scheduler(options);
 }

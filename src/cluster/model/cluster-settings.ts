@@ -5,7 +5,16 @@ import type { ClusterSpec } from "./spec.ts";
 export interface ClusterSettings
   extends Pick<
     ClusterSpec,
-    "podCidr" | "serviceCidr" | "ipv6" | "clusterDomain" | "network" | "featureGates" | "disable" | "kubeletArgs" | "proxyArgs"
+    | "podCidr"
+    | "serviceCidr"
+    | "ipv6"
+    | "clusterDomain"
+    | "network"
+    | "kubernetesVersion"
+    | "featureGates"
+    | "disable"
+    | "kubeletArgs"
+    | "proxyArgs"
   > {
   /** The ID of the data directory in which the cluster was created. */
   clusterId: string;

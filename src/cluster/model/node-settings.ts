@@ -17,7 +17,8 @@ export interface NodeSettings extends Pick<ClusterFile, "kubeletArgs" | "proxyAr
 
 /** @param hostCidr the network of its hosts in network namespaces, if it has any now */
 export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefined, nodes: number): ClusterSettings {
-  const { id, podCidr, serviceCidr, ipv6, clusterDomain, network, featureGates, disable, kubeletArgs, proxyArgs } = cluster;
+  const { id, podCidr, serviceCidr, ipv6, clusterDomain, network, kubernetesVersion, featureGates, disable, kubeletArgs, proxyArgs } =
+    cluster;
   return {
     clusterId: id,
     firstNode: nodeName(cluster, 0),
@@ -26,6 +27,7 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     ipv6,
     clusterDomain,
     network,
+    kubernetesVersion,
     featureGates,
     disable,
     kubeletArgs,

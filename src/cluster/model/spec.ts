@@ -5,6 +5,7 @@ import type { GivenGates } from "../../api/features/option.ts";
 import { bool, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { gatewayOptions } from "../../gateway/settings.ts";
 import { registryOptions } from "../../registry/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
@@ -96,6 +97,8 @@ export interface ClusterSpec extends SpecSettings {
   /** Of the keys in the built-in etcd, if they were restored from an external one that had its own. */
   storePrefix?: string;
   storageMediaType?: StorageMediaType;
+  /** DEFAULT_VERSION where absent. */
+  kubernetesVersion?: KubernetesVersion;
   /** Features that are on or off against their default. */
   featureGates?: GivenGates;
   /** The name of the key in ENCRYPTION_FILE, from the first start with `secretsEncryption` on. */

@@ -1,6 +1,7 @@
 // One node of a cluster: runtime, kubelet, proxy, pod network and policies, on any kind of host.
 
 import { join } from "node:path";
+import { featuresOf } from "../../api/features/gates.ts";
 import { addressIn } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { bridgeName } from "../../network/bridge.ts";
@@ -150,7 +151,7 @@ async function startComponents(
     },
     clusterDNS: [addressIn(cluster.serviceCidr, 10)],
     clusterDomain: cluster.clusterDomain,
-    featureGates: cluster.featureGates,
+    ...featuresOf(cluster),
     cgroupRoot: host.cgroupRoot,
     // The disk is the user's, who may keep it as full as they like: no pod and no image of theirs goes for that.
     evictionHard: { "memory.available": "100Mi" },
@@ -164,7 +165,7 @@ async function startComponents(
     transport: agent,
     nodeName,
     tableName: proxyTable(host.id),
-    featureGates: cluster.featureGates,
+    ...featuresOf(cluster),
     podCidrs: [...rangesOf(cluster, "podCidr"), ...host.hostNetworks],
     hostCidrs: host.hostNetworks,
     ...(network.translates ? { outgoing: host.hostNetworks } : {}),
@@ -210,5 +211,5 @@ async function argumentsOf(settings: NodeSettings) {
   const layers = [settings.cluster, settings];
   if (!layers.some(hasNodeArguments)) return undefined;
   const { configureNode } = await import("../components/node.ts");
-  return configureNode(layers, settings.cluster.featureGates, (warning) => logger("kubelet").warn(warning));
+  return configureNode(layers, settings.cluster, (warning) => logger("kubelet").warn(warning));
 }

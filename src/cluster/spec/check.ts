@@ -1,5 +1,7 @@
 // Checks the arguments of all components before anything starts, by building what they describe.
+
 import { statSync } from "node:fs";
+import { featuresOf } from "../../api/features/gates.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { naming } from "../components/model/arguments.ts";
@@ -12,7 +14,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   const warnOf = (component: string) => (warning: string) => void warnings.push(`${component}: ${warning}`);
   const { apiServerOptionsOf, controllerOptionsOf, schedulerFactoryOf } = await import("../components/plane.ts");
   if (spec.apiServerArgs?.length) {
-    const base = { featureGates: spec.featureGates, serviceAccount: { issuer: "", publicKeysPem: [] } };
+    const base = { ...featuresOf(spec), serviceAccount: { issuer: "", publicKeysPem: [] } };
     const opened = await apiServerOptionsOf(spec, base, { dataDir }, warnOf("kube-apiserver"));
     for (const part of [opened.encryption, opened.authentication, opened.authorization]) part?.close();
     checkAuditLog(opened.audit?.path);
@@ -25,7 +27,7 @@ export async function checkArguments(spec: ClusterSpec, dataDir: string): Promis
   }
   if (hasNodeArguments(spec)) {
     const { configureNode, expandNodeArguments } = await import("../components/node.ts");
-    await configureNode([await expandNodeArguments(spec, dataDir, warnOf("node"))], spec.featureGates, warnOf("node"));
+    await configureNode([await expandNodeArguments(spec, dataDir, warnOf("node"))], spec, warnOf("node"));
   }
   return warnings;
 }

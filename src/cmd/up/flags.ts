@@ -38,7 +38,7 @@ const controlPlanes: Flag<number> = {
 const featureGates: Flag<GivenGates | undefined> = {
   ...planeGates,
   fallback: undefined,
-  help: "Kubernetes 1.35 feature gates for all components, as NAME=true|false pairs (an existing cluster keeps its gates by default)",
+  help: "feature gates for all components, as NAME=true|false pairs (an existing cluster keeps its gates by default)",
 };
 
 const owner: Flag<Owner | undefined> = {

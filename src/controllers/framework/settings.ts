@@ -1,6 +1,6 @@
 // What kube-controller-manager can be told, by upstream's names and with its defaults.
 
-import { planeGates } from "../../api/features/option.ts";
+import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
 import { bool, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
@@ -43,6 +43,7 @@ const syncs = (fallback: number, what: string) =>
   integer("N", fallback, `number of objects that the ${what} controller syncs concurrently`, [1, 10_000]);
 
 export const managerOptions = {
+  kubernetesVersion,
   featureGates: planeGates,
   clusterCidr: networks("pod CIDR of the cluster; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma"),
   serviceClusterIpRange: networks("Service CIDR, which is excluded from the pod CIDRs allocated to nodes"),

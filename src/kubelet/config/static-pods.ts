@@ -1,6 +1,7 @@
 // Pods from files (upstream's staticPodPath): each runs as long as its file is
 // there, and shows in the API as a mirror pod that nothing but the kubelet acts
 // upon.
+
 import { createHash } from "node:crypto";
 import type { FSWatcher } from "node:fs";
 import { readdir, readFile, stat } from "node:fs/promises";
@@ -8,6 +9,7 @@ import { join } from "node:path";
 import { decodeJson } from "../../api/codec/json.ts";
 import { parseDocuments } from "../../api/config/documents.ts";
 import { deepFreeze } from "../../api/equal.ts";
+import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import { MIRROR_ANNOTATION } from "../../api/rules/well-known.ts";
@@ -26,7 +28,7 @@ const REREAD_PERIOD = 20_000;
 const SETTLE = 20;
 
 /** Makes the pod of this node from what a file says. Throws an Error for what is no pod. */
-export function staticPod(object: unknown, nodeName: string, file: string): coreV1.Pod {
+export function staticPod(object: unknown, nodeName: string, file: string, gates: FeatureGates = defaultGates): coreV1.Pod {
   const kind = kindNamed("v1/Pod");
   const given = object as Partial<coreV1.Pod> | null;
   // As the apiserver would decode it: a field of another type, such as the string "false", is an error.
@@ -56,8 +58,8 @@ export function staticPod(object: unknown, nodeName: string, file: string): core
     },
   });
   // The apiserver never saw it, and its names become folders.
-  kind.defaults?.(made);
-  const errors = validate(kind, made);
+  kind.defaults?.(made, gates);
+  const errors = validate(kind, made, undefined, "", gates);
   if (errors.length > 0) throw new Error(`${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`);
   return deepFreeze(made);
 }
@@ -65,6 +67,7 @@ export function staticPod(object: unknown, nodeName: string, file: string): core
 export interface StaticPodsOptions {
   path: string;
   nodeName: string;
+  gates?: FeatureGates;
   put(pod: coreV1.Pod): void;
   delete(pod: coreV1.Pod): void;
   log: Logger;
@@ -121,7 +124,7 @@ export class StaticPods {
     for (const file of await this.#files()) {
       try {
         for (const document of parseDocuments(decodeText(await readFile(file)))) {
-          const pod = staticPod(document, this.#o.nodeName, file);
+          const pod = staticPod(document, this.#o.nodeName, file, this.#o.gates);
           next.set(pod.metadata.uid!, this.#present.get(pod.metadata.uid!) ?? pod);
         }
       } catch (error) {

@@ -1,5 +1,6 @@
 // Pods and what a runtime holds of them, for tests of the pure cores.
 
+import { defaultGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import { containerHash } from "../model/labels.ts";
@@ -14,7 +15,7 @@ export function makePod(spec: Partial<coreV1.PodSpec> = {}, metadata: Partial<co
     metadata: { name: "p", namespace: "ns", uid: "u1", ...metadata },
     spec: { nodeName: "n1", containers: [{ name: "a", image: "img:1" }], ...spec },
   });
-  kindNamed("v1/Pod").defaults?.(pod);
+  kindNamed("v1/Pod").defaults?.(pod, defaultGates);
   return pod;
 }
 

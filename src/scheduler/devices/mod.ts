@@ -1,6 +1,6 @@
 // Devices for pods with ResourceClaims, as the scheduler's other parts see them.
-import { FeatureGates } from "../../api/features/gates.ts";
-import type { GivenGates } from "../../api/features/option.ts";
+import type { Features } from "../../api/features/gates.ts";
+import { gatesOf } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Informer } from "../../client/informer.ts";
@@ -18,9 +18,8 @@ export interface DeviceInformers {
   readonly resourceSlices: Informer<resource.ResourceSlice>;
 }
 
-export interface DevicesOptions {
+export interface DevicesOptions extends Features {
   transport: ApiTransport;
-  featureGates?: GivenGates | undefined;
   /** As for the plugin. */
   explains?: boolean;
   warn(message: string, error: unknown): void;
@@ -33,7 +32,7 @@ export class Devices {
 
   constructor(listers: DeviceListers, options: DevicesOptions) {
     this.#options = options;
-    const gates = new FeatureGates(options.featureGates);
+    const gates = gatesOf(options);
     this.#inventory = new Inventory(listers, {
       partitionable: gates.enabled("DRAPartitionableDevices"),
       taints: gates.enabled("DRADeviceTaints"),

@@ -69,7 +69,7 @@ function fresh({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec,
 export const statefulSet: Rules<apps.StatefulSet> = {
   generation: ["spec"],
   podTemplate: (s) => s.spec?.template,
-  defaults(s) {
+  defaults(s, gates) {
     const spec = s.spec;
     spec.podManagementPolicy ||= "OrderedReady";
     spec.updateStrategy ??= {};
@@ -78,7 +78,7 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     spec.updateStrategy.type ||= "RollingUpdate";
     if (spec.updateStrategy.type === "RollingUpdate" && spec.updateStrategy.rollingUpdate) {
       spec.updateStrategy.rollingUpdate.partition ??= 0;
-      spec.updateStrategy.rollingUpdate.maxUnavailable ??= 1;
+      if (gates.enabled("MaxUnavailableStatefulSet")) spec.updateStrategy.rollingUpdate.maxUnavailable ??= 1;
     }
     spec.persistentVolumeClaimRetentionPolicy ??= {};
     spec.persistentVolumeClaimRetentionPolicy.whenDeleted ||= "Retain";

@@ -3,6 +3,7 @@
 // stand in kinds/, a file each; others are made at run time.
 
 import { type Format, patchMediaTypes } from "../../codec/media.ts";
+import type { FeatureGates } from "../../features/gates.ts";
 import type { Asked } from "../../features/table.ts";
 import type { CustomResourceDefinition } from "../../gen/apiextensions/v1.ts";
 import type * as core from "../../gen/core/v1.ts";
@@ -109,7 +110,7 @@ export interface Rules<T> extends Partial<Traits> {
   /** What its pods are made from. */
   podTemplate?(object: T): core.PodTemplateSpec | undefined;
   /** Fills in what a client left out, in place, as upstream's defaulting functions do. */
-  defaults?(object: T): void;
+  defaults?(object: T, gates: FeatureGates): void;
   /** Finds what is wrong with a defaulted object besides what is checked for all. */
   validate?: Validator<T>;
   /** What may not do what its author wants, of an object that is taken. Templates of pods are looked at in any case. */
@@ -134,7 +135,7 @@ export interface Kind extends KindInfo, Traits {
   readonly fields: Readonly<Record<string, (object: KubeObject) => string | undefined>>;
   readonly indexes: readonly string[];
   podTemplate?(object: KubeObject): core.PodTemplateSpec | undefined;
-  defaults?(object: object): void;
+  defaults?(object: object, gates: FeatureGates): void;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
   warnings?(object: KubeObject, old: KubeObject | undefined): readonly string[];
   readonly table: Printer<KubeObject>;

@@ -12,7 +12,7 @@ import type { PluginConfigurations } from "./configuration.ts";
 /** What the cluster holds. */
 export interface AdmissionSource {
   /** Which features are on. */
-  readonly gates: Pick<FeatureGates, "enabled">;
+  readonly gates: FeatureGates;
   /** The stored object, as fresh as a GET is. */
   get(group: string, resource: string, namespace: string | undefined, name: string): Promise<KubeObject | undefined>;
   /** All objects of a resource, or of a namespace's part of it, from the cache. */

@@ -41,7 +41,8 @@ export const shownKind = (request: AdmissionRequest, as: Resource): Kind => (req
 
 /** Puts what somebody has made of the object that he was shown into the request. Resolves with whether that changes anything. */
 export async function replaceObject(request: AdmissionRequest, as: Resource, shown: unknown, next: unknown): Promise<boolean> {
-  const decode = (value: unknown) => decodeBody(shownKind(request, as), { value }, { ...request.context, fieldValidation: "Ignore" });
+  const context = { ...request.context, fieldValidation: "Ignore" } as const;
+  const decode = (value: unknown) => decodeBody({ info: shownKind(request, as), gates: request.gates, context }, { value });
   const decoded = decode(next);
   if (deepEqual(decoded, decode(shown))) return false;
   if (request.body) {

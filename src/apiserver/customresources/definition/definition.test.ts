@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { defaultGates } from "../../../api/features/gates.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
 import { formatWarnings } from "./formats.ts";
@@ -20,7 +21,7 @@ function define(change: Change = () => {}, spec: JSONSchemaProps = { type: "obje
     },
   };
   change(definition);
-  customResourceDefinition.defaults!(definition);
+  customResourceDefinition.defaults!(definition, defaultGates);
   return definition;
 }
 

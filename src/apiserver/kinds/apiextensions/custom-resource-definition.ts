@@ -1,4 +1,5 @@
 import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
+import { defaultGates } from "../../../api/features/gates.ts";
 import type * as apiextensions from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition as rules } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
 import { timestamp } from "../../../api/rules/time.ts";
@@ -20,7 +21,7 @@ export const customResourceDefinition: Strategy<Definition> = {
     // Older versions of kubun stored definitions as they came.
     show(stored) {
       const definition = copy(stored) as Definition;
-      defaults?.(definition);
+      defaults?.(definition, defaultGates);
       return deepEqual(definition, stored) ? stored : deepFreeze(definition);
     },
     store: (definition) => definition,

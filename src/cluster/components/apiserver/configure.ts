@@ -5,12 +5,15 @@ import { naming, resolveArguments, type Warn } from "../model/arguments.ts";
 import { apiServerFlags, openAccessControl, readFlagFile } from "./flags.ts";
 
 /** What the cluster decides, and arguments can add to or override. */
-export type ApiServerBase = Pick<ApiServerOptions, "featureGates" | "serviceAccount" | "enabledAdmission" | "bootstrapTokens">;
+export type ApiServerBase = Pick<
+  ApiServerOptions,
+  "kubernetesVersion" | "featureGates" | "serviceAccount" | "enabledAdmission" | "bootstrapTokens"
+>;
 
 /** The API server closes what this opens. Throws a UsageError that names the argument. */
 export function configureApiServer(base: ApiServerBase, args: readonly string[], warn: Warn): Promise<Partial<ApiServerOptions>> {
   return naming(apiServerFlags, async () => {
-    const { values, given, settings } = await resolveArguments(apiServerFlags, args, base.featureGates, warn);
+    const { values, given, settings } = await resolveArguments(apiServerFlags, args, base, warn);
     const modes = settings.authorizationModes ?? apiServerFlags.settings.authorizationModes.fallback;
     if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))
       throw new UsageError(`--authorization-mode=${modes.join()}: the cluster's components need both Node and RBAC, or AlwaysAllow`);

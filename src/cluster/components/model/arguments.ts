@@ -1,6 +1,7 @@
 // The flags of a component that runs inside a cluster, given as NAME=VALUE by --apiserver-arg and its
 // like. They are parsed and validated by the tables that the component's own command uses.
 
+import { type Features, featuresOf } from "../../../api/features/gates.ts";
 import type { GivenGates } from "../../../api/features/option.ts";
 import { nearest } from "../../../api/options/nearest.ts";
 import { flagsByField, flagsOf, type Options, type Settings, settingsOf } from "../../../api/options/settings.ts";
@@ -96,27 +97,28 @@ export async function expandConfig(c: ComponentFlags, args: readonly string[], i
 export interface Resolved<F extends Options, S extends Options> {
   values: Settings<F>;
   given: ReadonlySet<string>;
-  /** Those that were given, and the feature gates. */
+  /** Those that were given, and the version and feature gates. */
   settings: Partial<Settings<S>>;
 }
 
 /**
- * @param clusterGates those of all components, which the component's own override
+ * @param cluster the version and the gates of all components; the component's own gates override the latter
  * @throws UsageError for a flag that is unknown, invalid, or not supported inside a cluster
  */
 export async function resolveArguments<F extends Options, S extends Options>(
   c: ComponentFlags<F, S>,
   args: readonly string[],
-  clusterGates: GivenGates | undefined,
+  cluster: Features,
   warn: Warn,
 ): Promise<Resolved<F, S>> {
   const { values, given } = parse(c, args);
   const own = { ...c.flags, ...flagsOf(c.settings) };
   const unused = Object.fromEntries(Object.entries(c.unused).filter(([name]) => !(name in own)));
   checkUnused({ ...unused, ...c.managed }, (name) => values[name]).forEach(warn);
-  const featureGates = { ...clusterGates, ...(values["feature-gates"] as GivenGates) };
-  if (given.has("feature-gates")) (await gateWarnings([c.name], featureGates)).forEach(warn);
+  const featureGates = { ...cluster.featureGates, ...(values["feature-gates"] as GivenGates) };
+  const features = { ...featuresOf(cluster), featureGates };
+  if (given.has("feature-gates")) (await gateWarnings([c.name], features)).forEach(warn);
   const set = Object.fromEntries([...given].filter((name) => !(name in c.managed)).map((name) => [name, values[name]]));
   const settings = Object.entries(settingsOf(c.settings, set)).filter(([, value]) => value !== undefined);
-  return { values: values as Settings<F>, given, settings: { ...Object.fromEntries(settings), featureGates } as Partial<Settings<S>> };
+  return { values: values as Settings<F>, given, settings: { ...Object.fromEntries(settings), ...features } as Partial<Settings<S>> };
 }

@@ -1,14 +1,13 @@
 // What --feature-gates comes to.
-import { FeatureGates } from "../../../api/features/gates.ts";
-import type { GivenGates } from "../../../api/features/option.ts";
+import { type FeatureGates, type Features, gatesOf } from "../../../api/features/gates.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 
 /** What to say of the gates that components were given. Throws a UsageError for one that can't be so. */
-export async function gateWarnings(components: readonly string[], given: GivenGates): Promise<string[]> {
-  if (Object.keys(given).length === 0) return [];
+export async function gateWarnings(components: readonly string[], features: Features): Promise<string[]> {
+  if (Object.keys(features.featureGates ?? {}).length === 0) return [];
   let gates: FeatureGates;
   try {
-    gates = new FeatureGates(given);
+    gates = gatesOf(features);
   } catch (error) {
     throw new UsageError(`--feature-gates: ${(error as Error).message}`);
   }
