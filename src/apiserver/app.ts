@@ -15,9 +15,11 @@ import type { Authenticator } from "./auth/authenticator.ts";
 import type { Encryption } from "./encryption/mod.ts";
 import type { Fairness, Leave } from "./fairness/fairness.ts";
 import { oneSeat, workOf } from "./fairness/work.ts";
+import type { FaultInjector } from "./faults/injector.ts";
 import { type Asked, ask, attributesOf, isRead, labelsOf, wantsMessages } from "./http/asked.ts";
 import { askedTimeout, inTime } from "./http/asked-timeout.ts";
 import type { Documents } from "./http/documents.ts";
+import { injectFaults } from "./http/faults.ts";
 import type { FrontProxy } from "./http/front-proxy.ts";
 import { type HealthChecks, health } from "./http/health.ts";
 import { impersonated } from "./http/impersonation.ts";
@@ -50,6 +52,8 @@ export interface AppOptions {
   documents: Documents;
   metrics: { countObjects: boolean; sizes: StorageSizes };
   stalls: StallMonitor;
+  /** Absent unless the cluster was started for testing. */
+  faults?: FaultInjector | undefined;
   connect: Connect;
   aggregation: AggregationProxy;
   encryption: Pick<Encryption, "metrics"> | undefined;
@@ -113,6 +117,7 @@ export class App {
       const { target, watch } = asked;
       incoming.unhurried = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(asked);
       const user = await this.#who(incoming, asked);
+      if (this.#options.faults) await injectFaults(this.#options.faults, incoming, asked, user);
       if (!incoming.unhurried) leave = inflight.enter(!isRead(incoming.method));
       const turn = this.#options.fairness && this.#turn(this.#options.fairness, incoming, asked, user);
       if (turn) {
@@ -259,6 +264,8 @@ export class App {
       app.get(`/${path}/:check`, async (c) => found(await health(c.env.path, c.env.query, this.#options.health, results)));
     }
     app.get(TUNNEL_PATH, (c) => checkKubelet(this.#options.api.registry.resources, c.env.user));
+    // The calls of proto/kubun/test are authorized and audited as requests for these paths.
+    app.on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () => json(200, { enabled: this.#options.faults !== undefined }));
     app.get("/version", () => documents.version());
     app.get("/metrics", () => this.#metricsText());
     app.get("/metrics/slis", () => new Reply(200, prometheus, results.text()));

@@ -7,6 +7,7 @@ import type { StaticToken } from "./auth/authenticator.ts";
 import type { Authentication } from "./auth/tokens/mod.ts";
 import type { Authorization } from "./auth/webhooks/mod.ts";
 import type { Encryption } from "./encryption/mod.ts";
+import type { TestControls } from "./faults/controls.ts";
 import type { ConsoleHandler } from "./http/console.ts";
 import type { Explainers } from "./model/explainers.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
@@ -67,6 +68,8 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   audit?: AuditOptions | undefined;
   /** Encrypts what lies in the store; values lie there as they are without it. Ends with the server. */
   encryption?: Encryption | undefined;
+  /** Lets clients inject faults and advance the clock. Only for a cluster that was started for testing. */
+  testing?: TestControls | undefined;
   now?: () => number;
 }
 

@@ -69,6 +69,7 @@ export class Serving {
           documents: this.#parts.documents,
           metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#parts.sizes },
           stalls: this.#stalls,
+          faults: this.#options.testing?.faults,
           aggregation: new AggregationProxy(this.#parts.api, this.#parts.clientTls.proxy),
           connect: new Connect(
             this.#parts.api,
@@ -122,6 +123,7 @@ export class Serving {
           explainers: this.#options.explainers,
           store: this.#options.store,
           recorder,
+          testing: this.#options.testing,
         }),
     });
     const bound = await listener.listen();
@@ -151,6 +153,8 @@ export class Serving {
 
   /** @param timeout milliseconds that requests in flight get */
   async close(timeout: number): Promise<void> {
+    // Requests that wait out an injected delay would hold up the shutdown.
+    this.#options.testing?.faults.clear();
     await Promise.all(this.#listeners.splice(0).map((listener) => listener.close(timeout)));
     this.#parts.registry.resources.tunnels.close();
     await this.#audit?.close();

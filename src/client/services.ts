@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { connect, createClient } from "../rpc/client.ts";
 import { Cluster, Objects, Pods } from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+import { Clock, Faults } from "../rpc/gen/kubun/test/v1/test_pb.ts";
 import type { Client } from "../rpc/model/types.ts";
 import type { ConnectOptions } from "./client.ts";
 import type { RestConfig } from "./http.ts";
@@ -19,6 +20,10 @@ export interface Services extends Disposable {
   readonly pods: Client<typeof Pods>;
   /** What the cluster is made of, why pods are where they are, and who may reach whom. */
   readonly cluster: Client<typeof Cluster>;
+  /** The time of a cluster that was started for testing. */
+  readonly clock: Client<typeof Clock>;
+  /** Fault injection on a cluster that was started for testing. */
+  readonly faults: Client<typeof Faults>;
 }
 
 /** A list may be larger than what gRPC's clients take by default. */
@@ -47,6 +52,8 @@ export async function connectServices(options: ConnectOptions = {}): Promise<Ser
     objects: createClient(Objects, channel),
     pods: createClient(Pods, channel),
     cluster: createClient(Cluster, channel),
+    clock: createClient(Clock, channel),
+    faults: createClient(Faults, channel),
     [Symbol.dispose]: () => channel[Symbol.dispose](),
   };
 }

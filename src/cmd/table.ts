@@ -203,6 +203,36 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
     ],
   },
   {
+    title: "Clusters for tests",
+    rows: [
+      {
+        name: "clock now",
+        summary: "Prints the time of a test cluster",
+        load: async () => (await import("./clock/now.ts")).default,
+      },
+      {
+        name: "clock advance",
+        summary: "Moves the clock of a test cluster forward",
+        load: async () => (await import("./clock/advance.ts")).default,
+      },
+      {
+        name: "fault add",
+        summary: "Makes API requests to a test cluster fail or wait",
+        load: async () => (await import("./fault/add.ts")).default,
+      },
+      {
+        name: "fault list",
+        summary: "Lists the faults of a test cluster",
+        load: async () => (await import("./fault/list.ts")).default,
+      },
+      {
+        name: "fault remove",
+        summary: "Removes faults from a test cluster",
+        load: async () => (await import("./fault/remove.ts")).default,
+      },
+    ],
+  },
+  {
     title: "Any cluster",
     rows: [
       {

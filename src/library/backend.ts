@@ -1,8 +1,9 @@
 // What `Cluster` needs from a running control plane, in this process or in a child process.
 // Options, arguments and results may cross a process boundary, so they are JSON values.
+import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import type { TurnableClock } from "../client/turnable-clock.ts";
 import type { Stage } from "../simulation/mod.ts";
-import type { TurnableClock } from "./clock.ts";
 import type { SpecOptions } from "./spec.ts";
 
 export interface ClusterOptions extends SpecOptions {
@@ -20,5 +21,9 @@ export interface Backend {
   transport(user: string, ...groups: string[]): ApiTransport;
   /** Opens a port on the first call, and resolves with the path of a kubeconfig. */
   kubeconfig(): Promise<string>;
+  addFault(rule: FaultRule): Promise<InjectedFault>;
+  listFaults(): Promise<InjectedFault[]>;
+  removeFault(id: number): Promise<void>;
+  clearFaults(): Promise<void>;
   stop(): Promise<void>;
 }

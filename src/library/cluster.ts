@@ -3,10 +3,10 @@ import type { KubeObject } from "../api/object.ts";
 import { Client } from "../client/client.ts";
 import { applyManifests, type Manifests } from "../client/manifests.ts";
 import { builtin, type Collection, type Resource } from "../client/resources.ts";
+import type { TurnableClock } from "../client/turnable-clock.ts";
 import { type Condition, hasCondition, type WaitOptions, waitFor } from "../client/wait-for.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
-import type { TurnableClock } from "./clock.ts";
-import { type Fault, Faults } from "./faults.ts";
+import { type Fault, type FaultRules, Faults, faultRules } from "./faults.ts";
 
 /** A kind that comes with Kubernetes, such as "apps/v1/Deployment", or the collection of another (`collection`). */
 export type KindOrCollection = keyof Kinds | Collection<KubeObject>;
@@ -48,6 +48,8 @@ export class Cluster implements AsyncDisposable {
   readonly client: Client;
   /** The time of the cluster: `await cluster.clock.advance(3_600_000)` lets an hour pass. */
   readonly clock: TurnableClock;
+  /** Errors, conflicts, throttling, latency and broken watches, for this cluster's clients and for other programs. */
+  readonly faults: FaultRules;
   readonly #backend: Backend;
   readonly #faults = new Faults();
   #stopped: Promise<void> | undefined;
@@ -55,6 +57,7 @@ export class Cluster implements AsyncDisposable {
   private constructor(backend: Backend) {
     this.#backend = backend;
     this.clock = backend.clock;
+    this.faults = faultRules(backend);
     this.client = this.clientOf("kubernetes-admin", "system:masters");
   }
 

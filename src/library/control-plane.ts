@@ -1,6 +1,7 @@
 // The control plane of `kubun up` within this process: without files and other
 // processes, and without sockets until somebody asks for one.
-import type { Clock } from "../client/clock.ts";
+import { FaultInjector } from "../apiserver/faults/injector.ts";
+import type { TurnableClock } from "../client/turnable-clock.ts";
 import type { PlanePki } from "../cluster/certificates/plane-pki.ts";
 import { controlPlane, createApiServer, type Placement, type RunningPlane } from "../cluster/control-plane/control-plane.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
@@ -17,6 +18,7 @@ const DAY = 86_400_000;
 
 export interface ControlPlane extends Pick<RunningPlane, "transport"> {
   readonly ca: KeyPair;
+  readonly faults: FaultInjector;
   /** Another API server on the same store, which others can reach at `address`. It stops with the rest. */
   serve(certificate: KeyPair): Promise<{ address: string }>;
   stop(): Promise<void>;
@@ -31,15 +33,24 @@ function newPki(): PlanePki {
   };
 }
 
-export async function startControlPlane(spec: ClusterSpec, clock: Clock): Promise<ControlPlane> {
+export async function startControlPlane(spec: ClusterSpec, clock: TurnableClock): Promise<ControlPlane> {
   const store = new MemoryStore();
   const pki = newPki();
   const group = new ComponentGroup();
   group.adopt({ name: "etcd", start: async () => {}, notReady: () => undefined, stop: async () => store.stop() });
-  const place: Placement = { group, listen: [], clock, issuer: "https://kubernetes.default.svc", usesAccounts: true };
+  const faults = new FaultInjector();
+  const place: Placement = {
+    group,
+    listen: [],
+    clock,
+    testing: { faults, clock },
+    issuer: "https://kubernetes.default.svc",
+    usesAccounts: true,
+  };
   const { transport } = await group.rollBackOnError(() => controlPlane(spec, pki, store.client(), place));
   return {
     ca: pki.ca,
+    faults,
     transport,
     stop: () => group.stop(),
     async serve(current) {

@@ -1,14 +1,40 @@
 // Requests that fail because a test wants them to.
+import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { ApiTransport, Target } from "../client/transport.ts";
+import type { Backend } from "./backend.ts";
+import { intercept, type Verb } from "./intercept.ts";
 
 /** A request that a fault may meet. */
 export interface FaultyRequest {
-  readonly verb: Exclude<keyof ApiTransport, "raw">;
+  readonly verb: Verb;
   readonly target: Target;
 }
 
 /** What a request fails with; undefined lets it pass. */
 export type Fault = (request: FaultyRequest) => Error | undefined;
+
+/** The fault rules of a cluster. They apply to its own clients and to other programs. */
+export interface FaultRules {
+  /** The rule applies until it is removed, or the result is disposed. Rejects with a RangeError for a rule that is not valid. */
+  add(rule: FaultRule): Promise<InjectedFault & AsyncDisposable>;
+  /** With the number of requests that each has affected. */
+  list(): Promise<InjectedFault[]>;
+  /** Does nothing for a fault that was removed already. */
+  remove(id: number): Promise<void>;
+  clear(): Promise<void>;
+}
+
+export function faultRules(backend: Backend): FaultRules {
+  return {
+    async add(rule) {
+      const fault = await backend.addFault(rule);
+      return { ...fault, [Symbol.asyncDispose]: () => backend.removeFault(fault.id) };
+    },
+    list: () => backend.listFaults(),
+    remove: (id) => backend.removeFault(id),
+    clear: () => backend.clearFaults(),
+  };
+}
 
 export class Faults {
   readonly #faults = new Set<Fault>();
@@ -20,46 +46,13 @@ export class Faults {
 
   /** The transport, whose requests may fail. */
   around(transport: ApiTransport): ApiTransport {
-    const check = (verb: FaultyRequest["verb"], target: Target) => {
-      for (const fault of this.#faults) {
-        const error = fault({ verb, target });
-        if (error) throw error;
-      }
-    };
-    return {
-      get: async (target, ...rest) => {
-        check("get", target);
-        return transport.get(target, ...rest);
+    return intercept(transport, {
+      before: (verb, target) => {
+        for (const fault of this.#faults) {
+          const error = fault({ verb, target });
+          if (error) throw error;
+        }
       },
-      list: async (target, ...rest) => {
-        check("list", target);
-        return transport.list(target, ...rest);
-      },
-      create: async (target, ...rest) => {
-        check("create", target);
-        return transport.create(target, ...rest);
-      },
-      update: async (target, ...rest) => {
-        check("update", target);
-        return transport.update(target, ...rest);
-      },
-      patch: async (target, ...rest) => {
-        check("patch", target);
-        return transport.patch(target, ...rest);
-      },
-      delete: async (target, ...rest) => {
-        check("delete", target);
-        return transport.delete(target, ...rest);
-      },
-      deleteCollection: async (target, ...rest) => {
-        check("deleteCollection", target);
-        return transport.deleteCollection(target, ...rest);
-      },
-      async *watch(target, ...rest) {
-        check("watch", target);
-        yield* transport.watch(target, ...rest);
-      },
-      raw: (path) => transport.raw(path),
-    };
+    });
   }
 }

@@ -1,12 +1,15 @@
 // A cluster that runs in this process.
+import { type FaultTarget, resumes } from "../apiserver/faults/rules.ts";
+import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import { builtin } from "../client/resources.ts";
-import type { ApiTransport } from "../client/transport.ts";
+import type { ApiTransport, ListOptions, Target } from "../client/transport.ts";
+import { TurnableClock } from "../client/turnable-clock.ts";
 import { waitFor } from "../client/wait-for.ts";
 import { Simulation } from "../simulation/mod.ts";
 import type { Access } from "./access.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
-import { TurnableClock } from "./clock.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
+import { intercept, type Verb } from "./intercept.ts";
 import { specOf } from "./spec.ts";
 
 class InProcess implements Backend {
@@ -22,7 +25,34 @@ class InProcess implements Backend {
   }
 
   transport(user: string, ...groups: string[]): ApiTransport {
-    return this.#plane.transport(user, ...groups);
+    // These requests do not pass the API server's port, which applies the same rules.
+    const { faults } = this.#plane;
+    const requestOf = (verb: Verb, target: Target, options: ListOptions = {}): FaultTarget => ({
+      ...target,
+      user,
+      verb: verb.toLowerCase(),
+      resumes: resumes(verb, options),
+    });
+    return intercept(this.#plane.transport(user, ...groups), {
+      before: (...request) => faults.admit(requestOf(...request)),
+      follow: (target, options, end) => faults.follow(requestOf("watch", target, options), end),
+    });
+  }
+
+  async addFault(rule: FaultRule): Promise<InjectedFault> {
+    return this.#plane.faults.add(rule);
+  }
+
+  async listFaults(): Promise<InjectedFault[]> {
+    return this.#plane.faults.list();
+  }
+
+  async removeFault(id: number): Promise<void> {
+    this.#plane.faults.remove(id);
+  }
+
+  async clearFaults(): Promise<void> {
+    this.#plane.faults.clear();
   }
 
   async kubeconfig(): Promise<string> {

@@ -1,8 +1,10 @@
 // `import { Cluster } from "kubun"`: a cluster within a program or a test.
 // Everything exported here stays, and so does what `kubun/client` exports.
+
+export type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 export * from "../client/mod.ts";
+export type { TurnableClock } from "../client/turnable-clock.ts";
 export type { Stage } from "../simulation/mod.ts";
 export type { ClusterOptions } from "./backend.ts";
-export type { TurnableClock } from "./clock.ts";
 export { Cluster, type KindOrCollection, type ObjectOf } from "./cluster.ts";
-export type { Fault, FaultyRequest } from "./faults.ts";
+export type { Fault, FaultRules, FaultyRequest } from "./faults.ts";

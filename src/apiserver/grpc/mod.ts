@@ -1,7 +1,8 @@
-// The services of proto/kubun/cluster, beside the REST API on its port.
+// The services of proto/kubun/cluster and proto/kubun/test, beside the REST API on its port.
 
 import type { StoreClient } from "../../client/etcd.ts";
 import { createRpcHandler, type RpcHandler } from "../../rpc/server.ts";
+import type { TestControls } from "../faults/controls.ts";
 import type { Documents } from "../http/documents.ts";
 import type { Port } from "../http/listener.ts";
 import type { Explainers } from "../model/explainers.ts";
@@ -12,6 +13,7 @@ import { objects } from "./objects.ts";
 import { Paths } from "./paths.ts";
 import { pods } from "./pods.ts";
 import { Rest, type RestHandler } from "./rest.ts";
+import { testControls } from "./test-controls.ts";
 
 /** Answers are compressed from here on, as those of the REST API are (128 KiB). */
 const GZIP_FROM = 128 * 1024;
@@ -26,10 +28,11 @@ export interface CallsOptions {
   explainers: Explainers | undefined;
   store: StoreClient;
   recorder: Pick<Recorder, "samples">;
+  testing?: TestControls | undefined;
 }
 
-export function createCalls({ rest: handler, api, documents, timeout, port, ...inside }: CallsOptions): RpcHandler {
+export function createCalls({ rest: handler, api, documents, timeout, port, testing, ...inside }: CallsOptions): RpcHandler {
   const rest = new Rest(handler, timeout, port);
-  const services = [objects(rest, new Paths(documents, api)), pods(rest), cluster(rest, inside)];
+  const services = [objects(rest, new Paths(documents, api)), pods(rest), cluster(rest, inside), ...testControls(rest, testing)];
   return createRpcHandler({ services, compressFrom: GZIP_FROM });
 }

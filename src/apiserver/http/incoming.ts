@@ -2,6 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
+import type { StatusError } from "../../api/status.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { AuditRecord } from "../audit/mod.ts";
@@ -30,6 +31,8 @@ export class Incoming {
   onDone: ((bytes: number) => void) | undefined;
   /** Marks it as the request that the thread works on, for the stall monitor. */
   resumed: (() => void) | undefined;
+  /** On a test cluster, lets injected faults end this watch. Returns what undoes that. */
+  followFaults: ((end: (error: StatusError | undefined) => void) => () => void) | undefined;
   readonly waits = new Waits();
   /** Bytes of the answer's body so far. */
   sent = 0;

@@ -209,7 +209,10 @@ async function startWatch(api: Api, request: ResourceRequest, context: RequestCo
   let watcher: Watcher | undefined;
   let failure: Status | undefined;
   try {
-    watcher = await api.watch(context, target, options);
+    const opened = await api.watch(context, target, options);
+    const forget = request.incoming.followFaults?.((error) => opened.abort(error?.status));
+    if (forget) opened.onEnd(forget);
+    watcher = opened;
   } catch (error) {
     // A version that is gone is told as an event of the watch, as upstream's cache does.
     if (!(error instanceof StatusError) || error.code !== 410) throw error;

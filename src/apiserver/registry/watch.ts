@@ -102,6 +102,12 @@ export class Watcher {
     else this.#undo.push(undo);
   }
 
+  /** Ends the watch without the events that are queued. */
+  abort(status: Status | undefined): void {
+    this.#queue = status ? [{ type: "ERROR", status }] : [];
+    this.close();
+  }
+
   /** Ends the watch; what is queued can still be taken. */
   close(): void {
     if (this.#ended) return;

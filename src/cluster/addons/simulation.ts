@@ -4,12 +4,13 @@ import type { PlaneContext } from "./addon.ts";
 
 const STEP = "simulated nodes";
 
-export async function startSimulation({ options, api, progress, adopt, setup }: PlaneContext): Promise<void> {
+export async function startSimulation({ options, plane, api, progress, adopt, setup }: PlaneContext): Promise<void> {
   const started = performance.now();
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
   const succeeded = await setup(STEP, async () => {
     const simulation = new Simulation({
       transport: api,
+      clock: plane.clock,
       simulatedNodes: options.simulatedNodes,
       definesStages: true,
       nodeTaints: options.controlPlaneOnly ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],

@@ -28,7 +28,9 @@ export interface Placement extends Files {
   advertiseAddress?: string | undefined;
   /** This replica's unique identity in leader elections. Without it, the controllers and the scheduler run unconditionally. */
   candidate?: string;
-  clock?: Clock;
+  clock?: Clock | undefined;
+  /** Only for a cluster that was started for testing. */
+  testing?: ApiServerOptions["testing"];
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
   monitored?: boolean;
   /** The issuer of service account tokens, where it is not the name of the Service `kubernetes`. */
@@ -100,6 +102,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     enabledAdmission: ["NodeRestriction"],
     explainers,
     console: isEnabled(spec, "console") ? serveConsole : undefined,
+    testing: place.testing,
     now: clock && (() => clock.now()),
   };
   const hasArguments = spec.apiServerArgs?.length || spec.encryptionKey;

@@ -2,6 +2,7 @@
 // scheduler, in one process, joined by direct calls.
 
 import { UsageError } from "../../api/options/usage-error.ts";
+import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
@@ -25,6 +26,8 @@ export interface ControlPlane {
   pki: Pki;
   server: string;
   components: Component[];
+  /** Absent for the machine's clock. */
+  clock?: Clock | undefined;
   /** The apiserver, as this user, without sockets. */
   transport(name: string, ...groups: string[]): ApiTransport;
   /** Not started yet. Absent for replicas in namespaces, which no other machine can join. */
@@ -88,8 +91,13 @@ export async function startControlPlane(
     ]);
     const client = store.component.client();
     group.adopt(serveStore(cluster.runDir, client));
-    const { api, transport, standForElection } = await controlPlane(cluster, certificates, client, {
+    const test = cluster.testing
+      ? (await import("./test-controls.ts")).testParts(client, { hasRealNodes: !options.controlPlaneOnly })
+      : undefined;
+    const { api, transport, standForElection } = await controlPlane(cluster, certificates, test?.store ?? client, {
       group,
+      clock: test?.clock,
+      testing: test?.testing,
       dataDir: dir.path,
       listen: listen.map((host) => ({ host, port: options.port })),
       advertiseAddress: ips[0],
@@ -110,6 +118,14 @@ export async function startControlPlane(
       store,
       standForElection,
     });
-    return { pki, server: api.address!, components: group.members, transport, machine, listenAlso: (host) => api.listenAlso(host) };
+    return {
+      pki,
+      server: api.address!,
+      components: group.members,
+      clock: test?.clock,
+      transport,
+      machine,
+      listenAlso: (host) => api.listenAlso(host),
+    };
   });
 }

@@ -27,6 +27,11 @@ export const specSettings = {
     "explicit",
     bool(false, "encrypt Secrets in etcd with a key in DATA-DIR/pki; existing Secrets are rewritten"),
   ),
+  testing: setting(
+    "apiServer.testing",
+    "restart",
+    bool(false, "let administrators inject faults into API requests and advance the clock; for test clusters only"),
+  ),
   apiServerArgs: setting("apiServer.args", "restart", argumentsOf("apiserver", "the API server", "audit-log-path=audit.log")),
   controllerManagerArgs: setting(
     "controllerManager.args",

@@ -41,6 +41,8 @@ export async function checkSettings(options: UpOptions, stored: ClusterFile | un
   checkAddress("node-ip", spec.nodeIp, '"" for the default');
   if (options.simulatedNodes > 0 && !isEnabled(spec, "simulation"))
     throw new UsageError(`--disable simulation: the cluster has ${options.simulatedNodes} simulated nodes: add --simulated-nodes 0`);
+  if (spec.testing && Math.max(options.controlPlanes, stored?.controlPlanes ?? 1) > 1)
+    throw new UsageError("--testing needs a single control plane: faults and the clock are not shared between replicas");
   const manifests = settings.manifests && settings.manifests !== stored?.manifests ? resolve(dir.path, settings.manifests) : undefined;
   if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
     throw new UsageError(`--manifests ${manifests}: no such directory: create it, or choose another`);

@@ -1,0 +1,89 @@
+// Which requests a fault rule applies to, and what it answers them with.
+import { conflict, gone, StatusError, tooManyRequests } from "../../api/status.ts";
+import type { FaultRule } from "../../client/fault-rule.ts";
+import type { Target } from "../../client/transport.ts";
+
+/** A request for a resource, as fault rules see it. */
+export interface FaultTarget extends Target {
+  readonly user: string;
+  /** As in RBAC. */
+  readonly verb: string;
+  /** It continues from an earlier resource version, which can have expired: an open or resumed watch, or a later page of a list. */
+  readonly resumes: boolean;
+}
+
+interface Position {
+  readonly resourceVersion?: string | undefined;
+  readonly resourceVersionMatch?: string | undefined;
+  readonly continue?: string | undefined;
+}
+
+/** Whether a list or a watch with these options needs the history of its resource. */
+export function resumes(verb: string, { resourceVersion, resourceVersionMatch, continue: token }: Position): boolean {
+  if (verb === "list") return Boolean(token) || resourceVersionMatch === "Exact";
+  // With a match, the watch asks for initial events.
+  return verb === "watch" && Number(resourceVersion) > 0 && !resourceVersionMatch;
+}
+
+const isComponent = (user: string): boolean =>
+  user.startsWith("system:") && !user.startsWith("system:serviceaccount:") && user !== "system:anonymous";
+
+const allows = (values: readonly string[] | undefined, value = ""): boolean => !values?.length || values.includes(value);
+
+function isResource(pattern: string, { group, resource, subresource = "" }: Target): boolean {
+  const [name, sub = ""] = pattern.split("/");
+  return (name === resource || name === `${resource}.${group}`) && (sub === "*" || sub === subresource);
+}
+
+function suitsType({ type, verbs }: FaultRule, request: FaultTarget): boolean {
+  if (type === "drop") return request.verb === "watch";
+  if (type === "expire") return request.resumes;
+  return type !== "conflict" || Boolean(verbs?.length) || request.verb === "update" || request.verb === "patch";
+}
+
+export function matches(rule: FaultRule, request: FaultTarget): boolean {
+  return (
+    suitsType(rule, request) &&
+    (rule.users?.length ? rule.users.includes(request.user) : !isComponent(request.user)) &&
+    allows(rule.verbs, request.verb) &&
+    allows(rule.namespaces, request.namespace) &&
+    allows(rule.names, request.name) &&
+    (!rule.resources?.length || rule.resources.some((pattern) => isResource(pattern, request)))
+  );
+}
+
+/** Clients decide by the reason, as apierrors.IsNotFound does. */
+const reasons: Readonly<Record<number, string>> = {
+  400: "BadRequest",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "NotFound",
+  405: "MethodNotAllowed",
+  406: "NotAcceptable",
+  409: "Conflict",
+  410: "Gone",
+  413: "RequestEntityTooLarge",
+  415: "UnsupportedMediaType",
+  422: "Invalid",
+  429: "TooManyRequests",
+  500: "InternalError",
+  503: "ServiceUnavailable",
+  504: "Timeout",
+};
+
+const MODIFIED = "the object has been modified; please apply your changes to the latest version and try again";
+
+function defaultError({ type, code, retryAfterSeconds }: FaultRule, request: FaultTarget): StatusError | undefined {
+  if (type === "conflict") return conflict(request, request.name ?? "", MODIFIED);
+  if (type === "throttle") return tooManyRequests("Too many requests, please try again later.", retryAfterSeconds || 1);
+  if (type === "expire") return gone("too old resource version");
+  if (type !== "error") return undefined;
+  const failure = { kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message: "injected fault" };
+  return new StatusError({ ...failure, reason: reasons[code || 500], code: code || 500 } as StatusError["status"]);
+}
+
+/** Undefined for the types that end no request with an error. */
+export function errorOf(rule: FaultRule, request: FaultTarget): StatusError | undefined {
+  const error = defaultError(rule, request);
+  return error && rule.message ? new StatusError({ ...error.status, message: rule.message }) : error;
+}

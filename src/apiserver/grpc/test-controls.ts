@@ -1,0 +1,61 @@
+// kubun.test.v1: the clock and fault injection of a test cluster.
+import { type InjectedFault, messageOfRule, ruleOfMessage } from "../../client/fault-rule.ts";
+import { Clock, Faults } from "../../rpc/gen/kubun/test/v1/test_pb.ts";
+import { type Service, service } from "../../rpc/model/service.ts";
+import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
+import type { TestControls } from "../faults/controls.ts";
+import { invalid } from "./refusal.ts";
+import type { Rest } from "./rest.ts";
+
+/** Each timer on the way runs, so a much longer step would keep the cluster busy for hours. */
+const MAX_ADVANCE = 366 * 86_400_000;
+
+const messageOf = ({ id, rule, hits }: InjectedFault) => ({ id, rule: messageOfRule(rule), hits });
+
+export function testControls(rest: Rest, controls: TestControls | undefined): Service[] {
+  const authorize = async (context: HandlerContext, method: "GET" | "POST", what: "clock" | "faults"): Promise<TestControls> => {
+    await rest.whole(context, { method, path: `/testing/${what}` });
+    if (controls) return controls;
+    throw new RpcError(Code.FailedPrecondition, "this cluster was not started for testing: use 'kubun run' or 'kubun up --testing'");
+  };
+  const time = (clock: TestControls["clock"]) => ({ milliseconds: BigInt(clock?.now() ?? Date.now()) });
+
+  return [
+    service(Clock, {
+      now: async (_, context) => time((await authorize(context, "GET", "clock")).clock),
+
+      async advance({ milliseconds }, context) {
+        const { clock } = await authorize(context, "POST", "clock");
+        if (!clock)
+          throw new RpcError(Code.FailedPrecondition, "the clock of a cluster with real nodes cannot be advanced: use simulated nodes");
+        if (milliseconds < 0n || milliseconds > MAX_ADVANCE) throw invalid(`the clock advances by 0 to 366 days: got ${milliseconds} ms`);
+        await clock.advance(Number(milliseconds));
+        return time(clock);
+      },
+    }),
+
+    service(Faults, {
+      async add(rule, context) {
+        const { faults } = await authorize(context, "POST", "faults");
+        try {
+          return messageOf(faults.add(ruleOfMessage(rule)));
+        } catch (error) {
+          throw error instanceof RangeError ? invalid(error.message) : error;
+        }
+      },
+
+      list: async (_, context) => ({ faults: (await authorize(context, "GET", "faults")).faults.list().map(messageOf) }),
+
+      async remove({ id }, context) {
+        const removed = (await authorize(context, "POST", "faults")).faults.remove(id);
+        if (!removed) throw new RpcError(Code.NotFound, `no fault has the ID ${id}`);
+        return messageOf(removed);
+      },
+
+      async clear(_, context) {
+        (await authorize(context, "POST", "faults")).faults.clear();
+        return {};
+      },
+    }),
+  ];
+}

@@ -1,0 +1,20 @@
+// Requests at the port, as fault rules see them.
+import type { FaultInjector } from "../faults/injector.ts";
+import { resumes } from "../faults/rules.ts";
+import type { UserInfo } from "../model/request.ts";
+import { type Asked, resourceVerb } from "./asked.ts";
+import type { Incoming } from "./incoming.ts";
+
+/** Waits out injected delays, and rejects with an injected error. Paths that are not resources always pass. */
+export async function injectFaults(
+  faults: FaultInjector,
+  incoming: Incoming,
+  { target, query, watch }: Asked,
+  user: UserInfo,
+): Promise<void> {
+  const verb = target && resourceVerb(incoming.method, target, watch);
+  if (!verb) return;
+  const request = { ...target, user: user.name, verb, resumes: resumes(verb, Object.fromEntries(query)) };
+  if (watch) incoming.followFaults = (end) => faults.follow(request, end);
+  await faults.admit(request);
+}

@@ -1,0 +1,90 @@
+// Fault injection as data, so that the library, the commands and proto/kubun/test describe a fault the same way.
+
+export const faultTypes = ["error", "conflict", "throttle", "latency", "drop", "expire"] as const;
+export type FaultType = (typeof faultTypes)[number];
+
+export const faultVerbs = ["get", "list", "watch", "create", "update", "patch", "delete", "deletecollection"] as const;
+export type FaultVerb = (typeof faultVerbs)[number];
+
+/** Which requests for resources fail or wait, and how. A request matches if each list is absent, is empty or has its value. */
+export interface FaultRule {
+  /**
+   * - `error` fails with the HTTP status `code`.
+   * - `conflict` fails with 409 Conflict. Without `verbs`, it matches update and patch.
+   * - `throttle` fails with 429 Too Many Requests and a Retry-After header.
+   * - `latency` waits for `delayMs`, and then goes on.
+   * - `drop` ends watches: those that are open, and each new one.
+   * - `expire` ends open watches with 410 Expired, and refuses new watches and paginated lists that continue from a resource version.
+   */
+  readonly type: FaultType;
+  /** User names. By default, all but the cluster's components: users named "system:...", other than service accounts. */
+  readonly users?: readonly string[];
+  readonly verbs?: readonly FaultVerb[];
+  /** Plural names, with an optional group and subresource: "pods", "deployments.apps", "pods/status", "pods/*". */
+  readonly resources?: readonly string[];
+  readonly namespaces?: readonly string[];
+  /** Of objects. A create request has no name in its URL, and does not match. */
+  readonly names?: readonly string[];
+  /** For `error`: from 400 to 599; 500. */
+  readonly code?: number;
+  /** Replaces the message of the Status. */
+  readonly message?: string;
+  /** For `throttle`; 1. */
+  readonly retryAfterSeconds?: number;
+  /** Milliseconds of real time before the request fails or goes on, or before the watch ends. */
+  readonly delayMs?: number;
+  /** The rule stops after this many hits. The watches that are open when it is added count as one hit. */
+  readonly times?: number;
+  /** Hits only every Nth matching request; 1. */
+  readonly every?: number;
+}
+
+export interface InjectedFault {
+  readonly id: number;
+  readonly rule: FaultRule;
+  /** How many requests it has affected. */
+  readonly hits: number;
+}
+
+const MAX_NUMBER = 2 ** 31 - 1;
+const RESOURCE = /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?(\/([a-z]+|\*))?$/;
+
+/** The verbs that a type can apply to, where it is not all of them. */
+const verbsOf: Partial<Record<FaultType, readonly FaultVerb[]>> = { drop: ["watch"], expire: ["watch", "list"] };
+
+/** Throws a RangeError for a rule that is not valid, or could never do what it says. */
+export function checkFaultRule(rule: FaultRule): void {
+  const { type, verbs = [], resources = [], code, retryAfterSeconds, delayMs } = rule;
+  if (!faultTypes.includes(type)) throw new RangeError(`type must be one of ${faultTypes.join(", ")}: got ${JSON.stringify(type)}`);
+  const allowed = verbsOf[type] ?? faultVerbs;
+  const verb = verbs.find((each) => !allowed.includes(each));
+  if (verb !== undefined) throw new RangeError(`the verbs of ${type} must be among ${allowed.join(", ")}: got ${JSON.stringify(verb)}`);
+  const resource = resources.find((each) => !RESOURCE.test(each));
+  if (resource !== undefined)
+    throw new RangeError(`a resource must be a plural name such as pods, deployments.apps or pods/status: got ${JSON.stringify(resource)}`);
+  for (const field of ["code", "retryAfterSeconds", "delayMs", "times", "every"] as const) {
+    const value = rule[field] ?? 0;
+    if (!Number.isInteger(value) || value < 0 || value > MAX_NUMBER)
+      throw new RangeError(`${field} must be a whole number from 0 to ${MAX_NUMBER}: got ${value}`);
+  }
+  if (code && type !== "error") throw new RangeError(`a status code applies only to the type error, not to ${type}`);
+  if (code && (code < 400 || code > 599)) throw new RangeError(`the status code must be from 400 to 599: got ${code}`);
+  if (retryAfterSeconds && type !== "throttle") throw new RangeError(`Retry-After applies only to the type throttle, not to ${type}`);
+  if (type === "latency" && !delayMs) throw new RangeError("the type latency needs a delay");
+}
+
+/** Without the fields that protobuf fills in with empty values. */
+export function ruleOfMessage(message: { readonly type: string }): FaultRule {
+  const given = Object.entries(message).filter(([key, value]) => !key.startsWith("$") && (Array.isArray(value) ? value.length : value));
+  return { type: message.type, ...Object.fromEntries(given) } as FaultRule;
+}
+
+/** As kubun.test.v1.Rule takes it. */
+export const messageOfRule = ({ users = [], verbs = [], resources = [], namespaces = [], names = [], ...rest }: FaultRule) => ({
+  ...rest,
+  users: [...users],
+  verbs: [...verbs],
+  resources: [...resources],
+  namespaces: [...namespaces],
+  names: [...names],
+});

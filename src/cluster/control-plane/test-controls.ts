@@ -1,0 +1,38 @@
+// The clock and fault injection of a cluster that was started for testing.
+import type { TestControls } from "../../apiserver/faults/controls.ts";
+import { FaultInjector } from "../../apiserver/faults/injector.ts";
+import type { StoreClient } from "../../client/etcd.ts";
+import { TurnableClock } from "../../client/turnable-clock.ts";
+
+export interface TestParts {
+  /** To be used in place of the store that was given. */
+  store: StoreClient;
+  clock: TurnableClock | undefined;
+  testing: TestControls;
+}
+
+/**
+ * For a store on disk or behind a socket. The clock waits for the store between two timers:
+ * otherwise a node's lease would run out while its renewal is still being written.
+ */
+export function testParts(store: StoreClient, { hasRealNodes }: { hasRealNodes: boolean }): TestParts {
+  const faults = new FaultInjector();
+  if (hasRealNodes) return { store, clock: undefined, testing: { faults } };
+  const pending = new Set<Promise<unknown>>();
+  const track = <T>(call: Promise<T>): Promise<T> => {
+    const done = () => pending.delete(settled);
+    const settled: Promise<unknown> = call.then(done, done);
+    pending.add(settled);
+    return call;
+  };
+  const tracked = new Proxy(store, {
+    get(target, name) {
+      const member: unknown = Reflect.get(target, name);
+      if (typeof member !== "function") return member;
+      const isTracked = name === "txn" || name === "range";
+      return isTracked ? (...args: unknown[]) => track(member.apply(target, args)) : member.bind(target);
+    },
+  });
+  const clock = new TurnableClock(() => (pending.size > 0 ? Promise.all(pending) : undefined));
+  return { store: tracked, clock, testing: { faults, clock } };
+}

@@ -1,0 +1,25 @@
+// `kubun fault remove`
+import { bool, command, UsageError } from "../model/flags.ts";
+import { clusterConfig } from "../model/shared-flags.ts";
+import { withTestServices } from "../model/test-services.ts";
+
+export default command({
+  name: "fault remove",
+  summary: "Removes faults from a test cluster",
+  usage: "ID...",
+  maxArguments: Number.POSITIVE_INFINITY,
+  examples: [
+    ["kubun fault remove 1", "Remove one fault"],
+    ["kubun fault remove --all", "Remove all faults"],
+  ],
+  flags: { kubeconfig: clusterConfig, all: bool(false, "remove all faults") },
+  async run({ kubeconfig, all }, ids) {
+    if (all === ids.length > 0) throw new UsageError("give either IDs or --all: 'kubun fault list' shows the IDs");
+    const wrong = ids.find((id) => !/^\d{1,9}$/.test(id));
+    if (wrong !== undefined) throw new UsageError(`${JSON.stringify(wrong)} is not the ID of a fault: 'kubun fault list' shows them`);
+    await withTestServices(kubeconfig, async ({ faults }) => {
+      if (all) await faults.clear({});
+      for (const id of ids) await faults.remove({ id: Number(id) });
+    });
+  },
+});

@@ -1,0 +1,120 @@
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
+import type { StatusError } from "../api/status.ts";
+import { Client } from "../client/client.ts";
+import { type FaultRule, messageOfRule } from "../client/fault-rule.ts";
+import { Code, connectServices, type Services } from "../client/services.ts";
+import type { ApiTransport, WatchOptions } from "../client/transport.ts";
+import { untilTrue } from "../testing/until.ts";
+import { Cluster } from "./mod.ts";
+
+const configMaps = { group: "", version: "v1", resource: "configmaps", namespace: "default" };
+const settings = { ...configMaps, name: "settings" };
+
+let cluster: Cluster;
+let services: Services;
+let remote: ApiTransport;
+
+beforeAll(async () => {
+  cluster = await Cluster.start();
+  await cluster.apply(["settings", "other"].map((name) => ({ apiVersion: "v1", kind: "ConfigMap", metadata: { name } })));
+  const kubeconfig = await cluster.kubeconfig();
+  services = await connectServices({ kubeconfig });
+  remote = (await Client.connect("test", { kubeconfig })).transport;
+});
+afterEach(() => cluster.faults.clear());
+afterAll(async () => {
+  services[Symbol.dispose]();
+  await cluster.stop();
+});
+
+/** The status code of a request; 200 if it succeeds. */
+const codeOf = (request: Promise<unknown>): Promise<number> =>
+  request.then(
+    () => 200,
+    (error: StatusError) => error.code,
+  );
+
+async function drain(api: ApiTransport, options: WatchOptions): Promise<void> {
+  for await (const _ of api.watch(configMaps, options, new AbortController().signal));
+}
+
+/** Resolves once the watch is open. `ended` has the status code that it ends with. */
+async function openWatch(api: ApiTransport): Promise<{ ended: Promise<number> }> {
+  const opened = Promise.withResolvers<void>();
+  const ended = codeOf(drain(api, { opened: opened.resolve }));
+  await opened.promise;
+  return { ended };
+}
+
+describe.each<[string, () => ApiTransport, (rule: FaultRule) => Promise<unknown>]>([
+  ["in process", () => cluster.client.transport, (rule) => cluster.faults.add(rule)],
+  ["at the port", () => remote, (rule) => services.faults.add(messageOfRule(rule))],
+])("a fault %s", (_, api, add) => {
+  test("fails the requests that it selects, and no others", async () => {
+    await add({ type: "error", code: 503, message: "etcd is down", verbs: ["get"], resources: ["configmaps"], names: ["settings"] });
+    await expect(api().get(settings)).rejects.toMatchObject({ code: 503, reason: "ServiceUnavailable", message: "etcd is down" });
+    expect(await codeOf(api().get({ ...settings, name: "other" }))).toBe(200);
+    expect(await codeOf(api().list(configMaps))).toBe(200);
+  });
+
+  test("conflicts with every second write, twice", async () => {
+    await add({ type: "conflict", every: 2, times: 2 });
+    const codes: number[] = [];
+    for (let i = 0; i < 6; i++) codes.push(await codeOf(api().patch(settings, "merge", {})));
+    expect(codes).toEqual([200, 409, 200, 409, 200, 200]);
+    expect((await cluster.faults.list())[0]?.hits).toBe(2);
+  });
+
+  test("holds a request until its delay is over or it is removed", async () => {
+    await add({ type: "latency", delayMs: 3_600_000, verbs: ["get"] });
+    let code: number | undefined;
+    const done = codeOf(api().get(settings)).then((result) => (code = result));
+    await untilTrue(async () => (await cluster.faults.list())[0]?.hits === 1);
+    await api().list(configMaps);
+    expect(code).toBeUndefined();
+    await services.faults.clear({});
+    expect(await done).toBe(200);
+  });
+
+  test("drops open watches and new ones", async () => {
+    const { ended } = await openWatch(api());
+    await add({ type: "drop", resources: ["configmaps"] });
+    expect([await ended, await codeOf(drain(api(), {}))]).toEqual([200, 200]);
+  });
+
+  test("expires open watches, resumed watches and later pages, but not a new list", async () => {
+    const { ended } = await openWatch(api());
+    await add({ type: "expire" });
+    expect(await ended).toBe(410);
+    const { metadata } = await api().list(configMaps, { limit: 1 });
+    expect(await codeOf(api().list(configMaps, { limit: 1, continue: metadata.continue }))).toBe(410);
+    expect(await codeOf(drain(api(), { resourceVersion: metadata.resourceVersion }))).toBe(410);
+  });
+});
+
+test("a rule selects users, and ends when it is disposed", async () => {
+  const operator = cluster.clientOf("operator", "system:masters").transport;
+  {
+    await using _ = await cluster.faults.add({ type: "throttle", users: ["operator"], retryAfterSeconds: 7 });
+    await expect(operator.get(settings)).rejects.toMatchObject({ code: 429, status: { details: { retryAfterSeconds: 7 } } });
+    expect(await codeOf(remote.get(settings))).toBe(200);
+  }
+  expect(await codeOf(operator.get(settings))).toBe(200);
+});
+
+test.each<[object, string]>([
+  [{ type: "fire" }, "type must be one of"],
+  [{ type: "latency" }, "needs a delay"],
+  [{ type: "error", code: 200 }, "from 400 to 599"],
+  [{ type: "drop", verbs: ["get"] }, "the verbs of drop must be among watch"],
+  [{ type: "error", resources: ["Pod"] }, "a resource must be a plural name"],
+])("the rule %j is refused", async (rule, text) => {
+  await expect(services.faults.add(rule)).rejects.toMatchObject({ code: Code.InvalidArgument, message: expect.stringContaining(text) });
+});
+
+test("the service advances the clock, and steps of two callers add up", async () => {
+  const before = await services.clock.now({});
+  await Promise.all([services.clock.advance({ milliseconds: 600_000n }), services.clock.advance({ milliseconds: 600_000n })]);
+  expect(cluster.clock.now() - Number(before.milliseconds)).toBeGreaterThanOrEqual(1_200_000);
+  await expect(services.clock.advance({ milliseconds: -1n })).rejects.toMatchObject({ code: Code.InvalidArgument });
+});
