@@ -31,6 +31,8 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/differential/", reason: "needs upstream's components, which are downloaded where micromamba is installed" },
   { file: "test/e2e/upstream.test.ts", reason: "needs upstream's components; test:all downloads them" },
   { file: "test/e2e/upgrade.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/dual-stack.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/components.test.ts", name: "over Debian's etcd", reason: SLOW },
   { file: "test/e2e/join.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/configuration.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/nodes.test.ts", name: "silent for the grace period", reason: SLOW },

@@ -60,7 +60,7 @@ const runtimeIndependent: readonly string[] = [
 ];
 
 /** End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs the rest too. */
-const onContainerd: readonly string[] = ["hello", "pods"];
+const onContainerd: readonly string[] = ["hello"];
 const onOtherStores: readonly string[] = ["hello"];
 const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "client-node", "resilience"];
 

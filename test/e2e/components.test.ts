@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { join } from "node:path";
 import { issue } from "../../src/platform/crypto/certificate.ts";
-import { lacks, type Need } from "../../src/testing/needs.ts";
+import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
 import { ok, until } from "./support/cluster.ts";
 import { answerOf } from "./support/component-process.ts";
 import { ComponentCluster, type ComponentsOptions } from "./support/components.ts";
@@ -18,7 +18,7 @@ interface PodList {
 
 const runs: (ComponentsOptions & { title: string; onDeno?: true; needs: Need[] })[] = [
   { title: "over our store", store: "kubun", kubeletCertificate: false, needs: [] },
-  { title: "over Debian's etcd", store: "etcd", kubeletCertificate: true, needs: ["etcd"] },
+  { title: "over Debian's etcd", store: "etcd", kubeletCertificate: true, needs: ["etcd", exhaustive] },
   { title: "with a control plane on Deno", store: "kubun", kubeletCertificate: true, onDeno: true, needs: [] },
 ];
 

@@ -1,19 +1,27 @@
 // A cluster with networks of both families.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { TestCluster } from "./support/cluster.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { root } from "./support/tools.ts";
 
 const v6 = { pods: "fd00:10:244::/56", services: "fd00:10:96::/112" };
 
+const TITLE = "on %s pods reach each other and a Service over both families, and down leaves IPv6 as it was";
+
 test.each([
   ["one node", []],
   ["three nodes", ["--nodes=3"]],
   ["three nodes with flannel's vxlan", ["--nodes=3", "--network=flannel"]],
+])(TITLE, checkCluster);
+
+test.skipIf(lacks(exhaustive)).each([
   ["three nodes with flannel's host-gw", ["--nodes=3", "--network=flannel", "--flannel-backend=host-gw"]],
   ["three nodes with flannel's udp", ["--nodes=3", "--network=flannel", "--flannel-backend=udp"]],
-])("on %s pods reach each other and a Service over both families, and down leaves IPv6 as it was", async (_, flags) => {
+])(`in test:all, ${TITLE}`, checkCluster);
+
+async function checkCluster(_title: string, flags: readonly string[]): Promise<void> {
   await using machine = await OwnMachine.boot();
   const look = () =>
     machine.ok([
@@ -54,4 +62,4 @@ test.each([
     expect(await machine.ok(["curl", "-gsS", "--max-time", "5", `http://[${spec.clusterIPs[1]}]/`])).toStartWith("Hello from hello-");
   }
   expect(await look()).toBe(before);
-});
+}
