@@ -10,6 +10,7 @@
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { basename, join, relative, resolve } from "node:path";
 import { keepParts } from "./earlier-parts.ts";
+import { withoutPages } from "./without-pages.ts";
 
 const front = ["cmd/{main,up,doctor/preflight}.ts", "cluster/settle.ts"];
 const rpc = ["rpc/{client,server}.ts", "rpc/model/protobuf-wire.ts"];
@@ -48,16 +49,6 @@ const src = join(root, "src");
 const dist = join(root, "dist");
 const common = { target: "bun", minify: { syntax: true, whitespace: true } } as const;
 
-/** Modules that the bundle has otherwise than the sources. */
-const replaced: Bun.BunPlugin = {
-  name: "replaced",
-  setup(build) {
-    // The console's page is made from the sources.
-    build.onResolve({ filter: /\.html$/ }, ({ path }) => ({ path, namespace: "page" }));
-    build.onLoad({ filter: /./, namespace: "page" }, () => ({ loader: "js", contents: "export default undefined" }));
-  },
-};
-
 interface Piece {
   readonly imports: readonly { path: string; kind: string }[];
   readonly entryPoint?: string;
@@ -74,7 +65,7 @@ async function split(folder: string): Promise<ReadonlyMap<string, Piece>> {
     outdir: folder,
     naming: { entry: "start.js", chunk: "[hash].js" },
     metafile: true,
-    plugins: [replaced],
+    plugins: [withoutPages],
   });
   return new Map(Object.entries(metafile!.outputs).map(([path, piece]) => [basename(path), piece as Piece]));
 }

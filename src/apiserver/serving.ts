@@ -1,7 +1,7 @@
 // The side of an API server that faces sockets. Its code loads with the first listener or HTTP request.
 import { createRequire } from "node:module";
 import type { ApiTransport } from "../client/transport.ts";
-import { isDeno } from "../platform/runtime/runtime.ts";
+import { lacksRequire } from "../platform/program.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
 import type { Fairness } from "./fairness/fairness.ts";
@@ -165,4 +165,4 @@ export class Serving {
 
 /** Loaded at the first call of gRPC. */
 const loadCalls = () =>
-  (isDeno ? createRequire(import.meta.url)("./grpc/mod.ts") : require("./grpc/mod.ts")) as typeof import("./grpc/mod.ts");
+  (lacksRequire ? createRequire(import.meta.url)("./grpc/mod.ts") : require("./grpc/mod.ts")) as typeof import("./grpc/mod.ts");

@@ -7,6 +7,7 @@ import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { type Status, StatusError } from "../api/status.ts";
 import { trusting } from "../platform/crypto/trust.ts";
 import { fetchWith } from "../platform/runtime/direct-fetch.ts";
+import { isBun } from "../platform/runtime/runtime.ts";
 import { realClock, wait } from "./clock.ts";
 import { pathOf, queryOf } from "./path.ts";
 import type { ApiTransport, DeleteOptions, ListOptions, PatchType, Target, WatchEvent, WatchOptions, WriteOptions } from "./transport.ts";
@@ -168,7 +169,7 @@ export class HttpTransport implements ApiTransport {
   }
 
   async *watch<T = KubeObject>(target: Target, options: WatchOptions, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
-    const limit = options.timeoutSeconds ? [AbortSignal.timeout(options.timeoutSeconds * 1000 + WATCH_GRACE)] : [];
+    const limit = options.timeoutSeconds ? [timeoutSignal(options.timeoutSeconds * 1000 + WATCH_GRACE)] : [];
     const stop = AbortSignal.any([signal, this.#closed.signal, ...limit]);
     let response: Response;
     try {
@@ -218,7 +219,7 @@ export class HttpTransport implements ApiTransport {
   }
 
   async #json<T>(method: string, path: string, body?: string, contentType?: string, freeze = true): Promise<T> {
-    const signal = AbortSignal.any([AbortSignal.timeout(this.#timeout), this.#closed.signal]);
+    const signal = AbortSignal.any([timeoutSignal(this.#timeout), this.#closed.signal]);
     const response = await this.#send(method, path, body, contentType, signal, true);
     const value = (await response.json()) as T;
     return freeze ? deepFreeze(value) : value;
@@ -289,6 +290,13 @@ export class HttpTransport implements ApiTransport {
     }
     return this.#token.value;
   }
+}
+
+/** Node.js 20 garbage collects a timeout that only `AbortSignal.any` refers to, unless it has a listener. */
+function timeoutSignal(ms: number): AbortSignal {
+  const signal = AbortSignal.timeout(ms);
+  if (!isBun) signal.addEventListener("abort", () => {}, { once: true });
+  return signal;
 }
 
 function omitManagers(object: unknown): void {

@@ -5,6 +5,7 @@ import { applyManifests, type Manifests } from "../client/manifests.ts";
 import { builtin, type Collection, type Resource } from "../client/resources.ts";
 import type { TurnableClock } from "../client/turnable-clock.ts";
 import { type Condition, hasCondition, type WaitOptions, waitFor } from "../client/wait-for.ts";
+import { isBun, isDeno } from "../platform/runtime/runtime.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { type Fault, type FaultRules, Faults, faultRules } from "./faults.ts";
 
@@ -19,6 +20,7 @@ const NAME = "kubun";
  * A cluster in this process: the API, its store, the controllers and the
  * scheduler of kubun, without root, sockets or files. It starts within
  * milliseconds, many run side by side, and nothing is left of it at its end.
+ * On Node.js they run in a child process, which exits with this one.
  *
  * ```ts
  * import { expect, test } from "bun:test";
@@ -63,7 +65,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
-    const { startBackend } = await import("./in-process.ts");
+    const { startBackend } = await (isBun || isDeno ? import("./in-process.ts") : import("./child-backend.ts"));
     return new Cluster(await startBackend(options));
   }
 

@@ -14,6 +14,8 @@ export const isExecutable = import.meta.dirname.startsWith("/$bunfs");
 export const bundleFolder = globalThis.kubunBundleFolder;
 /** Whether the modules are compiled into others, and none can be loaded by its path. */
 export const isOneFile = isExecutable || bundleFolder !== undefined;
+/** Deno gives the sources no `require`. In compiled code, the bundler has resolved each call of it. */
+export const lacksRequire = isDeno && !isOneFile;
 
 /** Path of a file below src/, which an executable has not. */
 export const sourceFile = (name: string): string =>
@@ -23,7 +25,7 @@ export const sourceFile = (name: string): string =>
 export const programFile = isExecutable ? process.execPath : sourceFile("main.ts");
 
 /** Bun would take the environment from `.env` of the folder that it is started in, and run what its `bunfig.toml` preloads. */
-const ownSettings = ["--no-env-file", "--config=/dev/null"];
+export const ownSettings = ["--no-env-file", "--config=/dev/null"];
 
 /** How this program is started again with other arguments. */
 export const selfCommand = (...args: string[]): string[] => [

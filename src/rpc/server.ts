@@ -2,7 +2,7 @@
 // gRPC-Web, Connect and the JSON of a gateway over HTTP/2 and HTTP/1.1.
 
 import { createRequire } from "node:module";
-import { isDeno } from "../platform/runtime/runtime.ts";
+import { lacksRequire } from "../platform/program.ts";
 import { type Fetch, serveFetch } from "./fetch.ts";
 import { DEFAULT_MAX_MESSAGE } from "./grpc/protocol.ts";
 import { serveGrpc } from "./grpc/server-call.ts";
@@ -158,7 +158,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
 
 /** Loaded at the first request that needs it. */
 const loadGateway = () =>
-  (isDeno
+  (lacksRequire
     ? createRequire(import.meta.url)("./web/gateway/call.ts")
     : require("./web/gateway/call.ts")) as typeof import("./web/gateway/call.ts");
 

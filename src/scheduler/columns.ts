@@ -39,6 +39,7 @@ export class Columns {
   i32 = new Int32Array(this.#memory.buffer);
   u8 = new Uint8Array(this.#memory.buffer);
 
+  /** @internal Keeps the types of WebAssembly, which Node.js lacks, out of the declarations of `kubun/scheduler`. */
   constructor(load: (memory: WebAssembly.Memory) => Kernel = loadKernel) {
     this.#kernel = load(this.#memory);
     this.#layOut(64);

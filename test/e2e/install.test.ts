@@ -1,14 +1,15 @@
 // The package as a user gets it: installed into an empty folder, or as one
 // executable without the repository, packages and Bun.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { findProcesses } from "../../src/cluster/processes/find.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
-import { kubectlOnPath, root } from "./support/tools.ts";
+import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "kubun-install-"));
 afterAll(() => rmSync(scratch, { recursive: true, force: true }));
@@ -64,6 +65,30 @@ async function runExample(program: readonly string[], examples: string, machine:
   expect(left.filter((name) => name.includes(id))).toEqual([]);
 }
 
+const tsc = join(root, "node_modules/.bin/tsc");
+
+/** Makes a directory a project with the tests of testdata/library. */
+async function addLibraryTests(dir: string): Promise<void> {
+  cpSync(join(import.meta.dirname, "testdata/library"), dir, { recursive: true });
+  const manifest = Bun.file(join(dir, "package.json"));
+  await manifest.write(JSON.stringify({ ...((await manifest.exists()) ? await manifest.json() : {}), type: "module" }));
+}
+
+/** Strict `tsc` without the types of any runtime, the library's tests on Node.js, and a program that is killed. */
+async function useOnNode(dir: string): Promise<void> {
+  await addLibraryTests(dir);
+  await ok([tsc, "-p", "."], { cwd: dir });
+  expect(await ok(["node", "--test-reporter=tap", "node.mjs"], { cwd: dir })).toMatch(/^# pass [1-9]/m);
+  await using program = Bun.spawn(["node", "killed.mjs"], { cwd: dir, stdout: "pipe" });
+  const kubeconfig = new TextDecoder().decode((await program.stdout.getReader().read()).value).trim();
+  const isHost = (args: readonly string[]) => args.some((arg) => arg.startsWith(dir) && arg.endsWith("/child-host.js"));
+  const hosts = () => findProcesses((args) => (isHost(args) ? {} : undefined)).length;
+  expect([existsSync(kubeconfig), hosts()]).toEqual([true, 1]);
+  program.kill("SIGKILL");
+  await until("the child process to exit", () => hosts() === 0);
+  expect(existsSync(kubeconfig)).toBe(false);
+}
+
 const sources: { title: string; install: string[]; start: string[]; needs?: Need[] }[] = [
   { title: "npm install FILE, without install scripts", install: ["npm", "install", "--ignore-scripts", file], start: ["npx", "kubun"] },
   { title: "npm install from git", install: ["npm", "install", git], start: ["npx", "kubun"], needs: [repository, exhaustive] },
@@ -76,6 +101,7 @@ for (const { title, install, start, needs = [] } of sources)
     const dir = join(scratch, title.replaceAll(/\W/g, "-"));
     mkdirSync(dir);
     await ok(install, { cwd: dir, env, timeout: 280_000 });
+    if (install[0] === "npm") await useOnNode(dir);
     await using machine = await OwnMachine.boot();
     await runExample(["env", "-C", dir, ...start], join(dir, "node_modules/kubun/examples"), machine);
     await ok([...install.slice(0, 1), "remove", "kubun"], { cwd: dir, env });
@@ -84,6 +110,36 @@ for (const { title, install, start, needs = [] } of sources)
         .filter((name) => name === "node_modules")
         .flatMap((name) => readdirSync(join(dir, name))),
     ).not.toContain("kubun");
+  });
+
+/** Each has the types of its runtime, and checks the declarations of all packages. */
+const projects: Record<string, () => { install: string[]; options?: object; test: string[] }> = {
+  vitest: () => ({
+    install: ["npm", "install", file, "vitest@3.2.4", "@types/node@20.19.9"],
+    options: { types: ["node"], lib: ["es2022", "dom"] },
+    test: ["npx", "vitest", "run", "vitest.spec.ts"],
+  }),
+  bun: () => ({
+    install: [bun, "add", file, `bun-types@${Bun.version}`],
+    options: { types: ["bun-types"], lib: ["esnext"], module: "preserve" },
+    test: [bun, "test", "./bun.spec.ts"],
+  }),
+  // `deno test` checks the types itself.
+  deno: () => ({ install: ["npm", "install", file], test: [onDeno()[0]!, "test", "--allow-all", "deno.spec.ts"] }),
+};
+
+for (const [name, project] of Object.entries(projects))
+  test.skipIf(lacks(exhaustive))(`a fresh project passes its tests and type check with ${name}`, async () => {
+    const { install, options, test: command } = project();
+    const dir = join(scratch, `project-${name}`);
+    await addLibraryTests(dir);
+    await ok(install, { cwd: dir, env, timeout: 280_000 });
+    await ok([tsc, "-p", "."], { cwd: dir });
+    const config = { extends: "./tsconfig.json", compilerOptions: { ...options, noEmit: true }, files: [`${name}.spec.ts`] };
+    writeFileSync(join(dir, "tsconfig.test.json"), JSON.stringify(config));
+    if (options) await ok([tsc, "-p", "tsconfig.test.json"], { cwd: dir });
+    const { code, stdout, stderr } = await run(command, { cwd: dir, env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" }, timeout: 280_000 });
+    expect([code, stdout + stderr]).toEqual([0, expect.stringMatching(/\b[1-9]\d* pass/)]);
   });
 
 describe("npm run build", () => {

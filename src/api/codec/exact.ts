@@ -7,13 +7,17 @@ import { setKey } from "../equal.ts";
 type Reviver = (this: unknown, key: string, value: unknown, context: { readonly source: string }) => unknown;
 const json = JSON as unknown as { rawJSON(text: string): unknown; parse(text: string, reviver: Reviver): unknown };
 
-Object.defineProperty(BigInt.prototype, "toJSON", {
-  configurable: true,
-  writable: true,
-  value(this: bigint) {
-    return json.rawJSON(this.toString());
-  },
-});
+/** False on Node.js 20, where only clients run: its JSON has no access to the text of a number. */
+export const hasExactJson = "rawJSON" in JSON;
+
+if (hasExactJson)
+  Object.defineProperty(BigInt.prototype, "toJSON", {
+    configurable: true,
+    writable: true,
+    value(this: bigint) {
+      return json.rawJSON(this.toString());
+    },
+  });
 
 /** Shorter ones fit into a double. */
 const LONG = /\d{16}/;

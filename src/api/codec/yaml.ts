@@ -2,7 +2,7 @@
 // but no times and no base-60 numbers. Import lazily: the parser is large.
 
 import { Document, Lexer, parseAllDocuments, Scalar, type Tags, visit } from "yaml";
-import { hasLong, parseExact, settled } from "./exact.ts";
+import { hasExactJson, hasLong, parseExact, settled } from "./exact.ts";
 import { JsonSyntaxError, parseJsonStrict } from "./strict.ts";
 import { withGoNumbers } from "./yaml-numbers.ts";
 import { MAX_YAML_DEPTH, YamlConverter, YamlValueError } from "./yaml-value.ts";
@@ -102,7 +102,7 @@ function convert(converter: YamlConverter, document: Document.Parsed): unknown {
  * Undefined for what is none, and where the words for YAML are needed.
  */
 function fromJson(text: string, isExact: boolean): DecodedYaml | undefined {
-  if (!/^\s*\{/.test(text)) return undefined;
+  if (!/^\s*\{/.test(text) || !hasExactJson) return undefined;
   try {
     const decoded = parseJsonStrict(text, isExact ? parseExact : undefined);
     return decoded.duplicates.length === 0 ? decoded : undefined;

@@ -1,7 +1,7 @@
 // Bun's sockets on those of Node: a socket says how much it has taken, and calls
 // the functions that its listener, or whoever connected, has for all of them.
 import type { Server, Socket } from "node:net";
-import type { TLSSocket, TlsOptions } from "node:tls";
+import type { ConnectionOptions, TLSSocket, TlsOptions } from "node:tls";
 import type { Socket as BunSocket, SocketHandler } from "bun";
 
 // Asked for where they are used: to load them would cost every start on Bun 10 ms.
@@ -32,6 +32,13 @@ const nodeTls = ({ ALPNProtocols, ...tls }: Tls) => ({
   ...tls,
   ...(ALPNProtocols ? { ALPNProtocols: new Uint8Array(ALPNProtocols) } : {}),
 });
+
+/** Node's options for the name that a server's certificate must have. It refuses to send an IP address by SNI. */
+export function expectingName(name: string | undefined): ConnectionOptions {
+  if (!name) return {};
+  if (!net().isIP(name)) return { servername: name };
+  return { checkServerIdentity: (_, certificate) => secure().checkServerIdentity(name, certificate) };
+}
 
 class Adapted<T> {
   data: T;
@@ -149,7 +156,7 @@ export async function listen<T>({ hostname, port, unix, tls, data, socket: handl
 export function connect<T>({ hostname, port, unix, tls, data, socket: handler }: Options<T>): Promise<BunSocket<T>> {
   const { promise, resolve, reject } = Promise.withResolvers<BunSocket<T>>();
   const to = { ...(unix === undefined ? { host: hostname, port: port! } : { path: unix }), allowHalfOpen: true };
-  const socket = tls ? secure().connect({ ...to, ...nodeTls(tls), servername: tls.serverName }) : net().connect(to);
+  const socket = tls ? secure().connect({ ...to, ...nodeTls(tls), ...expectingName(tls.serverName) }) : net().connect(to);
   const refused = (error: Error) => {
     void handler.connectError?.(undefined as never, error);
     reject(error);

@@ -3,6 +3,7 @@
 import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request as requestHttp } from "node:http";
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
+import { expectingName } from "./deno-sockets.ts";
 
 interface Tls {
   ca?: string;
@@ -17,12 +18,25 @@ const agents = { "http:": new HttpAgent({ keepAlive: true }), "https:": new Http
 
 const withoutBody = new Set([101, 204, 205, 304]);
 
+/** Not Readable.toWeb, which on Node.js 20 throws an uncaught error if data arrives after the reader has canceled. */
+function bodyOf(message: IncomingMessage): ReadableStream<Uint8Array> {
+  const chunks = message[Symbol.asyncIterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await chunks.next();
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+    cancel: () => void message.destroy(),
+  });
+}
+
 function responseOf(message: IncomingMessage): Response {
   const headers = new Headers();
   for (let i = 0; i < message.rawHeaders.length; i += 2) headers.append(message.rawHeaders[i]!, message.rawHeaders[i + 1]!);
   const { statusCode: status = 0, statusMessage: statusText = "" } = message;
   if (withoutBody.has(status)) message.resume();
-  const body = withoutBody.has(status) ? null : (Readable.toWeb(message) as unknown as ReadableStream<Uint8Array>);
+  const body = withoutBody.has(status) ? null : bodyOf(message);
   return new Response(body, { status, statusText, headers });
 }
 
@@ -51,7 +65,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   const answered = (message: IncomingMessage) => resolve(responseOf(message));
   const request: ClientRequest =
     url.protocol === "https:"
-      ? requestHttps(url, { agent: agents["https:"], ...options, ...tls, ...(serverName ? { servername: serverName } : {}) }, answered)
+      ? requestHttps(url, { agent: agents["https:"], ...options, ...tls, ...expectingName(serverName) }, answered)
       : requestHttp(url, { agent: agents["http:"], ...options }, answered);
   request.on("error", reject);
   if (isStream) Readable.fromWeb(content.body as never).pipe(request);

@@ -1,9 +1,10 @@
 // Which JavaScript runtime this is. On Deno, deno.ts does with what Deno and Node
-// have what Bun does in a way of its own.
+// have what Bun does in a way of its own. Node.js runs only clients, and gets
+// their sockets from there too.
 import type { RuntimeApis } from "./apis.ts";
 import { denoApis } from "./deno.ts";
 
 export const isBun = "Bun" in globalThis;
 export const isDeno = "Deno" in globalThis;
 
-export const runtime: RuntimeApis = isDeno ? denoApis() : Bun;
+export const runtime: RuntimeApis = isBun ? Bun : denoApis();

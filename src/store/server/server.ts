@@ -1,6 +1,6 @@
 // Serves a member over etcd's gRPC API.
 import { createRequire } from "node:module";
-import { isDeno } from "../../platform/runtime/runtime.ts";
+import { lacksRequire } from "../../platform/program.ts";
 import { HealthStatus } from "../../rpc/health.ts";
 import type { Address, TlsServerOptions } from "../../rpc/model/types.ts";
 import { createRpcServer, type RpcListener, type RpcServer } from "../../rpc/server.ts";
@@ -63,7 +63,9 @@ const GRPC_OVERHEAD = 512 * 1024;
 const gateway = (gate: Gate): Gateway => ({
   owns: (path) => path.startsWith("/v3/") || path.startsWith("/v3beta/"),
   route: (path) =>
-    ((isDeno ? createRequire(import.meta.url)("./gateway.ts") : require("./gateway.ts")) as typeof import("./gateway.ts")).routeOf(path),
+    ((lacksRequire ? createRequire(import.meta.url)("./gateway.ts") : require("./gateway.ts")) as typeof import("./gateway.ts")).routeOf(
+      path,
+    ),
   refusal: ({ certificate }) =>
     certificate && gate.wouldNameUser(certificate)
       ? "CommonName of client sending a request against gateway will be ignored and not used as expected"

@@ -1,0 +1,78 @@
+// Compiles what package.json exports: JavaScript for Node.js and Deno into `dist/lib`, and
+// type declarations into `dist/types`. Bun imports the sources. npm runs this as part of `prepare`.
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, relative, resolve } from "node:path";
+import { withoutPages } from "./without-pages.ts";
+
+const root = join(import.meta.dirname, "..");
+
+/** Below src/. Each is compiled to the same path below dist/lib, with the extension .js. */
+const exported = [
+  "library/mod.ts",
+  "library/view.ts",
+  "client/mod.ts",
+  "client/services.ts",
+  "rpc/gen/kubun/cluster/v1/cluster_pb.ts",
+  "scheduler/mod.ts",
+];
+
+/** Node.js 20 lacks Promise.withResolvers, and a library must not add it to its user's globals. */
+const WITH_RESOLVERS =
+  "const __withResolvers = () => { const r = {}; r.promise = new Promise((a, b) => { r.resolve = a; r.reject = b; }); return r; };";
+
+/** Compiles the exports, and the child process that runs the clusters of a Node.js program, into `outdir`. */
+async function compileJavaScript(outdir: string): Promise<void> {
+  await Bun.build({
+    entrypoints: [...exported, "library/child-host.ts"].map((file) => join(root, "src", file)),
+    root: join(root, "src"),
+    outdir,
+    target: "node",
+    format: "esm",
+    splitting: true,
+    packages: "external",
+    // Shared code lies directly in dist/lib, from where src/platform/program.ts finds the package.
+    naming: { entry: "[dir]/[name].js", chunk: "[name]-[hash].js" },
+    define: { "globalThis.kubunBundleFolder": "__directory", "Promise.withResolvers": "__withResolvers" },
+    banner: `const __directory = import.meta.dirname;\n${WITH_RESOLVERS}`,
+    plugins: [withoutPages],
+  });
+}
+
+const RELATIVE_IMPORT = /((?:from|import)\s*\(?")(\.[^"]*)\.ts"/g;
+
+/** Writes the declarations of the exports into `outdir`, and of the few other modules that those mention. */
+async function compileTypes(outdir: string): Promise<void> {
+  const all = mkdtempSync(join(root, "dist/declarations-"));
+  try {
+    const compilerOptions = { noEmit: false, noCheck: true, declaration: true, emitDeclarationOnly: true, stripInternal: true };
+    const places = { rootDir: root, outDir: all, incremental: false, tsBuildInfoFile: null };
+    const files = exported.map((file) => join(root, "src", file));
+    const config = { extends: join(root, "tsconfig.json"), compilerOptions: { ...compilerOptions, ...places }, include: [], files };
+    writeFileSync(join(all, "tsconfig.json"), JSON.stringify(config));
+    await Bun.$`${process.execPath} ${join(root, "node_modules/typescript/bin/tsc")} -p ${all}`;
+    const needed = new Set(exported.map((file) => join(all, "src", file.replace(/\.ts$/, ""))));
+    for (const module of needed) {
+      const text = readFileSync(`${module}.d.ts`, "utf8").replace(RELATIVE_IMPORT, (_, start: string, path: string) => {
+        needed.add(resolve(dirname(module), path));
+        return `${start}${path}.js"`;
+      });
+      const file = join(outdir, `${relative(join(all, "src"), module)}.d.ts`);
+      mkdirSync(dirname(file), { recursive: true });
+      // Projects with an older `target` do not have these types.
+      writeFileSync(file, /Disposable\b/.test(text) ? `/// <reference lib="esnext.disposable" />\n${text}` : text);
+    }
+  } finally {
+    rmSync(all, { recursive: true, force: true });
+  }
+}
+
+/** Declarations take seconds, and a checkout's own code has the sources. They are for a project that installs it. */
+function needsTypes({ npm_command: command = "", INIT_CWD: startedIn = root } = process.env): boolean {
+  const isOwnInstall = ["ci", "install"].includes(command) && realpathSync(startedIn) === root;
+  return !isOwnInstall && existsSync(join(root, "node_modules/typescript"));
+}
+
+const [lib, types] = [join(root, "dist/lib"), join(root, "dist/types")];
+for (const dir of [lib, types]) rmSync(dir, { recursive: true, force: true });
+mkdirSync(lib, { recursive: true });
+await Promise.all([compileJavaScript(lib), needsTypes() && compileTypes(types)]);

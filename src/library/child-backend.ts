@@ -1,0 +1,136 @@
+// Clusters that run in a child process on Bun, for runtimes that cannot run the control plane.
+// All clusters of a program share one child, so only the first one waits for it to load.
+
+import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
+import type { ApiTransport, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
+import { TurnableClock } from "../client/turnable-clock.ts";
+import type { Backend, ClusterOptions } from "./backend.ts";
+import { Connection } from "./child-connection.ts";
+import type { Call } from "./child-protocol.ts";
+
+/** Advances the cluster's clock along with the timers of this process. */
+class MirroredClock extends TurnableClock {
+  readonly #advanceChild: (ms: number) => Promise<void>;
+
+  constructor(advanceChild: (ms: number) => Promise<void>) {
+    super();
+    this.#advanceChild = advanceChild;
+  }
+
+  override async advance(ms: number): Promise<void> {
+    await Promise.all([super.advance(ms), this.#advanceChild(ms)]);
+  }
+}
+
+async function* watch(connection: Connection, call: Call, opened: WatchOptions["opened"], signal: AbortSignal): AsyncIterable<WatchEvent> {
+  if (signal.aborted) return;
+  const end = new AbortController();
+  const abort = () => end.abort();
+  signal.addEventListener("abort", abort);
+  let events: WatchEvent[] = [];
+  let isOver = false;
+  let wake = () => {};
+  const over = () => {
+    isOver = true;
+    wake();
+  };
+  const ended = connection.call(
+    call,
+    (progress) => {
+      if ("opened" in progress) return opened?.();
+      events.push(progress.event);
+      wake();
+    },
+    end.signal,
+  );
+  ended.then(over, over);
+  try {
+    while (!isOver || events.length > 0) {
+      if (events.length === 0) await new Promise<void>((resolve) => (wake = resolve));
+      const batch = events;
+      events = [];
+      for (const event of batch) {
+        if (signal.aborted) return;
+        yield event;
+      }
+    }
+    if (!signal.aborted) await ended;
+  } finally {
+    signal.removeEventListener("abort", abort);
+    abort();
+  }
+}
+
+class InChild implements Backend {
+  readonly clock = new MirroredClock((ms) => this.#call("advance", ms));
+  readonly #connection: Connection;
+  readonly #cluster: number;
+  readonly #release: () => void;
+
+  constructor(connection: Connection, cluster: number) {
+    this.#connection = connection;
+    this.#cluster = cluster;
+    this.#release = connection.hold();
+  }
+
+  #call<T>(method: string, ...args: unknown[]): Promise<T> {
+    return this.#connection.call({ cluster: this.#cluster, method, args });
+  }
+
+  transport(user: string, ...groups: string[]): ApiTransport {
+    const callOf = (method: keyof ApiTransport, args: unknown[]): Call => ({ cluster: this.#cluster, as: [user, ...groups], method, args });
+    const forward =
+      (method: keyof ApiTransport) =>
+      <T>(...args: unknown[]) =>
+        this.#connection.call<T>(callOf(method, args));
+    return {
+      get: forward("get"),
+      list: forward("list"),
+      create: forward("create"),
+      update: forward("update"),
+      patch: forward("patch"),
+      delete: forward("delete"),
+      deleteCollection: forward("deleteCollection"),
+      raw: forward("raw"),
+      watch: <T>(target: Target, { opened, ...options }: WatchOptions, signal: AbortSignal) =>
+        watch(this.#connection, callOf("watch", [target, options]), opened, signal) as AsyncIterable<WatchEvent<T>>,
+    };
+  }
+
+  kubeconfig(): Promise<string> {
+    return this.#call("kubeconfig");
+  }
+
+  addFault(rule: FaultRule): Promise<InjectedFault> {
+    return this.#call("addFault", rule);
+  }
+
+  listFaults(): Promise<InjectedFault[]> {
+    return this.#call("listFaults");
+  }
+
+  removeFault(id: number): Promise<void> {
+    return this.#call("removeFault", id);
+  }
+
+  clearFaults(): Promise<void> {
+    return this.#call("clearFaults");
+  }
+
+  async stop(): Promise<void> {
+    try {
+      if (!this.#connection.isClosed) await this.#call("stop");
+    } finally {
+      this.#release();
+    }
+  }
+}
+
+let shared: Connection | undefined;
+
+/** As `startBackend` of in-process.ts. */
+export async function startBackend(options: ClusterOptions): Promise<Backend> {
+  if (!shared || shared.isClosed) shared = new Connection();
+  const connection = shared;
+  return new InChild(connection, await connection.call({ method: "start", args: [options] }));
+}

@@ -1,0 +1,64 @@
+// The child process that runs the clusters of a Node.js program, on Bun. It exits when its standard
+// input closes, which the kernel does however the parent ends.
+import type { Target, WatchOptions } from "../client/transport.ts";
+import type { Backend, ClusterOptions } from "./backend.ts";
+import { type Call, encode, encodeError, type Reply, type Request, readMessages } from "./child-protocol.ts";
+import { startBackend } from "./in-process.ts";
+
+const clusters = new Map<number, Backend>();
+const watches = new Map<number, AbortController>();
+
+const send = (reply: Reply): void => void process.stdout.write(encode(reply));
+
+const invoke = (object: object, method: string, args: readonly unknown[]): unknown =>
+  (object as Record<string, (...args: readonly unknown[]) => unknown>)[method]!(...args);
+
+async function watch(id: number, backend: Backend, { as, args }: Call): Promise<void> {
+  const [target, options] = args as [Target, WatchOptions];
+  const end = new AbortController();
+  watches.set(id, end);
+  try {
+    const opened = () => send({ id, opened: true });
+    for await (const event of backend.transport(...as!).watch(target, { ...options, opened }, end.signal)) send({ id, event });
+  } finally {
+    watches.delete(id);
+  }
+}
+
+/** A new cluster gets the ID of the request that made it. */
+function register(id: number, backend: Backend): number {
+  clusters.set(id, backend);
+  return id;
+}
+
+async function perform(id: number, call: Call): Promise<unknown> {
+  const { cluster, as, method, args } = call;
+  if (cluster === undefined) return register(id, await startBackend(args[0] as ClusterOptions));
+  const backend = clusters.get(cluster);
+  if (!backend) throw new Error("the cluster is stopped");
+  if (as) return method === "watch" ? watch(id, backend, call) : invoke(backend.transport(...as), method, args);
+  if (method === "advance") return backend.clock.advance(args[0] as number);
+  if (method === "stop") clusters.delete(cluster);
+  return invoke(backend, method, args);
+}
+
+/** Milliseconds that clusters have to remove their files when the process ends. */
+const STOP_TIMEOUT = 5000;
+
+function exit(): void {
+  setTimeout(() => process.exit(1), STOP_TIMEOUT);
+  void Promise.allSettled([...clusters.values()].map((backend) => backend.stop())).then(() => process.exit(0));
+  clusters.clear();
+}
+
+readMessages<Request>(process.stdin, ({ id, call }) => {
+  if (!call) return watches.get(id)?.abort();
+  perform(id, call).then(
+    (value) => send({ id, value }),
+    (error: unknown) => send({ id, error: encodeError(error) }),
+  );
+});
+process.stdin.once("end", exit);
+process.once("SIGTERM", exit);
+// The parent is gone, and the end of the input follows.
+process.stdout.on("error", () => {});

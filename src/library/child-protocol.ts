@@ -1,0 +1,67 @@
+// The messages between a program and the child process that runs its clusters: one line of JSON each,
+// on the child's standard input and output. Both ends are the same copy of kubun, so there is no version.
+import { type Status, StatusError } from "../api/status.ts";
+import type { WatchEvent } from "../client/transport.ts";
+
+/** A method of a Backend, or with `as` one of its transport for that user and groups. */
+export interface Call {
+  /** Absent for "start". */
+  cluster?: number;
+  as?: readonly [user: string, ...groups: string[]];
+  method: string;
+  args: readonly unknown[];
+}
+
+/** Without `call`, it ends the watch with this ID. */
+export interface Request {
+  id: number;
+  call?: Call;
+}
+
+/** A watch reports that it is open and its events before the result that ends every call. */
+export type Progress = { opened: true } | { event: WatchEvent };
+export type Reply = { id: number } & (Progress | { value: unknown } | { error: EncodedError });
+
+export interface EncodedError {
+  name: string;
+  message: string;
+  status?: Status;
+}
+
+export function encodeError(error: unknown): EncodedError {
+  const { name, message } = error instanceof Error ? error : new Error(String(error));
+  return { name, message, status: error instanceof StatusError ? error.status : undefined };
+}
+
+const errorClasses: Record<string, ErrorConstructor> = { RangeError, TypeError, SyntaxError };
+
+export const decodeError = ({ name, message, status }: EncodedError): Error =>
+  status ? new StatusError(status) : new (errorClasses[name] ?? Error)(message);
+
+// Node.js 20 can neither write nor read a JSON number above 2^53 exactly. So a BigInt travels as
+// a string that begins with NUL, and a string that begins with NUL gets a second one.
+const MARK = "\0";
+
+function marked(this: Record<string, unknown>, key: string, value: unknown): unknown {
+  // Not `value`, which is the result of BigInt.prototype.toJSON where there is one.
+  if (typeof this[key] === "bigint") return `${MARK}${this[key]}`;
+  return typeof value === "string" && value.startsWith(MARK) ? MARK + value : value;
+}
+
+function unmarked(_key: string, value: unknown): unknown {
+  if (typeof value !== "string" || !value.startsWith(MARK)) return value;
+  return value.startsWith(MARK, 1) ? value.slice(1) : BigInt(value.slice(1));
+}
+
+export const encode = (message: Request | Reply): string => `${JSON.stringify(message, marked)}\n`;
+
+/** Calls `receive` with each message of a stream. Not node:readline, which also splits at U+2028. */
+export function readMessages<T extends Request | Reply>(stream: NodeJS.ReadableStream, receive: (message: T) => void): void {
+  let rest = "";
+  stream.setEncoding("utf8").on("data", (chunk: string) => {
+    const lines = chunk.split("\n");
+    lines[0] = rest + lines[0];
+    rest = lines.pop()!;
+    for (const line of lines) receive(JSON.parse(line, line.includes("\\u0000") ? unmarked : undefined) as T);
+  });
+}

@@ -1,0 +1,3 @@
+import { Cluster } from "kubun";
+
+console.log(await (await Cluster.start()).kubeconfig());

@@ -1,0 +1,84 @@
+// What a user's tests do with the package. This file uses no API of Node.js, Bun or Deno.
+import { Cluster, isForbidden, isNotFound, type KubeObject, operate, StatusError } from "kubun";
+import { builtin, Client } from "kubun/client";
+import { Objects } from "kubun/cluster/v1";
+import { connectServices } from "kubun/grpc";
+import type { PluginFactory } from "kubun/scheduler";
+
+export const plugin: PluginFactory = { name: "None", create: () => ({}) };
+
+function check(actual: unknown, expected: unknown): void {
+  if (JSON.stringify(actual) !== JSON.stringify(expected))
+    throw new Error(`expected ${JSON.stringify(expected)}, got ${JSON.stringify(actual)}`);
+}
+
+const errorOf = (promise: Promise<unknown>): Promise<unknown> => promise.then(() => undefined).catch((error: unknown) => error);
+
+const web = `
+  apiVersion: apps/v1
+  kind: Deployment
+  metadata: {name: web}
+  spec:
+    replicas: 2
+    selector: {matchLabels: {app: web}}
+    template:
+      metadata: {labels: {app: web}}
+      spec: {containers: [{name: web, image: web}]}
+`;
+
+export const scenarios: Record<string, () => Promise<void>> = {
+  async "a Deployment runs on simulated nodes, and one of them fails"() {
+    await using cluster = await Cluster.start({ nodes: 2, simulated: true });
+    await cluster.apply(web);
+    await cluster.waitFor("apps/v1/Deployment", "web", ({ status }) => status?.readyReplicas === 2);
+    const { items } = await cluster.in("v1/Pod", "default").list();
+    check(items.map((pod) => pod.spec.nodeName).sort(), ["simulated-0", "simulated-1"]);
+    // @ts-expect-error The objects are typed.
+    check(items[0]?.spec.nodename, undefined);
+    await cluster.stopNode("simulated-0");
+    await cluster.clock.advance(90_000);
+    await cluster.waitFor("v1/Node", "simulated-0", ({ spec }) => Boolean(spec.taints?.length));
+  },
+
+  async "errors keep their classes, and values their content"() {
+    check((await errorOf(Cluster.start({ nodes: 1 }))) instanceof RangeError, true);
+    await using cluster = await Cluster.start();
+    const pods = cluster.in("v1/Pod", "default");
+    check(isNotFound(await errorOf(pods.get("none"))), true);
+    check(isForbidden(await errorOf(cluster.clientOf("jane").in(builtin("v1/Pod")).list())), true);
+    {
+      using _ = cluster.inject(({ verb }) => (verb === "list" ? new Error("connection reset") : undefined));
+      check(String(await errorOf(pods.list())), "Error: connection reset");
+    }
+    const data = { nul: "\u00001", lines: "a\nb\u2028c", long: "1234567890123456789" };
+    await cluster.apply(JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "odd" }, data }));
+    const stored = (await cluster.in("v1/ConfigMap", "default").get("odd")).data;
+    check([stored?.nul, stored?.lines, stored?.long], Object.values(data));
+  },
+
+  async "an operator works over HTTPS, and a client over gRPC"() {
+    await using cluster = await Cluster.start({ kubernetesVersion: "1.36" });
+    const kubeconfig = await cluster.kubeconfig();
+    using client = await Client.connect("settings", { kubeconfig });
+    const configMaps = builtin("v1/ConfigMap");
+    const end = new AbortController();
+    const reconcile = async ({ metadata: { name } }: KubeObject) =>
+      void (await client.apply(configMaps, { metadata: { name: "settings", namespace: name }, data: { team: name! } }));
+    const running = operate<KubeObject>(client, { of: builtin("v1/Namespace"), reconcile }, end.signal);
+    await cluster.apply({ apiVersion: "v1", kind: "Namespace", metadata: { name: "blue" } });
+    check((await cluster.waitFor(configMaps, "settings", () => true, { namespace: "blue" })).data, { team: "blue" });
+    check((await errorOf(client.in(configMaps, "blue").get("none"))) instanceof StatusError, true);
+    end.abort();
+    await running;
+    check(((await client.transport.raw("/version")) as { minor: string }).minor, "36");
+
+    await cluster.faults.add({ type: "error", code: 503, resources: ["secrets"] });
+    check(((await errorOf(client.in(builtin("v1/Secret"), "blue").get("none"))) as StatusError).code, 503);
+    check((await cluster.faults.list()).length, 1);
+    await cluster.faults.clear();
+
+    using services = await connectServices({ kubeconfig });
+    const { content } = await services.objects.get({ apiVersion: "v1", kind: "ConfigMap", namespace: "blue", name: "settings" });
+    check([Objects.typeName, content.case], ["kubun.cluster.v1.Objects", "json"]);
+  },
+};

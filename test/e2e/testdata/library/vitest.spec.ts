@@ -1,0 +1,4 @@
+import { test } from "vitest";
+import { scenarios } from "./scenarios.js";
+
+for (const [name, run] of Object.entries(scenarios)) test(name, run, 240_000);
