@@ -39,6 +39,8 @@ test("each method asks for what etcd's does: nothing, a user, a permission, or r
     ["serializable range", "permission", (o) => kv.range({ key: bytes("x"), serializable: true }, o)],
     ["range past what is permitted", "permission", (o) => kv.range({ key: bytes("a"), rangeEnd: all }, o)],
     ["own range", "user", (o) => kv.range({ key: bytes("a"), rangeEnd: bytes("b") }, o)],
+    ["range stream", "permission", (o) => drain(kv.rangeStream({ key: bytes("x") }, o))],
+    ["own range stream", "user", (o) => drain(kv.rangeStream({ key: bytes("a") }, o))],
     ["put", "permission", (o) => kv.put({ key: bytes("x") }, o)],
     ["put of a write-only key with the pair before", "permission", (o) => kv.put({ key: bytes("w"), prevKv: true }, o)],
     ["put on a lease of another's keys", "permission", (o) => kv.put({ key: bytes("a"), lease: denied }, o)],

@@ -13,6 +13,7 @@ type Level = "itself" | "anybody" | "user" | "root";
 
 const levels: Record<string, Level | ((request: never) => Level)> = {
   "/etcdserverpb.KV/Range": "itself",
+  "/etcdserverpb.KV/RangeStream": "itself",
   "/etcdserverpb.KV/Put": "itself",
   "/etcdserverpb.KV/DeleteRange": "itself",
   "/etcdserverpb.KV/Txn": "itself",

@@ -17,6 +17,7 @@ import { readDeleteRequest, readPutRequest, readRangeRequest, readTxnRequest } f
 import { deleteResponse, putResponse, rangeResponse, txnResponse } from "../wire/responses.ts";
 import { header, type ServerContext, wireHeader } from "./context.ts";
 import { decoded, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
+import { rangeStream } from "./range-stream.ts";
 
 type Txn = Extract<Command, { type: "txn" }>;
 const nothing: readonly never[] = [];
@@ -106,6 +107,8 @@ export function kvService(context: ServerContext) {
       checkRange(request);
       reading(reply, request.serializable === true, () => range(request));
     }),
+
+    rangeStream: (request, call) => rangeStream(context, request, call),
 
     put: refusing((bytes, reply) => {
       const sent = sentRequest("PutRequest", bytes, ENVELOPE);

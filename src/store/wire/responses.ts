@@ -150,6 +150,31 @@ export function rangeResponse(header: ResponseHeader, revision: number, answer: 
   return out;
 }
 
+/** RangeStreamResponses that merge to the response of a Range. Each has at most `maxBytes` of keys and values, or one key. */
+export function* rangeStreamResponses(header: ResponseHeader, answer: RangeAnswer, maxBytes: number): Generator<Uint8Array> {
+  const { kvs, revision } = answer;
+  let from = 0;
+  let size = 0;
+  for (const [i, v] of kvs.entries()) {
+    const own = lengthSize(keyValueSize(v));
+    if (i > from && size + own > maxBytes) {
+      begin(lengthSize(size));
+      message(0x0a, size);
+      for (; from < i; from++) keyValue(0x12, kvs[from]!);
+      yield out;
+      size = 0;
+    }
+    size += own;
+  }
+  const last = { ...answer, kvs: kvs.slice(from) };
+  size = header.size(revision) + rangeSize(last);
+  begin(lengthSize(size));
+  message(0x0a, size);
+  header.write(revision);
+  range(last);
+  yield out;
+}
+
 const deleteSize = (deleted: number, prevKvs: readonly Version[]) => numberSize(deleted) + keyValuesSize(prevKvs);
 
 function deletion(deleted: number, prevKvs: readonly Version[]): void {

@@ -1,0 +1,36 @@
+// KV.RangeStream of etcd 3.7: a Range whose response is sent in parts.
+import type { RangeRequest } from "../../rpc/gen/etcd/rpc_pb.ts";
+import { PreparedMessage } from "../../rpc/model/service.ts";
+import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
+import { answering } from "../model/rpc-errors.ts";
+import { checkRange } from "../mvcc/check.ts";
+import { spanOf } from "../mvcc/key.ts";
+import type { RangeAnswer } from "../mvcc/types.ts";
+import { rangeStreamResponses } from "../wire/responses.ts";
+import { type ServerContext, wireHeader } from "./context.ts";
+import { rangeOf } from "./messages.ts";
+
+/**
+ * The keys are selected at once and encoded as the client reads them. Versions never change,
+ * so neither a later write nor a compaction disturbs a stream.
+ */
+export async function* rangeStream(context: ServerContext, request: RangeRequest, call: HandlerContext): AsyncGenerator<PreparedMessage> {
+  const answer = await answering(() => select(context, request, call));
+  for (const bytes of rangeStreamResponses(wireHeader(context), answer, context.fragmentBytes)) yield new PreparedMessage(bytes);
+}
+
+async function select({ member, gate }: ServerContext, sent: RangeRequest, call: HandlerContext): Promise<RangeAnswer> {
+  const request = rangeOf(sent);
+  checkRange(request);
+  const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
+  if (sort && !sort.ofPage && (sort.target !== "key" || sort.descending))
+    throw new RpcError(Code.Unimplemented, "RangeStream does not support custom sort orders");
+  if (minModRevision || maxModRevision || minCreateRevision || maxCreateRevision)
+    throw new RpcError(Code.Unimplemented, "RangeStream does not support revision filters");
+  return gate.as(call, async (by) => {
+    if (!request.serializable) await member.consensus.readBarrier();
+    const { auth, mvcc } = member.state;
+    if (auth.enabled) auth.permit(by, "read", spanOf(request.key, request.end));
+    return mvcc.range(request);
+  });
+}
