@@ -1,4 +1,5 @@
 // What a client is told of an object that is taken all the same.
+import { defaultGates, type FeatureGates } from "../features/gates.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import type { KubeObject } from "../object.ts";
 import { podWarnings } from "./pod.ts";
@@ -12,8 +13,8 @@ function templateField(object: KubeObject): string {
 }
 
 /** What to warn of when an object is created, or changed through its own door. */
-export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined): string[] {
-  const own = kind.warnings?.(object, old) ?? [];
+export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined, gates: FeatureGates = defaultGates): string[] {
+  const own = kind.warnings?.(object, old, gates) ?? [];
   // What was said when a template came is not said again with each change beside it.
   const template = !old || object.metadata.generation !== old.metadata.generation ? kind.podTemplate?.(object) : undefined;
   return template ? [...own, ...podWarnings(template.spec, template.metadata, `${templateField(object)}.`)] : [...own];

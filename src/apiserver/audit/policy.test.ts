@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { FeatureGates } from "../../api/features/gates.ts";
 import type { Attributes } from "../model/request.ts";
 import { keptOf, parsePolicy } from "./policy.ts";
 
@@ -56,4 +57,11 @@ test("a policy that is wrong is refused with what and where", () => {
   const said: string[] = [];
   read("- { level: None, user: [a] }", (text) => said.push(text));
   expect(said).toEqual(['unknown field "rules[0].user"']);
+});
+
+test("from 1.36 the group * matches every API group", () => {
+  const text = `${HEAD}rules:\n- { level: Request, resources: [{ group: "*", resources: [pods] }] }`;
+  expect(() => parsePolicy(text, () => {})).toThrow("rules[0].resources.group");
+  const policy = parsePolicy(text, () => {}, new FeatureGates({}, "1.36"));
+  expect([keptOf(policy, asked("get pods"))?.level, keptOf(policy, asked("get nodes"))?.level ?? "None"]).toEqual(["Request", "None"]);
 });

@@ -1,7 +1,9 @@
 // Which requests the audit log keeps, and how much of them: the Policy of
 // audit.k8s.io/v1 (k8s.io/apiserver/pkg/audit/policy).
+
 import { parseDocument } from "../../api/config/documents.ts";
 import { conform, isObject, type Shape } from "../../api/config/shape.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import { dns1123Subdomain } from "../../api/names.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { type AuditLevel, auditLevels } from "../model/audit.ts";
@@ -71,7 +73,7 @@ function names(
   { group = "", resources = [], resourceNames = [] }: GroupResources,
   { group: asked, resource, subresource, name = "" }: NonNullable<Attributes["resource"]>,
 ): boolean {
-  if (group !== asked) return false;
+  if (group !== asked && group !== "*") return false;
   if (resources.length === 0) return true;
   const whole = subresource ? `${resource}/${subresource}` : resource;
   const forms = ["*", whole, `${resource}/*`, ...(subresource ? [`*/${subresource}`] : [])];
@@ -104,7 +106,7 @@ const policyShape: Shape = {
  * Reads a policy from YAML or JSON. Throws an Error that says what is wrong with it.
  * @param warn hears of fields that are not known, and have no effect
  */
-export function parsePolicy(text: string, warn: (text: string) => void): Policy {
+export function parsePolicy(text: string, warn: (text: string) => void, gates?: FeatureGates): Policy {
   const value = parseDocument(text);
   if (!isObject(value) || value.kind !== "Policy" || value.apiVersion !== "audit.k8s.io/v1") {
     const { apiVersion = "", kind = "" } = isObject(value) ? value : {};
@@ -113,7 +115,7 @@ export function parsePolicy(text: string, warn: (text: string) => void): Policy 
   const unknown: string[] = [];
   const policy = conform<Policy>(value, policyShape, (message) => unknown.push(message));
   if (unknown.length > 0) warn(unknown.join(", "));
-  const errors = new Errors();
+  const errors = new Errors(gates);
   checkStages(policy.omitStages, errors, "omitStages");
   for (const [i, rule] of (policy.rules ?? []).entries()) checkRule(rule, errors, `rules[${i}]`);
   const wrong = errors.list.map(({ field, message }) => `${field}: ${message}`);
@@ -139,7 +141,8 @@ function checkRule(rule: Rule, errors: Errors, at: string): void {
       errors.invalid(field, url, "non-resource URL wildcards '*' must be the final character of the rule");
   }
   for (const { group = "", resources = [], resourceNames = [] } of rule.resources ?? []) {
-    const wrong = group ? dns1123Subdomain(group) : [];
+    const isAny = group === "*" && errors.gates.atLeast("1.36");
+    const wrong = group && !isAny ? dns1123Subdomain(group) : [];
     if (wrong.length > 0) errors.invalid(`${at}.resources.group`, group, wrong.join(","));
     if (resourceNames.length > 0 && resources.length === 0)
       errors.invalid(`${at}.resources.resourceNames`, resourceNames, "using resourceNames requires at least one resource");

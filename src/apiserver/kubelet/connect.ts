@@ -1,6 +1,9 @@
 // The subresources that end at a kubelet: log, exec, attach, portforward, and
 // the proxies to nodes, pods and services.
+
 import type * as core from "../../api/gen/core/v1.ts";
+import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { serviceOf } from "../../api/rules/endpoint-slices.ts";
 import { badRequest, methodNotAllowed, notFound, StatusError, serviceUnavailable } from "../../api/status.ts";
 import type { Target } from "../../client/transport.ts";
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
@@ -263,8 +266,7 @@ export class Connect {
         ? ports[0]
         : ports.find((p) => !p.name);
     if (!wanted) throw serviceUnavailable(`no service port ${JSON.stringify(port)} found for service ${JSON.stringify(name)}`);
-    const endpoints = (await this.#find("endpoints", target.namespace, name)) as core.Endpoints;
-    for (const subset of endpoints.subsets ?? []) {
+    for (const subset of await this.#subsetsOf(service)) {
       const to = subset.ports?.find((p) => (p.name ?? "") === (wanted.name ?? ""));
       if (!to) continue;
       // Whoever writes an endpoint may name any address: one of a pod is meant.
@@ -274,5 +276,24 @@ export class Connect {
       if (chosen) return { origin: originOf(scheme, chosen.ip, String(to.port)), node: chosen.nodeName };
     }
     throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(name)}`);
+  }
+
+  /** The ready addresses of a Service. From 1.37 on they come from its EndpointSlices, those of its primary IP family first. */
+  async #subsetsOf({ metadata: { namespace = "", name = "" }, spec }: core.Service): Promise<readonly core.EndpointSubset[]> {
+    const { gates, resources } = this.#api.registry;
+    if (!gates.atLeast("1.37")) return ((await this.#find("endpoints", namespace, name)) as core.Endpoints).subsets ?? [];
+    const rank = ({ addressType }: discovery.EndpointSlice) => (addressType === spec.ipFamilies?.[0] ? 0 : 1);
+    return resources
+      .need("discovery.k8s.io", "v1", "endpointslices")
+      .bucket.within(namespace)
+      .map(({ object }) => object as discovery.EndpointSlice)
+      .filter((slice) => serviceOf(slice) === `${namespace}/${name}`)
+      .sort((a, b) => rank(a) - rank(b))
+      .map(({ ports, endpoints }) => ({
+        ports: (ports ?? []).flatMap(({ name, port }) => (port ? [{ name, port }] : [])),
+        addresses: (endpoints ?? [])
+          .filter(({ conditions }) => conditions?.ready !== false)
+          .map(({ addresses, nodeName, targetRef }) => ({ ip: addresses[0]!, nodeName, targetRef })),
+      }));
   }
 }

@@ -25,11 +25,11 @@ export interface Checked {
 
 /** Throws 422 if the object is invalid; otherwise adds its warnings to the request. */
 export function check(checker: Checker, checked: Checked): Promise<void> | void {
-  const { info, context } = checker;
+  const { info, context, gates } = checker;
   const { object, old, subresource } = checked;
   const conclude = (errors: readonly FieldError[]) => {
     if (errors.length) throw invalid({ group: info.group, kind: info.kind }, object.metadata.name ?? "", errors);
-    if (!subresource && context.warn) for (const text of warningsOf(info.storedAs ?? info, object, old)) context.warn(text);
+    if (!subresource && context.warn) for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(text);
   };
   let found: ReturnType<typeof problems> | readonly FieldError[];
   try {
@@ -51,7 +51,7 @@ function problems(
   { object, old, subresource }: Checked,
 ): FieldError[] | Promise<FieldError[]> {
   const own = validate(info.storedAs ?? info, object, old, subresource, gates);
-  const more = strategy.validate?.(object, old, subresource, context);
+  const more = strategy.validate?.(object, old, subresource, context, gates);
   if (more instanceof Promise) return more.then((errors) => [...own, ...errors]);
   const found = more ? [...own, ...more] : own;
   if (!info.storedAs || !info.validate) return found;

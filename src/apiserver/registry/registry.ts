@@ -89,7 +89,13 @@ export interface Strategy<T = ApiObject> {
   /** Changes what a deletion leaves behind while finalizers hold it. */
   markDeleted?(object: T): void;
   /** Finds what is wrong with an object besides what src/api knows, and warns of what only may be. */
-  validate?(object: T, old: T | undefined, door: string, context: RequestContext): readonly FieldError[] | Promise<readonly FieldError[]>;
+  validate?(
+    object: T,
+    old: T | undefined,
+    door: string,
+    context: RequestContext,
+    gates: FeatureGates,
+  ): readonly FieldError[] | Promise<readonly FieldError[]>;
   /** Says by the object whether the user may, where verb and resource do not tell. Throws a StatusError to refuse. */
   guard?(write: GuardedWrite<T>, parts: Parts): Promise<void> | void;
   /** The same for the subresource status. */

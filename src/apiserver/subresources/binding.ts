@@ -2,8 +2,10 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
+import { dns1123Subdomain } from "../../api/names.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, conflict, invalid } from "../../api/status.ts";
+import { Errors } from "../../api/validation/errors.ts";
 import { topologyLabels } from "../admission/topology.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
@@ -25,6 +27,9 @@ export const binding: Subresource<core.Binding> = {
       ]);
     if (!node)
       throw invalid({ kind: "Binding" }, target.name, [{ reason: "FieldValueRequired", field: "target.name", message: "Required value" }]);
+    const errors = new Errors();
+    if (registry.gates.atLeast("1.37")) errors.names("target.name", node, dns1123Subdomain(node));
+    if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, errors.list);
     const { uid, resourceVersion, name, labels = {}, annotations = {} } = object.metadata;
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
     const topology = topologyLabels(registry.resources.need("", "v1", "nodes").bucket.get(node)?.object);

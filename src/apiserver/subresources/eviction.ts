@@ -61,7 +61,13 @@ function whyNone(budget: policy.PodDisruptionBudget): string {
 async function spend(registry: Registry, context: RequestContext, budget: policy.PodDisruptionBudget, podName: string): Promise<void> {
   const resource = registry.resources.need("policy", "v1", "poddisruptionbudgets");
   const { name = "", namespace } = budget.metadata;
-  const budgets = { group: "policy", resource: resource.info.plural };
+  const broken = (why: string, cause = why): StatusError => {
+    const error = forbidden({ group: "policy", resource: resource.info.plural }, name, why);
+    const message = `The disruption budget ${name} does not allow evicting pods currently: ${cause}`;
+    if (registry.gates.atLeast("1.37"))
+      error.status.details = { ...error.status.details, causes: [{ reason: "DisruptionBudget", message }] };
+    return error;
+  };
   await update(
     registry,
     resource,
@@ -73,9 +79,12 @@ async function spend(registry: Registry, context: RequestContext, budget: policy
       const { disruptionsAllowed = 0, ...status }: Partial<policy.PodDisruptionBudgetStatus> = pdb.status ?? {};
       if ((status.observedGeneration ?? 0) < (pdb.metadata.generation ?? 0))
         throw refused(`The disruption budget ${name} is still being processed by the server.`, 10);
-      if (disruptionsAllowed < 0) throw forbidden(budgets, name, "pdb disruptions allowed is negative");
+      if (disruptionsAllowed < 0) throw broken("pdb disruptions allowed is negative");
       if (Object.keys(status.disruptedPods ?? {}).length > MAX_DISRUPTED)
-        throw forbidden(budgets, name, "DisruptedPods map too big - too many evictions not confirmed by PDB controller");
+        throw broken(
+          "DisruptedPods map too big - too many evictions not confirmed by PDB controller",
+          "too many pending evictions not confirmed by PDB controller",
+        );
       if (disruptionsAllowed === 0) throw refused(`The disruption budget ${name} ${whyNone(pdb)}`, 0);
       const next = fresh(pdb);
       const disruptedPods = { ...status.disruptedPods, [podName]: timestamp(registry.now()) };

@@ -1,3 +1,4 @@
+import type { FeatureGates } from "../../features/gates.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { dns1035Label, dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
 import { age, ageColumn, balancerAddresses, count, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
@@ -51,9 +52,13 @@ function externalIp(s: core.Service): string {
 
 const servicePort = (p: core.ServicePort) => (p.nodePort ? `${p.port}:${p.nodePort}/${p.protocol}` : `${p.port}/${p.protocol}`);
 
-function warnings({ metadata, spec }: core.Service): string[] {
+function warnings({ metadata, spec }: core.Service, _old: unknown, gates: FeatureGates): string[] {
   const { externalIPs = [], loadBalancerIP = "", clusterIPs = [], type } = spec;
   const ignored: [isSet: boolean, text: string][] = [
+    [
+      gates.atLeast("1.36") && externalIPs.length > 0 && spec.clusterIP !== "None" && type !== "ExternalName",
+      "spec.externalIPs is deprecated and may no longer be implemented in some clusters",
+    ],
     [type === "ClusterIP" && spec.clusterIP === "None" && loadBalancerIP !== "", "spec.loadBalancerIP is ignored for headless services"],
     [type === "ClusterIP" && spec.clusterIP === "None" && externalIPs.length > 0, "spec.externalIPs is ignored for headless services"],
     [

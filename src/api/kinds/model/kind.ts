@@ -114,7 +114,7 @@ export interface Rules<T> extends Partial<Traits> {
   /** Finds what is wrong with a defaulted object besides what is checked for all. */
   validate?: Validator<T>;
   /** What may not do what its author wants, of an object that is taken. Templates of pods are looked at in any case. */
-  warnings?(object: T, old: T | undefined): readonly string[];
+  warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
   /** What `kubectl get` shows; name and age unless it says otherwise. */
   readonly table?: Printer<T>;
 }
@@ -137,7 +137,7 @@ export interface Kind extends KindInfo, Traits {
   podTemplate?(object: KubeObject): core.PodTemplateSpec | undefined;
   defaults?(object: object, gates: FeatureGates): void;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
-  warnings?(object: KubeObject, old: KubeObject | undefined): readonly string[];
+  warnings?(object: KubeObject, old: KubeObject | undefined, gates: FeatureGates): readonly string[];
   readonly table: Printer<KubeObject>;
 }
 

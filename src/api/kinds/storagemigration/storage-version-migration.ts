@@ -28,10 +28,12 @@ export const storageVersionMigration: Rules<Migration> = {
       errors.invalid("status.resourceVersion", resourceVersion ?? "", IMMUTABLE);
     checkConditions(conditions, "status.conditions", errors);
     const [running, succeeded, failed] = ["Running", "Succeeded", "Failed"].map((type) => is(migration, type));
+    // From 1.36 on, the controller ends Running in a second step.
+    const isExclusive = running && !errors.gates.atLeast("1.36");
     const contradictions = [
       [succeeded && failed, "Both success and failed conditions cannot be true at the same time"],
-      [succeeded && running, "Running condition cannot be true when success condition is true"],
-      [failed && running, "Running condition cannot be true when failed condition is true"],
+      [succeeded && isExclusive, "Running condition cannot be true when success condition is true"],
+      [failed && isExclusive, "Running condition cannot be true when failed condition is true"],
       [is(old, "Succeeded") && !succeeded, "Success condition cannot be set to false once it is true"],
       [is(old, "Failed") && !failed, "Failed condition cannot be set to false once it is true"],
     ] as const;

@@ -153,6 +153,7 @@ const ofPods = [
 const reserved = [...ofPods, "net.ipv4.ip_local_reserved_ports"];
 const keepalive = ["time", "intvl", "probes"].map((what) => `net.ipv4.tcp_keepalive_${what}`);
 const timeouts = [...reserved, ...keepalive, "net.ipv4.tcp_fin_timeout"];
+const buffers = [...timeouts, "net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem"];
 
 const hostProcess: Check = forbiddenSetting(
   (s) => s.windowsOptions?.hostProcess,
@@ -196,7 +197,8 @@ export const baseline: readonly Rule[] = [
       [0, sysctls(...ofPods)],
       [27, sysctls(...reserved)],
       [29, sysctls(...timeouts)],
-      [32, sysctls(...timeouts, "net.ipv4.tcp_rmem", "net.ipv4.tcp_wmem")],
+      [32, sysctls(...buffers)],
+      [37, sysctls(...buffers, "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat")],
     ],
   },
   { name: "windowsHostProcess", since: [[0, hostProcess]] },

@@ -1,6 +1,8 @@
 // What the Pod Security Standards forbid: a row a rule, with the versions in
 // which it changed, and upstream's words (k8s.io/pod-security-admission/policy).
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { minorOf } from "../../../api/version.ts";
 import { baseline } from "./baseline.ts";
 import { restricted } from "./restricted.ts";
 import type { Check, Rule, Violation } from "./rule.ts";
@@ -17,11 +19,13 @@ function checksOf({ level, minor }: Standard): Check[] {
 
 /** All that a standard forbids of a pod, in upstream's order. */
 export function violations(
-  standard: Standard,
+  { level, minor }: Standard,
+  gates: FeatureGates,
   metadata: { annotations?: Record<string, string> } | undefined,
   spec: core.PodSpec,
 ): Violation[] {
   const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
   const pod = { annotations: metadata?.annotations ?? {}, spec, containers };
-  return checksOf(standard).flatMap((check) => check(pod) ?? []);
+  // "latest", and versions after the cluster's, mean the cluster's.
+  return checksOf({ level, minor: Math.min(minor, minorOf(gates.version)) }).flatMap((check) => check(pod) ?? []);
 }

@@ -1,5 +1,6 @@
 // PodSecurity: pods that a namespace's labels forbid are refused, and who makes
 // one, or what would make one, is warned (k8s.io/pod-security-admission).
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { nameOfKind } from "../../../api/object.ts";
 import { forbidden, invalid } from "../../../api/status.ts";
@@ -19,7 +20,7 @@ const told = (found: readonly Violation[]): string => found.map((v) => `${v.reas
 const checks = () => import("./checks.ts");
 
 /** What the plugin may ask, and was told. */
-interface Guard extends Pick<AdmissionSource, "get" | "list"> {
+interface Guard extends Pick<AdmissionSource, "get" | "list" | "gates"> {
   readonly general: Policy;
   isExempt(request: AdmissionRequest, spec: core.PodSpec): boolean;
 }
@@ -32,30 +33,31 @@ async function policyIn(namespace: string, source: Guard): Promise<Policy> {
 /** What a pod, or one of a template, would violate; undefined where that is nothing. */
 async function wouldViolate(
   standard: Standard,
+  gates: FeatureGates,
   metadata: core.PodTemplateSpec["metadata"],
   spec: core.PodSpec,
 ): Promise<string | undefined> {
   if (standard.level === "privileged") return undefined;
   const { violations } = await checks();
-  const found = violations(standard, metadata, spec);
+  const found = violations(standard, gates, metadata, spec);
   return found.length ? `would violate PodSecurity ${JSON.stringify(nameOf(standard))}: ${told(found)}` : undefined;
 }
 
 async function warn(
-  { context }: AdmissionRequest,
+  { context, gates }: AdmissionRequest,
   policy: Policy,
   ...pod: [core.PodTemplateSpec["metadata"], core.PodSpec]
 ): Promise<void> {
-  const text = context.warn && (await wouldViolate(policy.warn, ...pod));
+  const text = context.warn && (await wouldViolate(policy.warn, gates, ...pod));
   if (text) context.warn?.(text);
 }
 
 async function audit(
-  { context }: AdmissionRequest,
+  { context, gates }: AdmissionRequest,
   policy: Policy,
   ...pod: [core.PodTemplateSpec["metadata"], core.PodSpec]
 ): Promise<void> {
-  const text = context.audit && (await wouldViolate(policy.audit, ...pod));
+  const text = context.audit && (await wouldViolate(policy.audit, gates, ...pod));
   if (text) context.audit?.annotate("pod-security.kubernetes.io/audit-violations", text);
 }
 
@@ -78,7 +80,7 @@ async function checkPod(request: AdmissionRequest, source: Guard): Promise<void>
   if (isOpen) return;
   await audit(request, policy, metadata, spec);
   const { violations } = await checks();
-  const found = violations(enforce, metadata, spec);
+  const found = violations(enforce, request.gates, metadata, spec);
   if (found.length)
     throw forbidden({ resource: "pods" }, metadata.name ?? "", `violates PodSecurity ${JSON.stringify(nameOf(enforce))}: ${told(found)}`);
   await warn(request, policy, metadata, spec);
@@ -114,7 +116,7 @@ async function existing(namespace: string, standard: Standard, source: Guard): P
   const pods = [...source.list("", "pods", namespace)] as core.Pod[];
   const byReasons = new Map<string, string[]>();
   for (const { metadata, spec } of pods.slice(0, MAX_PODS)) {
-    const reasons = violations(standard, metadata, spec).map((v) => v.reason);
+    const reasons = violations(standard, source.gates, metadata, spec).map((v) => v.reason);
     if (reasons.length) byReasons.set(reasons.join(", "), [...(byReasons.get(reasons.join(", ")) ?? []), metadata.name ?? ""]);
   }
   const lines = [...byReasons].map(([reasons, names]) => {
@@ -135,12 +137,13 @@ async function existing(namespace: string, standard: Standard, source: Guard): P
   ];
 }
 
-export const podSecurity: MakePlugin = ({ get, list }, _settings, { PodSecurity: told }) => {
+export const podSecurity: MakePlugin = ({ get, list, gates }, _settings, { PodSecurity: told }) => {
   const { usernames = [], namespaces = [], runtimeClasses = [] } = told?.exemptions ?? {};
   const labels = Object.entries(told?.defaults ?? {}).map(([mode, value]) => [PREFIX + mode, value]);
   const source: Guard = {
     get,
     list,
+    gates,
     general: policyOf(Object.fromEntries(labels)).policy,
     isExempt: ({ object, context }, spec) =>
       namespaces.includes(object.metadata.namespace ?? "") ||

@@ -1,6 +1,8 @@
 // Pod Security labels of a namespace, as clients meet them; the expected words
 // are upstream's.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { defaultGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { startApiServer, type TestApiServer } from "../../../testing/api-server.ts";
 import { violations } from "./checks.ts";
@@ -16,7 +18,7 @@ const hardenedPod: core.PodSpec = {
 } as core.PodSpec;
 
 const told = (level: Level, spec: Partial<core.PodSpec>, minor = Number.POSITIVE_INFINITY, annotations?: Record<string, string>) =>
-  violations({ level, minor }, { annotations }, { containers: [container()], ...spec } as core.PodSpec).map(
+  violations({ level, minor }, defaultGates, { annotations }, { containers: [container()], ...spec } as core.PodSpec).map(
     (v) => `${v.reason} (${v.detail})`,
   );
 

@@ -40,7 +40,7 @@ function check(schema: JSONSchemaProps, errors: Errors, at: string, unpruned: bo
 
 /** The first kind of fault is told, as the others follow from it. */
 function checkValue(value: Json, schema: JSONSchemaProps, errors: Errors, at: string, isResource: boolean): void {
-  const own = new Errors();
+  const own = new Errors(errors.gates);
   checkEmbedded(value, { ...schema, "x-kubernetes-embedded-resource": isResource }, own, "");
   if (own.list.length === 0) checkSchema(value, schema, own);
   if (own.list.length === 0) {

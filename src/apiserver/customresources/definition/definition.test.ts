@@ -2,10 +2,10 @@ import { expect, test } from "bun:test";
 import { defaultGates } from "../../../api/features/gates.ts";
 import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
-import { formatWarnings } from "./formats.ts";
 import { acceptNames } from "./names.ts";
 import { statusOf } from "./status.ts";
 import { checkDefinition } from "./validate.ts";
+import { schemaWarnings } from "./warnings.ts";
 
 type Change = (definition: CustomResourceDefinition) => void;
 
@@ -115,8 +115,8 @@ test.each<[JSONSchemaProps, string[]]>([
 
 test("a format that means nothing is warned of once", () => {
   const odd = define(undefined, { type: "string", format: "odd" });
-  expect([formatWarnings(odd), formatWarnings(odd, odd)]).toEqual([['unrecognized format "odd"'], []]);
-  expect(formatWarnings(define(undefined, { type: "string", format: "date-time" }))).toEqual([]);
+  expect([schemaWarnings(odd), schemaWarnings(odd, odd)]).toEqual([['unrecognized format "odd"'], []]);
+  expect(schemaWarnings(define(undefined, { type: "string", format: "date-time" }))).toEqual([]);
 });
 
 test("an update may keep what is wrong, and add nothing to it", () => {

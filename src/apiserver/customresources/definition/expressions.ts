@@ -1,6 +1,8 @@
 // The rules of a schema before they are stored: they mean something, and even on
 // the largest object that a request has room for, they end soon.
-import { compileExpression, escapeName, type Schema, typeOfSchema, types } from "../../../api/cel/mod.ts";
+
+import { asResource, compileExpression, escapeName, type Schema, typeOfSchema, types } from "../../../api/cel/mod.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps, ValidationRule } from "../../../api/gen/apiextensions/v1.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 
@@ -45,6 +47,16 @@ function exceeds(what: string, cost: number, limit: number): string {
   return `${what} exceeds budget by factor of ${text} (${advice})`;
 }
 
+const MAX_NAME_LENGTH = 253;
+
+/** A resource whose name costs what a valid one can, and not what fits in a request. */
+function withBoundedNames(schema: Schema): Schema {
+  const given = schema.properties?.metadata?.properties;
+  const text = (field: string, most: number): Schema => ({ type: "string", maxLength: Math.min(given?.[field]?.maxLength ?? most, most) });
+  const properties = { name: text("name", MAX_NAME_LENGTH), generateName: text("generateName", MAX_NAME_LENGTH - 1) };
+  return { ...schema, properties: { ...asResource(schema).properties, metadata: { type: "object", properties } } };
+}
+
 /** A place of a schema, as its rules see it. */
 export class Scope {
   readonly #schema: JSONSchemaProps;
@@ -52,6 +64,7 @@ export class Scope {
   /** How the type of this place is found in that of the parent. */
   readonly #from: ((parent: types.Type) => types.Type | undefined) | undefined;
   readonly #total: Total;
+  readonly #gates: FeatureGates;
   /** How often the place can occur in an object; undefined where nothing says. */
   readonly #occurs: number | undefined;
   /** This place or one that holds it has rules. */
@@ -61,20 +74,22 @@ export class Scope {
   private constructor(
     schema: JSONSchemaProps,
     total: Total,
+    gates: FeatureGates,
     occurs: number | undefined,
     parent?: Scope,
     from?: (parent: types.Type) => types.Type | undefined,
   ) {
     this.#schema = schema;
     this.#total = total;
+    this.#gates = gates;
     this.#occurs = occurs;
     this.#parent = parent;
     this.#from = from;
     this.isRuled = (schema["x-kubernetes-validations"]?.length ?? 0) > 0 || (parent?.isRuled ?? false);
   }
 
-  static root(schema: JSONSchemaProps): Scope {
-    return new Scope(schema, new Total(), 1);
+  static root(schema: JSONSchemaProps, gates: FeatureGates): Scope {
+    return new Scope(schema, new Total(), gates, 1);
   }
 
   property(schema: JSONSchemaProps, name: string): Scope {
@@ -89,14 +104,17 @@ export class Scope {
   #below(schema: JSONSchemaProps, from: (parent: types.Type) => types.Type | undefined): Scope {
     const most = mostWithin(this.#schema);
     const occurs = this.#occurs === undefined || most === undefined ? undefined : Math.min(this.#occurs * most, UNCOUNTABLE);
-    return new Scope(schema, this.#total, occurs, this, from);
+    return new Scope(schema, this.#total, this.#gates, occurs, this, from);
   }
 
   get type(): types.Type | undefined {
     if (!this.#type) {
       const outer = this.#parent?.isRuled ? this.#parent.type : undefined;
       const isResource = !this.#parent || this.#schema["x-kubernetes-embedded-resource"] === true;
-      this.#type = { found: (outer && this.#from!(outer)) ?? typeOfSchema(this.#schema as Schema, isResource) };
+      const schema = this.#schema as Schema;
+      const own = () =>
+        isResource && this.#gates.atLeast("1.37") ? typeOfSchema(withBoundedNames(schema), false) : typeOfSchema(schema, isResource);
+      this.#type = { found: (outer && this.#from!(outer)) ?? own() };
     }
     return this.#type.found;
   }

@@ -111,7 +111,7 @@ export function checkValidation(
   const schema = validation?.openAPIV3Schema;
   if (!schema) return;
   const path = `${at}.openAPIV3Schema`;
-  const own = new Errors();
+  const own = new Errors(errors.gates);
   if (hasStatus) checkRoot(schema, own, path);
   if (schema.nullable) own.forbidden(`${path}.nullable`, "nullable cannot be true at the root");
   const reason = structural ? unconvertible(schema) : undefined;
@@ -121,7 +121,7 @@ export function checkValidation(
     checkStructural(schema, own, path);
     if (own.list.length === before) checkDefaults(schema, own, path, lenient.unprunedDefaults);
     // Rules on what is no structure have no types.
-    if (own.list.length === before) scope = Scope.root(schema);
+    if (own.list.length === before) scope = Scope.root(schema, errors.gates);
   }
   const found = new Checker(lenient).check(schema, path, { isRoot: true, inMeta: false, scope });
   own.list.push(...found.schema.list, ...found.rules.list);

@@ -1,6 +1,8 @@
 // What is wrong with a CustomResourceDefinition, with upstream's errors; what the
 // stored one has already is not held against an update.
+
 import { deepEqual } from "../../../api/equal.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type {
   CustomResourceColumnDefinition,
   CustomResourceConversion,
@@ -53,8 +55,8 @@ const strict: Leniency = {
 const reviewVersions = ["v1", "v1beta1"];
 const MOST_SELECTABLE = 8;
 
-export function checkDefinition(definition: CustomResourceDefinition, old?: CustomResourceDefinition): FieldError[] {
-  const errors = new Errors();
+export function checkDefinition(definition: CustomResourceDefinition, old?: CustomResourceDefinition, gates?: FeatureGates): FieldError[] {
+  const errors = new Errors(gates);
   const { metadata, spec, status = {} } = definition;
   const name = metadata.name ?? "";
   if (!old && name !== `${spec.names.plural}.${spec.group}`)

@@ -86,8 +86,8 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
   );
   const strategy: Strategy = {
     versions: versionsOf(definition, version.name, host.ask),
-    validate(object, old, door, context) {
-      const { errors, warnings } = checkObject(checks, object, old, door);
+    validate(object, old, door, context, gates) {
+      const { errors, warnings } = checkObject(checks, object, old, door, gates);
       const added = (object.metadata.finalizers ?? []).filter((f) => !isQualified(f) && !old?.metadata.finalizers?.includes(f));
       for (const text of [...warnings, ...added.map(unqualified)]) context.warn?.(text);
       return errors;

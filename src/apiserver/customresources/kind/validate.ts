@@ -1,5 +1,6 @@
 // What is wrong with a custom object, by the schema of its definition.
 
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { CustomResourceSubresourceScale, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
@@ -33,9 +34,9 @@ const blocking: ReadonlySet<FieldError["reason"]> = new Set([
 ]);
 
 /** @param door the subresource through which an update comes; "" is the object's own */
-export function checkObject(checks: Checks, object: KubeObject, old: KubeObject | undefined, door = ""): Verdict {
+export function checkObject(checks: Checks, object: KubeObject, old: KubeObject | undefined, door = "", gates?: FeatureGates): Verdict {
   const { schema, scale } = checks;
-  const errors = new Errors();
+  const errors = new Errors(gates);
   const value = object as unknown as { [name: string]: Json };
   const before = old as unknown as { [name: string]: Json } | undefined;
   if (schema && door === "status") {

@@ -5,11 +5,12 @@
 import { regex } from "../../../api/cel/library/regex.ts";
 import { runeCount } from "../../../api/cel/model/values.ts";
 import { deepEqual } from "../../../api/equal.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_CAUSES } from "../../../api/status.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 import { itemsOf, type Json, schemaOf } from "./fields.ts";
-import { hasFormat, isKnownFormat } from "./formats.ts";
+import { checkedFormat, hasFormat, isInRange } from "./formats.ts";
 
 /** The value that an update found, where it is clear which one that was. */
 export interface Before {
@@ -52,7 +53,7 @@ class Result {
 }
 
 export function checkSchema(value: Json, schema: JSONSchemaProps, errors: Errors, before?: Before, at = ""): void {
-  for (const { path, tell } of new Checker().check(value, schema, at, before).found) tell(errors, path.replace(/^\./, ""));
+  for (const { path, tell } of new Checker(errors.gates).check(value, schema, at, before).found) tell(errors, path.replace(/^\./, ""));
 }
 
 /** Whole numbers that a double would round are BigInts. */
@@ -74,6 +75,12 @@ function typesOf(schema: JSONSchemaProps): string[] {
 const numberFormats: Readonly<Record<string, string>> = { integer: "int64", number: "float64" };
 
 class Checker {
+  readonly #gates: FeatureGates;
+
+  constructor(gates: FeatureGates) {
+    this.#gates = gates;
+  }
+
   check(value: Json, schema: JSONSchemaProps, path: string, before?: Before): Result {
     const result = new Result();
     this.#type(value, schema, path, result);
@@ -93,7 +100,7 @@ class Checker {
 
   #type(value: Json, schema: JSONSchemaProps, path: string, result: Result): void {
     const types = typesOf(schema);
-    const format = schema.format && isKnownFormat(schema.format) ? schema.format : undefined;
+    const format = checkedFormat(schema, this.#gates);
     if (types.length === 0 && !format) return;
     result.matches++;
     const actual = typeOf(value);
@@ -123,7 +130,7 @@ class Checker {
   }
 
   #text(value: string, schema: JSONSchemaProps, path: string, result: Result): void {
-    const { maxLength, minLength, pattern, format } = schema;
+    const { maxLength, minLength, pattern } = schema;
     const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
     result.matches++;
     const length = runeCount(value);
@@ -131,7 +138,8 @@ class Checker {
       result.add(path, `${path} in body should be at most ${maxLength} chars long`, (errors, at) => errors.tooLong(at, maxLength));
     else if (minLength !== undefined && length < minLength) invalid(`${path} in body should be at least ${minLength} chars long`);
     else if (pattern && !regex(pattern).matcher(value).find()) invalid(`${path} in body should match '${pattern}'`);
-    if (!format || !isKnownFormat(format)) return;
+    const format = checkedFormat(schema, this.#gates);
+    if (!format || schema.type === "integer" || schema.type === "number") return;
     result.matches++;
     if (!hasFormat(value, format)) {
       const message = `${path} in body must be of type ${format}: ${JSON.stringify(value)}`;
@@ -143,6 +151,9 @@ class Checker {
     const { multipleOf, maximum, exclusiveMaximum, minimum, exclusiveMinimum } = schema;
     const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
     result.matches++;
+    const format = checkedFormat(schema, this.#gates);
+    if (format && !isInRange(value, schema.type, format))
+      result.addWhole(`Checked value must be of type ${schema.type} with format ${format} in ${path}`);
     if (multipleOf !== undefined && !isMultiple(Number(value), multipleOf))
       invalid(`${path} in body should be a multiple of ${multipleOf}`);
     if (minimum !== undefined && (exclusiveMinimum ? value <= minimum : value < minimum))

@@ -1,5 +1,7 @@
 // What "format" may say of a text in a schema, as upstream's strfmt understands
 // it. Formats that it doesn't know mean nothing.
+import type { FeatureGates } from "../../../api/features/gates.ts";
+import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../../../api/names.ts";
 import { parseAddress } from "../../../api/rules/ip.ts";
 
@@ -113,3 +115,24 @@ export const isKnownFormat = (format: string): boolean => Object.hasOwn(formats,
 
 /** Whether a text is of the format; true for formats that mean nothing. */
 export const hasFormat = (text: string, format: string): boolean => !isKnownFormat(format) || formats[plain(format)]!(text);
+
+const fitsBits = (bits: number) => (n: number | bigint) =>
+  (typeof n === "bigint" || Number.isInteger(n)) && BigInt.asIntN(bits, BigInt(n)) === BigInt(n);
+
+/** By type and format, whether a number is in range. */
+const ranges: ReadonlyMap<string, (n: number | bigint) => boolean> = new Map([
+  ["integer/int32", fitsBits(32)],
+  ["integer/int64", fitsBits(64)],
+  ["number/float", (n) => Number.isFinite(Math.fround(Number(n)))],
+  ["number/double", () => true],
+]);
+
+export const isInRange = (n: number | bigint, type: string | undefined, format: string): boolean =>
+  ranges.get(`${type}/${format}`)?.(n) ?? true;
+
+/** The format of a schema, if values are checked against it. Those of numbers are from 1.36 on. */
+export function checkedFormat({ type, format }: JSONSchemaProps, gates: FeatureGates): string | undefined {
+  if (!format) return undefined;
+  const isText = !type || type === "string" || !gates.atLeast("1.36");
+  return (isText ? isKnownFormat(format) : ranges.has(`${type}/${format}`)) ? format : undefined;
+}

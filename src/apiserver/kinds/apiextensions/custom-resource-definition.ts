@@ -32,15 +32,15 @@ export const customResourceDefinition: Strategy<Definition> = {
   prepareUpdate(next) {
     next.status = noteStorage(next);
   },
-  async validate(definition, old, door, { warn }) {
+  async validate(definition, old, door, { warn }, gates) {
     // Clusters without definitions do without what checks them.
-    const [{ checkDefinition, checkDefinitionStatus }, { formatWarnings }] = await Promise.all([
+    const [{ checkDefinition, checkDefinitionStatus }, { schemaWarnings }] = await Promise.all([
       import("../../customresources/definition/validate.ts"),
-      import("../../customresources/definition/formats.ts"),
+      import("../../customresources/definition/warnings.ts"),
     ]);
     if (door === "status") return checkDefinitionStatus(definition);
-    if (warn) for (const text of formatWarnings(definition, old)) warn(text);
-    return checkDefinition(definition, old);
+    if (warn) for (const text of schemaWarnings(definition, old, gates)) warn(text);
+    return checkDefinition(definition, old, gates);
   },
   cleanup: "customresourcecleanup.apiextensions.k8s.io",
   markDeleted(definition) {

@@ -1,0 +1,33 @@
+// Parts of a schema that are accepted, but do not have the effect that their author expects.
+import { defaultGates, type FeatureGates } from "../../../api/features/gates.ts";
+import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { itemsOf } from "../schema/fields.ts";
+import { checkedFormat } from "../schema/formats.ts";
+import { schemasOf, unify } from "./unified.ts";
+import { someSchema } from "./walk.ts";
+
+function warningsOf({ spec }: CustomResourceDefinition, gates: FeatureGates): string[] {
+  const formats: string[] = [];
+  const sets = new Set<string>();
+  const visit = (schema: JSONSchemaProps) => {
+    const { type, format } = schema;
+    if (format && (type === "string" || gates.atLeast("1.36")) && !checkedFormat(schema, gates))
+      formats.push(`unrecognized format ${JSON.stringify(format)}`);
+    const items = schema["x-kubernetes-list-type"] === "set" ? itemsOf(schema)?.type : undefined;
+    if ((items === "object" || items === "array") && gates.atLeast("1.37"))
+      sets.add(`x-kubernetes-list-type: set for items of type "${items}" is not supported by server-side apply or CEL validation rules`);
+    return false;
+  };
+  for (const schema of schemasOf(unify(spec))) someSchema(schema, visit);
+  return [...formats, ...[...sets].sort()];
+}
+
+/** The warnings that the stored definition does not cause already. */
+export function schemaWarnings(
+  definition: CustomResourceDefinition,
+  old?: CustomResourceDefinition,
+  gates: FeatureGates = defaultGates,
+): string[] {
+  const before = old ? warningsOf(old, gates) : [];
+  return warningsOf(definition, gates).filter((text) => !before.includes(text));
+}
