@@ -1,5 +1,6 @@
 // Has every object of a resource written once more, so that the store holds it
 // in the present version of its kind and under the present key of encryption.
+import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import type { StorageVersionMigration } from "../../api/gen/storagemigration/v1beta1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
@@ -7,7 +8,7 @@ import { keyOf, storageVersionMigrations } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, queueOptions } from "../framework/context.ts";
 import { type Discovered, discover } from "../framework/discovery.ts";
-import { hasEnded, inState, isOlder } from "./core.ts";
+import { definitionStatus, hasEnded, inState, isOlder } from "./core.ts";
 
 const as = { fieldManager: "storage-version-migrator-controller" };
 /** Milliseconds for which a resource may be missing: its definition may have come with the migration. */
@@ -22,7 +23,7 @@ const neededVerbs = ["update", "patch", "list"];
 class Refused extends Error {}
 
 export function storageVersionMigrator(ctx: ControllerContext, workers: number): Controller {
-  const { transport, clock } = ctx;
+  const { transport, clock, gates } = ctx;
   const all = ctx.informers.for(storageVersionMigrations);
   let stopped = false;
 
@@ -32,6 +33,21 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
       migration,
       as,
     );
+
+  /** Records a state in the resource's CRD, if it has one. This precedes the migration's own status, since it can be repeated. */
+  async function markDefinition(migration: StorageVersionMigration, state: "Running" | "Succeeded" | "Failed"): Promise<void> {
+    const { group, resource } = migration.spec.resource;
+    if (!group || !gates.atLeast("1.36")) return;
+    const target = { group: "apiextensions.k8s.io", version: "v1", resource: "customresourcedefinitions", name: `${resource}.${group}` };
+    try {
+      const definition = await transport.get<CustomResourceDefinition>(target);
+      const status = definitionStatus(definition, migration.metadata.name!, state, clock.now());
+      const { resourceVersion } = definition.metadata;
+      if (status) await transport.patch({ ...target, subresource: "status" }, "merge", { metadata: { resourceVersion }, status }, as);
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
+    }
+  }
 
   /** By a patch that changes nothing, and only of the object as it was listed: whoever has written it since has done the work. */
   async function rewrite(of: Discovered, { metadata: { namespace, name, uid, resourceVersion } }: KubeObject): Promise<void> {
@@ -72,14 +88,20 @@ export function storageVersionMigrator(ctx: ControllerContext, workers: number):
         throw new Refused(
           `resource "${group}/${of.version}, Resource=${resource}" does not support discovery operations: [${neededVerbs.join(" ")}]`,
         );
+      if (!migration.status?.resourceVersion) await markDefinition(migration, "Running");
       const began = migration.status?.resourceVersion || (await transport.list(of, { limit: 1 })).metadata.resourceVersion!;
       if (!migration.status?.conditions?.some((c) => c.type === "Running"))
-        migration = await tell(inState({ ...migration, status: { ...migration.status, resourceVersion: began } }, "Running", clock.now()));
+        migration = await tell(
+          inState({ ...migration, status: { ...migration.status, resourceVersion: began } }, "Running", clock.now(), gates),
+        );
       const isDone = await rewriteAll(of, began, () => !stopped && all.lister.get(key)?.metadata.uid === uid);
-      if (isDone) await tell(inState(migration, "Succeeded", clock.now()));
+      if (!isDone) return undefined;
+      await markDefinition(migration, "Succeeded");
+      await tell(inState(migration, "Succeeded", clock.now(), gates));
     } catch (error) {
       if (!(error instanceof Refused)) throw error;
-      await tell(inState(migration, "Failed", clock.now(), error.message));
+      await markDefinition(migration, "Failed");
+      await tell(inState(migration, "Failed", clock.now(), gates, error.message));
     }
     return undefined;
   }

@@ -1,4 +1,6 @@
 // What a StorageVersionMigration says of itself as it goes on (KEP-4192). Pure.
+import type { FeatureGates } from "../../api/features/gates.ts";
+import type { CustomResourceDefinition, CustomResourceDefinitionStatus } from "../../api/gen/apiextensions/v1.ts";
 import type { StorageVersionMigration } from "../../api/gen/storagemigration/v1beta1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 
@@ -8,24 +10,69 @@ const reasons = {
   Failed: "StorageVersionMigrationFailed",
 } as const;
 
+/** What 1.36 and later say instead. */
+const explanations: Partial<Record<keyof typeof reasons | "Ended", { reason?: string; message: string }>> = {
+  Running: { reason: "MigrationRunning", message: "The migration is running" },
+  Ended: { reason: "MigrationCompleted", message: "Migration completed" },
+  Succeeded: { message: "Migration completed" },
+};
+
 export const hasEnded = ({ status }: StorageVersionMigration): boolean =>
-  status?.conditions?.some((c) => c.type !== "Running" && c.status === "True") ?? false;
+  status?.conditions?.some((c) => (c.type === "Succeeded" || c.type === "Failed") && c.status === "True") ?? false;
 
 /** The migration in its next state; one that ends runs no more. */
 export function inState(
   migration: StorageVersionMigration,
   type: keyof typeof reasons,
   now: number,
-  message = "",
+  gates: FeatureGates,
+  failure = "",
 ): StorageVersionMigration {
   const lastTransitionTime = timestamp(now);
+  const why = gates.atLeast("1.36") ? explanations : {};
   const before = (migration.status?.conditions ?? []).filter((c) => c.type !== type);
   const conditions = [
-    ...before.map((c) => (c.type === "Running" ? { ...c, status: "False", lastTransitionTime } : c)),
-    { type, status: "True", lastTransitionTime, reason: reasons[type], message },
+    ...before.map((c) => (c.type === "Running" ? { ...c, status: "False", lastTransitionTime, ...why.Ended } : c)),
+    { type, status: "True", lastTransitionTime, reason: reasons[type], message: failure, ...why[type] },
   ];
   return { ...migration, status: { ...migration.status, conditions } } as StorageVersionMigration;
 }
 
 /** Whether an object was last written before a migration began. Revisions go beyond 2^53. */
 export const isOlder = (resourceVersion: string | undefined, began: string): boolean => BigInt(resourceVersion ?? 0) <= BigInt(began);
+
+const MIGRATING = "StorageMigrating";
+
+/**
+ * The fields of a CRD's status that change when a migration of its objects starts or ends; undefined if none do.
+ * Old versions leave storedVersions only if this migration has seen the CRD unchanged from start to end.
+ */
+export function definitionStatus(
+  { metadata: { generation }, spec, status }: CustomResourceDefinition,
+  migration: string,
+  state: keyof typeof reasons,
+  now: number,
+): CustomResourceDefinitionStatus | undefined {
+  const all = status?.conditions ?? [];
+  const conditions = (reason: string, message: string) => [
+    ...all.filter(({ type }) => type !== MIGRATING),
+    {
+      type: MIGRATING,
+      status: state === "Running" ? "True" : "False",
+      lastTransitionTime: timestamp(now),
+      reason,
+      message,
+      observedGeneration: generation,
+    },
+  ];
+  const running = `Migration ${migration} is running`;
+  if (state === "Running") return { conditions: conditions("MigrationRunning", running) };
+  const own = all.find(({ type, message }) => type === MIGRATING && message === running);
+  if (!own) return undefined;
+  if (state === "Failed") return { conditions: conditions("MigrationFailed", "The migration has failed") };
+  const succeeded = (how: string) => conditions("MigrationSucceeded", `The migration has succeeded ${how}`);
+  if (own.observedGeneration !== generation)
+    return { conditions: succeeded("but the stored versions have not been updated due to a generation mismatch") };
+  const storedVersions = spec.versions.filter(({ storage }) => storage).map(({ name }) => name);
+  return { conditions: succeeded("and the stored versions have been updated"), storedVersions };
+}
