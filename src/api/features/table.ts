@@ -378,14 +378,21 @@ export function gatesIn(version: KubernetesVersion): Map<string, Gate> {
 
 export type Feature = keyof typeof table;
 
+const zPages = ["ComponentFlagz", "ComponentStatusz"] as const;
+
 /** Gates that the code asks, by who does. Those of fields are asked by the apiserver for every write. */
 export const askedBy = {
   apiserver: [
     "APIServerIdentity",
     "AllowInsecureKubeletCertificateSigningRequests",
+    "AllowUnsafeMalformedObjectDeletion",
     "ClearingNominatedNodeNameAfterBinding",
+    ...zPages,
+    "ConstrainedImpersonation",
+    "ExcludeAdmissionWebhookVirtualResources",
     "HPAScaleToZero",
     "KubeletServiceAccountTokenForCredentialProviders",
+    "ManifestBasedAdmissionControlConfig",
     "MatchLabelKeysInPodTopologySpreadSelectorMerge",
     "MaxUnavailableStatefulSet",
     "MutatingAdmissionPolicy",
@@ -394,10 +401,12 @@ export const askedBy = {
     "StorageVersionMigrator",
     "TaintTolerationComparisonOperators",
     "UserNamespacesHostNetworkSupport",
+    "WatchListCompression",
   ],
-  "controller-manager": ["DeploymentReplicaSetTerminatingReplicas", "StorageVersionMigrator"],
-  kubelet: ["ContainerStopSignals", "KubeletPodResourcesDynamicResources", "KubeletPodResourcesGet"],
-  scheduler: ["DRAConsumableCapacity", "DRADeviceTaints", "DRAPartitionableDevices"],
+  "controller-manager": [...zPages, "DeploymentReplicaSetTerminatingReplicas", "StorageVersionMigrator"],
+  proxy: ["AllowServiceExternalIPs", ...zPages],
+  kubelet: [...zPages, "ContainerStopSignals", "KubeletPodResourcesDynamicResources", "KubeletPodResourcesGet"],
+  scheduler: [...zPages, "DRAConsumableCapacity", "DRADeviceTaints", "DRAPartitionableDevices"],
 } as const satisfies Readonly<Record<string, readonly Feature[]>>;
 
 export type Asked = (typeof askedBy)[keyof typeof askedBy][number];

@@ -1,11 +1,14 @@
 // The file of --admission-control-config-file: an AdmissionConfiguration, which
 // holds or names a configuration for each plugin that takes one.
-import { dirname, resolve } from "node:path";
-import type { Shape } from "../../api/config/shape.ts";
+
+import { dirname, isAbsolute, resolve } from "node:path";
+import type { Fields, Shape } from "../../api/config/shape.ts";
+import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { type ConfigKind, readConfig, readFields } from "../model/config-file.ts";
+import type { ManifestKind } from "./manifests.ts";
 import type { EventLimit, ImagePolicy, LimitedResource, PluginConfigurations, PodSecurityDefaults } from "./model/configuration.ts";
 import { policyOf, PREFIX as SECURITY_LABEL } from "./pod-security/standards.ts";
 
@@ -131,20 +134,51 @@ function limitedResources(text: string): readonly LimitedResource[] {
   return list;
 }
 
-const readers: { readonly [K in keyof PluginConfigurations]-?: (text: string, folder: string) => unknown } = {
+type Reader = (text: string, folder: string, gates: FeatureGates) => unknown;
+
+/** @param kinds what the directory may hold */
+const manifests =
+  (kind: string, ...kinds: ManifestKind[]): Reader =>
+  async (text, _folder, gates) => {
+    const fields: Fields = { staticManifestsDir: "string", ...(kind === WEBHOOKS && { kubeConfigFile: "string" }) };
+    type Given = { staticManifestsDir?: string; kubeConfigFile?: string };
+    const { staticManifestsDir: dir, kubeConfigFile } = readConfig<Given>(text, { kind, group: CONFIG_GROUP, versions: ["v1"], fields });
+    if (kubeConfigFile) throw new Error("kubeConfigFile is not supported: the API server presents no credentials to webhooks");
+    if (!dir) return undefined;
+    if (!gates.enabled("ManifestBasedAdmissionControlConfig"))
+      throw new Error("staticManifestsDir needs the feature gate ManifestBasedAdmissionControlConfig, which is on from Kubernetes 1.37");
+    if (!isAbsolute(dir)) throw new Error(`staticManifestsDir: Invalid value: ${JSON.stringify(dir)}: must be an absolute file path`);
+    return new (await import("./manifests.ts")).ManifestDirectory(dir, kinds, gates);
+  };
+
+const WEBHOOKS = "WebhookAdmissionConfiguration";
+
+const readers: { readonly [K in keyof PluginConfigurations]-?: Reader } = {
   EventRateLimit: eventLimits,
   ImagePolicyWebhook: imagePolicy,
+  MutatingAdmissionPolicy: manifests("MutatingAdmissionPolicyConfiguration", "MutatingAdmissionPolicy", "MutatingAdmissionPolicyBinding"),
+  MutatingAdmissionWebhook: manifests(WEBHOOKS, "MutatingWebhookConfiguration"),
   PodNodeSelector: nodeSelectors,
   PodSecurity: podSecurity,
   PodTolerationRestriction: tolerationLists,
   ResourceQuota: limitedResources,
+  ValidatingAdmissionPolicy: manifests(
+    "ValidatingAdmissionPolicyConfiguration",
+    "ValidatingAdmissionPolicy",
+    "ValidatingAdmissionPolicyBinding",
+  ),
+  ValidatingAdmissionWebhook: manifests(WEBHOOKS, "ValidatingWebhookConfiguration"),
 };
 
 /**
  * Reads the file and those that it names, whose paths begin at its folder.
  * @throws {Error} that says which plugin's part is wrong, and how
  */
-export async function readAdmissionConfig(path: string, read: (path: string) => string): Promise<PluginConfigurations> {
+export async function readAdmissionConfig(
+  path: string,
+  read: (path: string) => string,
+  gates: FeatureGates = defaultGates,
+): Promise<PluginConfigurations> {
   type Plugin = { readonly name?: string; readonly path?: string; readonly configuration?: unknown };
   const { plugins = [] } = readConfig<{ plugins?: readonly Plugin[] }>(read(path), file);
   const found: Record<string, unknown> = {};
@@ -158,7 +192,7 @@ export async function readAdmissionConfig(path: string, read: (path: string) => 
       );
     if (Object.hasOwn(found, name)) throw new Error(`plugin ${JSON.stringify(name)} is configured twice`);
     try {
-      found[name] = await reader(own ? read(place) : JSON.stringify(configuration), dirname(place));
+      found[name] = await reader(own ? read(place) : JSON.stringify(configuration), dirname(place), gates);
     } catch (error) {
       throw new Error(`plugin ${JSON.stringify(name)}: ${(error as Error).message}`, { cause: error });
     }

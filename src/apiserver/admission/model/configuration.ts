@@ -1,5 +1,7 @@
 // What --admission-control-config-file says to plugins, by their names.
+
 import type * as core from "../../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../../api/object.ts";
 
 export interface EventLimit {
   readonly type: "Server" | "Namespace" | "User" | "SourceAndObject";
@@ -39,7 +41,17 @@ export interface LimitedResource {
   readonly matchScopes?: readonly core.ScopedResourceSelectorRequirement[];
 }
 
+/** Webhook configurations, or policies and their bindings, that come from files. */
+export interface Manifests {
+  /** The current objects of a kind, sorted by name. An object stays the same until the files change. */
+  of(kind: string): readonly KubeObject[];
+}
+
 export interface PluginConfigurations {
+  readonly MutatingAdmissionPolicy?: Manifests;
+  readonly MutatingAdmissionWebhook?: Manifests;
+  readonly ValidatingAdmissionPolicy?: Manifests;
+  readonly ValidatingAdmissionWebhook?: Manifests;
   readonly EventRateLimit?: readonly EventLimit[];
   readonly ImagePolicyWebhook?: ImagePolicy;
   /** Selectors by namespace, and one for all others. */

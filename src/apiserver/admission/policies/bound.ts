@@ -23,12 +23,20 @@ type Complain<B> = (message: string, binding?: B) => void;
 
 const byName = (a: KubeObject, b: KubeObject) => ((a.metadata.name ?? "") < (b.metadata.name ?? "") ? -1 : 1);
 
-/** The policies that have bindings, with these, each by their names. */
-export const withBindings = <B extends Binding>(policies: Iterable<KubeObject>, bindings: readonly B[]): [Policy, B[]][] =>
-  [...policies].sort(byName).flatMap((object): [Policy, B[]][] => {
-    const own = bindings.filter(({ spec }) => spec.policyName === object.metadata.name).sort(byName);
-    return own.length > 0 ? [[policyOf(object as PolicyObject), own]] : [];
-  });
+/** A binding refers only to the policies of its own set. */
+export interface PolicySet {
+  readonly policies: readonly KubeObject[];
+  readonly bindings: readonly KubeObject[];
+}
+
+/** The policies that have bindings, with these: set by set, and within one by their names. */
+export const withBindings = <B extends Binding>(sets: readonly PolicySet[]): [Policy, B[]][] =>
+  sets.flatMap(({ policies, bindings }) =>
+    policies.toSorted(byName).flatMap((object): [Policy, B[]][] => {
+      const own = (bindings as readonly B[]).filter(({ spec }) => spec.policyName === object.metadata.name).sort(byName);
+      return own.length > 0 ? [[policyOf(object as PolicyObject), own]] : [];
+    }),
+  );
 
 /** What expressions see as `namespaceObject`. */
 export const namespaceOf = async ({ object: { metadata } }: AdmissionRequest, source: AdmissionSource) =>

@@ -2,17 +2,15 @@
 // (k8s.io/apiserver/pkg/admission/plugin/policy/validating).
 import type { Variables } from "../../../api/cel/mod.ts";
 import type { ValidatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
-import type { KubeObject } from "../../../api/object.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 import { Decisions } from "../model/decisions.ts";
 import { areMet, Budget, OutOfBudget, variablesOf } from "../model/expressions.ts";
 import { question } from "../model/review.ts";
-import { namespaceOf, POLICY_BUDGET, usesOf, withBindings } from "./bound.ts";
+import { namespaceOf, POLICY_BUDGET, type PolicySet, usesOf, withBindings } from "./bound.ts";
 import { type Policy, withComposed } from "./policy.ts";
 
-const GROUP = "admissionregistration.k8s.io";
 const LONGEST_MESSAGE = 5 * 1024;
 
 const LONGEST_ANNOTATION = 10 * 1024;
@@ -32,10 +30,9 @@ function refusal({ kind, object }: AdmissionRequest, message: string, reason = "
 }
 
 /** Throws the first refusal, once all policies have been heard: others may have warnings. */
-export async function evaluate(request: AdmissionRequest, bindings: readonly KubeObject[], source: AdmissionSource): Promise<void> {
+export async function evaluate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<void> {
   const denied: StatusError[] = [];
-  const policies = source.list(GROUP, "validatingadmissionpolicies");
-  for (const [policy, own] of withBindings(policies, bindings as ValidatingAdmissionPolicyBinding[]))
+  for (const [policy, own] of withBindings<ValidatingAdmissionPolicyBinding>(sets))
     denied.push(...(await refusalsOf(policy, own, request, source)));
   if (denied[0]) throw denied[0];
 }

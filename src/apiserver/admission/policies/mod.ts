@@ -1,34 +1,45 @@
 // MutatingAdmissionPolicy and ValidatingAdmissionPolicy: rules of the cluster's users, as expressions.
-import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1beta1.ts";
-import type { MakePlugin } from "../model/admission.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import type { AdmissionRequest } from "../../registry/registry.ts";
+import type { Bucket } from "../../storage/bucket.ts";
+import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
+import type { Manifests } from "../model/configuration.ts";
+import type { PolicySet } from "./bound.ts";
 
 const GROUP = "admissionregistration.k8s.io";
 
-export const mutatingAdmissionPolicy: MakePlugin = (source) => {
+/** Returns what finds the policies of a kind for a request: those from files, then those in the API. */
+function policySets(kind: string, source: AdmissionSource, manifests: Manifests | undefined): (request: AdmissionRequest) => PolicySet[] {
+  const bucketOf = (name: string) => (source.ofKind(`${GROUP}/v1`, name) ?? source.ofKind(`${GROUP}/v1beta1`, name))?.bucket;
+  const objects = (bucket: Bucket): KubeObject[] => bucket.all().map(({ object }) => object);
+  const [policies, bindings] = [bucketOf(kind), bucketOf(`${kind}Binding`)];
+  return (request) => {
+    const sets: PolicySet[] = [];
+    if (manifests) sets.push({ bindings: manifests.of(`${kind}Binding`), policies: manifests.of(kind) });
+    // Policies in the API do not apply to admission configurations, or a wrong one could not be deleted.
+    if (policies && bindings?.size && request.kind.group !== GROUP) sets.push({ policies: objects(policies), bindings: objects(bindings) });
+    return sets;
+  };
+}
+
+export const mutatingAdmissionPolicy: MakePlugin = (source, _settings, configured) => {
   if (!source.gates.enabled("MutatingAdmissionPolicy")) return {};
-  const all = (kind: string) => source.ofKind(`${GROUP}/v1beta1`, kind)!.bucket;
-  const [policies, bindings] = [all("MutatingAdmissionPolicy"), all("MutatingAdmissionPolicyBinding")];
+  const setsFor = policySets("MutatingAdmissionPolicy", source, configured.MutatingAdmissionPolicy);
   return {
-    async admit(request) {
-      if (request.kind.group === GROUP || bindings.size === 0 || request.operation === "delete") return undefined;
-      const { mutate } = await import("./mutate.ts");
-      const bound = bindings.all().map(({ object }) => object as MutatingAdmissionPolicyBinding);
-      return mutate(
-        request,
-        policies.all().map(({ object }) => object),
-        bound,
-        source,
-      );
+    admit(request) {
+      const sets = request.operation === "delete" ? [] : setsFor(request);
+      return sets.length > 0 ? import("./mutate.ts").then(({ mutate }) => mutate(request, sets, source)) : undefined;
     },
   };
 };
 
-export const validatingAdmissionPolicy: MakePlugin = (source) => ({
-  async validate(request) {
-    // What decides about admission can always be taken away.
-    if (request.kind.group === GROUP) return;
-    const bindings = [...source.list(GROUP, "validatingadmissionpolicybindings")];
-    // Most clusters have none, and do without the code.
-    if (bindings.length > 0) await (await import("./evaluate.ts")).evaluate(request, bindings, source);
-  },
-});
+export const validatingAdmissionPolicy: MakePlugin = (source, _settings, configured) => {
+  const setsFor = policySets("ValidatingAdmissionPolicy", source, configured.ValidatingAdmissionPolicy);
+  return {
+    validate(request) {
+      const sets = setsFor(request);
+      // Most clusters have none, and do without the code.
+      return sets.length > 0 ? import("./evaluate.ts").then(({ evaluate }) => evaluate(request, sets, source)) : undefined;
+    },
+  };
+};

@@ -9,7 +9,7 @@ import { Decisions } from "../model/decisions.ts";
 import { areMet, Budget, OutOfBudget, variablesOf } from "../model/expressions.ts";
 import { Round, replaceObject, shownKind } from "../model/mutation.ts";
 import { question } from "../model/review.ts";
-import { namespaceOf, POLICY_BUDGET, type Use, usesOf, withBindings } from "./bound.ts";
+import { namespaceOf, POLICY_BUDGET, type PolicySet, type Use, usesOf, withBindings } from "./bound.ts";
 import { applied, MutationError, patched } from "./patches.ts";
 import { type Policy, withComposed } from "./policy.ts";
 
@@ -42,12 +42,7 @@ function refusal({ kind, object }: AdmissionRequest, failures: readonly Failure[
 const rounds = new WeakMap<AdmissionRequest, Round<string>>();
 
 /** Throws a StatusError, once all policies have been heard, where one that may not fail has. */
-export async function mutate(
-  request: AdmissionRequest,
-  policies: Iterable<KubeObject>,
-  bindings: readonly MutatingAdmissionPolicyBinding[],
-  source: AdmissionSource,
-): Promise<Admitted> {
+export async function mutate(request: AdmissionRequest, sets: readonly PolicySet[], source: AdmissionSource): Promise<Admitted> {
   const before = rounds.get(request);
   const round = before ?? new Round<string>();
   before?.resume(request.object);
@@ -55,7 +50,7 @@ export async function mutate(
   const failures: Failure[] = [];
   // Who is asked follows from the object as it came.
   const invocations: Invocation[] = [];
-  for (const [policy, own] of withBindings(policies, bindings)) {
+  for (const [policy, own] of withBindings<MutatingAdmissionPolicyBinding>(sets)) {
     const found = await usesOf(policy, own, request, source, (why, binding) => failures.push(failure(policy, binding, why)));
     for (const use of found?.uses ?? []) invocations.push({ ...use, policy, as: found!.as });
   }

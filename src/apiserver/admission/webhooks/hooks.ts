@@ -20,11 +20,7 @@ export interface Hook {
 
 const known = new WeakMap<KubeObject, readonly Hook[]>();
 
-/** The webhooks of all configurations, which are asked in the order of their names. */
-export function hooksOf(configurations: readonly KubeObject[]): Hook[] {
-  const name = (c: KubeObject) => c.metadata.name ?? "";
-  return [...configurations].sort((a, b) => (name(a) < name(b) ? -1 : 1)).flatMap(compiled);
-}
+export const hooksOf = (configurations: readonly KubeObject[]): Hook[] => configurations.flatMap(compiled);
 
 function compiled(configuration: KubeObject): readonly Hook[] {
   let hooks = known.get(configuration);

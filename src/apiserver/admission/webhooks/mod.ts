@@ -1,19 +1,24 @@
 // MutatingAdmissionWebhook and ValidatingAdmissionWebhook: programs of the
 // cluster's users that change or refuse what is written.
+import type { KubeObject } from "../../../api/object.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
+import type { Manifests } from "../model/configuration.ts";
 
 const GROUP = "admissionregistration.k8s.io";
 
-/** The configurations that a request may be for. What decides about admission is never decided about by webhooks, or a wrong one could not be taken away. */
-function configurations({ kind }: AdmissionRequest, source: AdmissionSource, plural: string) {
-  if (kind.group === GROUP) return [];
-  return [...source.list(GROUP, plural)];
+/**
+ * The configurations that a request may be for, in the order in which they are called: those from files, then by name.
+ * Only the former apply to admission configurations, or a wrong one could not be deleted.
+ */
+function configurations(request: AdmissionRequest, source: AdmissionSource, kind: string, manifests: Manifests | undefined): KubeObject[] {
+  const stored = request.kind.group === GROUP ? [] : [...source.list(GROUP, `${kind.toLowerCase()}s`)];
+  return [...(manifests?.of(kind) ?? []), ...stored.sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1))];
 }
 
-export const mutatingAdmissionWebhook: MakePlugin = (source) => ({
+export const mutatingAdmissionWebhook: MakePlugin = (source, _settings, configured) => ({
   async admit(request) {
-    const found = configurations(request, source, "mutatingwebhookconfigurations");
+    const found = configurations(request, source, "MutatingWebhookConfiguration", configured.MutatingAdmissionWebhook);
     // Most clusters have none, and do without the code.
     if (found.length === 0) return;
     const calls = (await import("./mutate.ts")).mutate(request, found, source);
@@ -21,9 +26,9 @@ export const mutatingAdmissionWebhook: MakePlugin = (source) => ({
   },
 });
 
-export const validatingAdmissionWebhook: MakePlugin = (source) => ({
+export const validatingAdmissionWebhook: MakePlugin = (source, _settings, configured) => ({
   async validate(request) {
-    const found = configurations(request, source, "validatingwebhookconfigurations");
+    const found = configurations(request, source, "ValidatingWebhookConfiguration", configured.ValidatingAdmissionWebhook);
     if (found.length === 0) return;
     const calls = (await import("./validate.ts")).validate(request, found, source);
     await (request.context.waits?.during(calls) ?? calls);

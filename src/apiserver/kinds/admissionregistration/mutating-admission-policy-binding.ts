@@ -1,6 +1,10 @@
 import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1beta1.ts";
+import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const mutatingAdmissionPolicyBinding: Strategy<MutatingAdmissionPolicyBinding> = {
-  validate: async (binding) => (await import("../../admission/policies/check.ts")).checkMutatingBinding(binding),
+  async validate(binding, old, _door, context, gates) {
+    const { checkMutatingBinding } = await import("../../admission/policies/check.ts");
+    return [...checkMutatingBinding(binding), ...checkStaticName(binding, old, context, gates)];
+  },
 };

@@ -1,6 +1,10 @@
 import type { MutatingAdmissionPolicy } from "../../../api/gen/admissionregistration/v1beta1.ts";
+import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const mutatingAdmissionPolicy: Strategy<MutatingAdmissionPolicy> = {
-  validate: async (policy, old) => (await import("../../admission/policies/check.ts")).checkMutatingPolicy(policy, old),
+  async validate(policy, old, _door, context, gates) {
+    const { checkMutatingPolicy } = await import("../../admission/policies/check.ts");
+    return [...checkMutatingPolicy(policy, old), ...checkStaticName(policy, old, context, gates)];
+  },
 };

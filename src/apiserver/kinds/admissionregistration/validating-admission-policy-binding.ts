@@ -1,6 +1,10 @@
 import type { ValidatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
+import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingAdmissionPolicyBinding: Strategy<ValidatingAdmissionPolicyBinding> = {
-  validate: async (binding) => (await import("../../admission/policies/check.ts")).checkBinding(binding),
+  async validate(binding, old, _door, context, gates) {
+    const { checkBinding } = await import("../../admission/policies/check.ts");
+    return [...checkBinding(binding), ...checkStaticName(binding, old, context, gates)];
+  },
 };

@@ -1,10 +1,12 @@
 import type { ValidatingAdmissionPolicy } from "../../../api/gen/admissionregistration/v1.ts";
+import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingAdmissionPolicy: Strategy<ValidatingAdmissionPolicy> = {
   // Clusters without policies do without what checks them.
-  async validate(policy, old, door) {
+  async validate(policy, old, door, context, gates) {
     if (door === "status") return [];
-    return (await import("../../admission/policies/check.ts")).checkPolicy(policy, old);
+    const { checkPolicy } = await import("../../admission/policies/check.ts");
+    return [...checkPolicy(policy, old), ...checkStaticName(policy, old, context, gates)];
   },
 };

@@ -1,7 +1,12 @@
 import type { ValidatingWebhookConfiguration } from "../../../api/gen/admissionregistration/v1.ts";
+import { checkStaticName, warnOfReviews } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 export const validatingWebhookConfiguration: Strategy<ValidatingWebhookConfiguration> = {
   // Clusters without webhooks do without what checks them.
-  validate: async ({ webhooks }, old) => (await import("../../admission/webhooks/check.ts")).checkWebhooks(webhooks, old?.webhooks),
+  async validate(configuration, old, _door, context, gates) {
+    const { checkWebhooks } = await import("../../admission/webhooks/check.ts");
+    warnOfReviews(configuration.webhooks, context, gates);
+    return [...checkWebhooks(configuration.webhooks, old?.webhooks), ...checkStaticName(configuration, old, context, gates)];
+  },
 };

@@ -1,5 +1,6 @@
 // --enable-admission-plugins and --disable-admission-plugins.
 
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import { list, type Option, optionalText } from "../../../api/options/option.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { PluginConfigurations } from "../../../apiserver/admission/model/configuration.ts";
@@ -41,6 +42,7 @@ export async function openAdmission(
   disabled: readonly string[],
   path: string | undefined,
   read: (flag: string, path: string) => string,
+  gates?: FeatureGates,
 ): Promise<PluginConfigurations> {
   const both = enabled.filter((name) => disabled.includes(name));
   if (both.length > 0) throw new UsageError(`[${both.join(" ")}] in enable-admission-plugins and disable-admission-plugins overlapped`);
@@ -48,7 +50,7 @@ export async function openAdmission(
   let found: PluginConfigurations = {};
   if (path) {
     const { readAdmissionConfig } = await import("../../../apiserver/admission/configuration.ts");
-    found = await readAdmissionConfig(path, (file) => read(flag, file)).catch((error: Error) => {
+    found = await readAdmissionConfig(path, (file) => read(flag, file), gates).catch((error: Error) => {
       throw error instanceof UsageError ? error : new UsageError(`--${flag}: ${error.message}`);
     });
   }

@@ -1,5 +1,6 @@
 // The apiserver's flags for its audit log, and what they say together.
 
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import { bool, choice, duration, integer, optionalText } from "../../../api/options/option.ts";
 import type { Settings } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
@@ -62,13 +63,17 @@ export const auditFlags = {
 };
 
 /** Undefined where nothing is to be kept. Throws a UsageError for a policy that is none. */
-export async function auditOptions(o: Settings<typeof auditFlags>, warn: (text: string) => void): Promise<AuditOptions | undefined> {
+export async function auditOptions(
+  o: Settings<typeof auditFlags>,
+  warn: (text: string) => void,
+  gates?: FeatureGates,
+): Promise<AuditOptions | undefined> {
   const { "audit-policy-file": file, "audit-log-path": path } = o;
   let policy: AuditOptions["policy"] | undefined;
   if (file) {
     const { parsePolicy } = await import("../../../apiserver/audit/mod.ts");
     try {
-      policy = parsePolicy(readTextFile(file), (text) => warn(`--audit-policy-file=${file}: ${text}`));
+      policy = parsePolicy(readTextFile(file), (text) => warn(`--audit-policy-file=${file}: ${text}`), gates);
     } catch (error) {
       throw new UsageError(`--audit-policy-file=${file}: ${(error as Error).message}`);
     }

@@ -1,0 +1,45 @@
+// Names and resources that admission configurations in the API can't have or match.
+
+import type { FeatureGates } from "../../../api/features/gates.ts";
+import type { ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import type { FieldError } from "../../../api/status.ts";
+import { Errors } from "../../../api/validation/errors.ts";
+import type { RequestContext } from "../../model/request.ts";
+
+/** Ends the names of configurations that come from the API server's files. */
+export const STATIC_SUFFIX = ".static.k8s.io";
+
+/** Refuses a new object with that suffix. An existing one, or one while the feature is off, gets a warning. */
+export function checkStaticName(
+  { metadata: { name = "" } }: KubeObject,
+  old: unknown,
+  context: RequestContext,
+  gates: FeatureGates,
+): FieldError[] {
+  if (!name.endsWith(STATIC_SUFFIX) || !gates.atLeast("1.36")) return [];
+  const why = `names ending with "${STATIC_SUFFIX}" are reserved for static manifest-based configurations and cannot be managed via the API`;
+  const errors = new Errors();
+  if (!old && gates.enabled("ManifestBasedAdmissionControlConfig")) errors.invalid("metadata.name", name, why);
+  else context.warn?.(`metadata.name: ${why}`);
+  return errors.list;
+}
+
+const reviews: ReadonlySet<string> = new Set([
+  ...["selfsubjectreviews", "tokenreviews"].map((name) => `${name}.authentication.k8s.io`),
+  ...["localsubjectaccessreviews", "selfsubjectaccessreviews", "selfsubjectrulesreviews", "subjectaccessreviews"].map(
+    (name) => `${name}.authorization.k8s.io`,
+  ),
+]);
+
+/** Warns of rules that name token and access reviews, for which webhooks are not called. */
+export function warnOfReviews(webhooks: readonly ValidatingWebhook[] | undefined, context: RequestContext, gates: FeatureGates): void {
+  if (!gates.enabled("ExcludeAdmissionWebhookVirtualResources")) return;
+  for (const [i, { rules }] of (webhooks ?? []).entries())
+    for (const [j, { apiGroups = [], resources = [] }] of (rules ?? []).entries()) {
+      if (apiGroups.includes("*") || resources.includes("*")) continue;
+      for (const name of reviews)
+        if (apiGroups.includes(name.slice(name.indexOf(".") + 1)) && resources.includes(name.slice(0, name.indexOf("."))))
+          context.warn?.(`webhooks[${i}].rules[${j}]: ${name} is excluded from admission webhooks; this rule will have no effect`);
+    }
+}
