@@ -157,10 +157,12 @@ export function deleteOptions(q: URLSearchParams, body?: Body): DeleteOptions {
 
 function queryDeleteOptions(q: URLSearchParams): DeleteOptions {
   const orphan = q.get("orphanDependents");
+  const unsafe = q.get("ignoreStoreReadErrorWithClusterBreakingPotential");
   return {
     ...optional("gracePeriodSeconds", integer(q, "gracePeriodSeconds")),
     ...optional("propagationPolicy", q.get("propagationPolicy")),
     ...(orphan === null ? {} : { orphanDependents: isTrue(orphan) }),
+    ...(unsafe === null ? {} : { ignoreStoreReadErrorWithClusterBreakingPotential: isTrue(unsafe) }),
   };
 }
 

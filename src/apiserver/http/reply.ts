@@ -33,6 +33,8 @@ export class Reply extends Response {
   /** Names in lower case. */
   readonly fields: Record<string, string | string[]>;
   readonly payload: Payload;
+  /** A streamed payload is sent with gzip to clients that accept it. */
+  isCompressible = false;
 
   constructor(code: number, fields: Record<string, string | string[]>, payload?: Payload) {
     super(null, { status: code === 101 ? 200 : code });

@@ -179,14 +179,14 @@ function written(api: Api, request: ResourceRequest, entry: Entry, code: number,
 function deletion(
   api: Api,
   request: ResourceRequest,
-  { entry, gone }: Deleted,
+  { entry, gone, unreadable }: Deleted,
   options: DeleteOptions,
   form: Form,
   warnings: Warnings,
 ): Reply | Promise<Reply> {
   const resource = api.resource(request.target);
   const waiting = !gone && options.orphanDependents === false;
-  if (!gone || resource.info.returnsDeleted)
+  if (!gone || (resource.info.returnsDeleted && !unreadable))
     return answer(request, waiting ? 202 : 200, form, (f) => encodeEntry(resource.info, entry, f), warnings);
   const { name, uid } = entry.object.metadata;
   const { group, plural } = resource.info;
@@ -220,26 +220,32 @@ async function startWatch(api: Api, request: ResourceRequest, context: RequestCo
   }
   const events = new EventEncoder(info, form);
   const seconds = options.timeoutSeconds || MIN_WATCH_SECONDS * (1 + Math.random());
-  return new Reply(200, { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private" }, async (sink) => {
-    sink.flush();
-    if (!watcher) {
-      await sink.write(events.frames([{ type: "ERROR", status: failure! }]));
-      return;
-    }
-    const stop = () => watcher.close();
-    const timer = setTimeout(stop, seconds * 1000);
-    sink.signal.addEventListener("abort", stop);
-    const undo = sink.whenEnding(stop);
-    try {
-      if (sink.signal.aborted) return;
-      for (let batch = await watcher.next(); batch; batch = await watcher.next()) {
-        for (let at = 0; at < batch.length && !sink.signal.aborted; at += FRAMES_AT_ONCE)
-          await sink.write(events.frames(batch.length > FRAMES_AT_ONCE ? batch.slice(at, at + FRAMES_AT_ONCE) : batch));
+  const reply = new Reply(
+    200,
+    { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private" },
+    async (sink) => {
+      sink.flush();
+      if (!watcher) {
+        await sink.write(events.frames([{ type: "ERROR", status: failure! }]));
+        return;
       }
-    } finally {
-      clearTimeout(timer);
-      undo();
-      watcher.close();
-    }
-  });
+      const stop = () => watcher.close();
+      const timer = setTimeout(stop, seconds * 1000);
+      sink.signal.addEventListener("abort", stop);
+      const undo = sink.whenEnding(stop);
+      try {
+        if (sink.signal.aborted) return;
+        for (let batch = await watcher.next(); batch; batch = await watcher.next()) {
+          for (let at = 0; at < batch.length && !sink.signal.aborted; at += FRAMES_AT_ONCE)
+            await sink.write(events.frames(batch.length > FRAMES_AT_ONCE ? batch.slice(at, at + FRAMES_AT_ONCE) : batch));
+        }
+      } finally {
+        clearTimeout(timer);
+        undo();
+        watcher.close();
+      }
+    },
+  );
+  reply.isCompressible = options.sendInitialEvents === true && api.registry.gates.enabled("WatchListCompression");
+  return reply;
 }

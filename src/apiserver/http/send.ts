@@ -1,8 +1,10 @@
 // Answers on their way to the client: whole ones with their length, compressed
 // where that pays, and streams at the pace of who reads them.
+
 import { constants, gzip } from "node:zlib";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
+import { writeGzipped } from "./gzip-sink.ts";
 import type { Incoming } from "./incoming.ts";
 import { type Payload, pass, Reply, type Sink } from "./reply.ts";
 
@@ -23,7 +25,11 @@ export function send(exchange: Exchange, request: Incoming, response: Response, 
   const { payload } = response;
   const head = [":status", String(response.code), ...request.marks];
   for (const name in response.fields) append(head, name, response.fields[name]!);
-  if (typeof payload === "function") return stream(exchange, request, head, payload, whenEnding);
+  if (typeof payload === "function") {
+    if (!response.isCompressible || !takesGzip(request)) return stream(exchange, request, head, payload, whenEnding);
+    head.push("content-encoding", "gzip", "vary", "accept-encoding");
+    return stream(exchange, request, head, (sink) => writeGzipped(payload, sink), whenEnding);
+  }
   if (request.rest.gone) return;
   if (Array.isArray(payload) && !takesGzip(request)) {
     const length = payload.reduce((sum, part) => sum + part.length, 0);

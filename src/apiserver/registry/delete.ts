@@ -25,6 +25,7 @@ export interface DeleteOptions {
   orphanDependents?: boolean;
   preconditions?: Preconditions;
   dryRun?: readonly string[];
+  ignoreStoreReadErrorWithClusterBreakingPotential?: boolean;
 }
 
 const ORPHAN = "orphan";
@@ -120,6 +121,8 @@ export interface Deleted {
   entry: Entry;
   /** False where it waits for a grace period or finalizers. */
   gone: boolean;
+  /** Only the name of the object is known. */
+  unreadable?: true;
 }
 
 export async function remove(

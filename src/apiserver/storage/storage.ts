@@ -242,6 +242,31 @@ export class Storage {
     return cached?.revision === kv.modRevision ? cached : new Entry(key, kv.modRevision, this.#codec.decode(kv));
   }
 
+  /** Deletes a key only if its value can't be decrypted or decoded. Resolves with what it found. */
+  async deleteUnreadable(bucket: Bucket, key: string, isDryRun: boolean): Promise<"absent" | "readable" | "unreadable"> {
+    const at = this.key(bucket, key);
+    for (;;) {
+      const [kv] = (await this.#call(this.client.range(at))).kvs;
+      if (!kv) return "absent";
+      if (this.#isReadable(kv)) return "readable";
+      if (isDryRun) return "unreadable";
+      const unchanged: Compare = { key: at, target: "modRevision", op: "=", value: kv.modRevision };
+      const { succeeded, revision } = await this.#call(this.client.txn([unchanged], [{ type: "delete", key: at }]));
+      if (!succeeded) continue;
+      await this.#seen(revision);
+      return "unreadable";
+    }
+  }
+
+  #isReadable(kv: KeyValue): boolean {
+    try {
+      this.#codec.decode(kv);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
   /** Throws what the store says to a revision that it has compacted away, or not come to. */
   async checkRevision(revision: number): Promise<void> {
     await this.#call(this.client.range(Buffer.from(this.#prefix), { revision, keysOnly: true, serializable: true }));

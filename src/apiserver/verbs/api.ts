@@ -19,6 +19,7 @@ import { get, type ListResult, list, unreadableWarning } from "../registry/read.
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { checkNamespace, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
+import { isUnsafe, misused, removeUnreadable } from "../registry/unsafe-delete.ts";
 import { type Watcher, watch } from "../registry/watch.ts";
 import { create, update } from "../registry/write.ts";
 import type { Entry } from "../storage/entry.ts";
@@ -295,7 +296,10 @@ export class Api {
     await this.authorize(context, "delete", target);
     const options = typeof sent === "function" ? await sent() : sent;
     if (target.subresource) throw methodNotAllowed({ group: target.group, resource: target.resource }, "delete");
-    return remove(this.registry, this.resource(target), context, target.namespace, target.name, options);
+    const resource = this.resource(target);
+    if (!isUnsafe(options, this.registry.gates)) return remove(this.registry, resource, context, target.namespace, target.name, options);
+    await this.authorize(context, "unsafe-delete-ignore-read-errors", target);
+    return removeUnreadable(resource, context, target.namespace, target.name, options);
   }
 
   async deleteCollection(context: RequestContext, target: Target, sent: Sent<DeleteOptions>, selection: ListOptions) {
@@ -303,6 +307,8 @@ export class Api {
     const options = typeof sent === "function" ? await sent() : sent;
     const resource = this.resource(target);
     if (!resource.info.deleteCollection) throw methodNotAllowed({ group: target.group, resource: target.resource }, "deletecollection");
+    if (isUnsafe(options, this.registry.gates))
+      throw misused(["is not allowed with DELETECOLLECTION, try again after removing the option"]);
     return removeCollection(this.registry, resource, context, target.namespace, options, selection);
   }
 

@@ -1,0 +1,42 @@
+// gzip (RFC 1952) for a stream that stays open for long, such as a watch.
+import { promisify } from "node:util";
+import { constants, crc32, deflateRaw } from "node:zlib";
+import type { Sink } from "./reply.ts";
+
+const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
+/** Bytes from which a chunk is compressed. Single events are smaller, and would cost CPU once for each watcher. */
+const COMPRESS_FROM = 16 * 1024;
+
+const deflate = promisify(deflateRaw);
+
+/** A DEFLATE block without compression (RFC 1951, 3.2.4). */
+function stored(bytes: Uint8Array, isLast = false): Buffer {
+  const head = Buffer.alloc(5, isLast ? 1 : 0);
+  head.writeUInt16LE(bytes.length, 1);
+  head.writeUInt16LE(~bytes.length & 0xffff, 3);
+  return Buffer.concat([head, bytes]);
+}
+
+/**
+ * Runs a writer whose output is sent as one gzip member. Each chunk is compressed by itself and can be
+ * decoded on arrival, so an idle stream holds no compressor. The writer has to await each write.
+ */
+export async function writeGzipped(write: (sink: Sink) => Promise<void>, sink: Sink): Promise<void> {
+  let crc = 0;
+  let size = 0;
+  await sink.write(header);
+  await write({
+    ...sink,
+    async write(chunk) {
+      const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
+      crc = crc32(bytes, crc);
+      size += bytes.length;
+      const options = { level: constants.Z_BEST_SPEED, finishFlush: constants.Z_SYNC_FLUSH };
+      await sink.write(bytes.length < COMPRESS_FROM ? stored(bytes) : await deflate(bytes, options));
+    },
+  });
+  const trailer = Buffer.alloc(8);
+  trailer.writeUInt32LE(crc, 0);
+  trailer.writeUInt32LE(size % 2 ** 32, 4);
+  await sink.write(Buffer.concat([stored(new Uint8Array(0), true), trailer]));
+}
