@@ -4,6 +4,7 @@
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
 import { componentMetrics } from "../api/features/component-metrics.ts";
+import { type Described, zPage, zPaths } from "../api/features/z-pages.ts";
 import { internalError, StatusError, timeout, unauthorized } from "../api/status.ts";
 import { HealthResults } from "../platform/health-results.ts";
 import { logger } from "../platform/log.ts";
@@ -12,6 +13,7 @@ import { TUNNEL_PATH } from "../rpc/tunnel.ts";
 import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
+import { Impersonation } from "./auth/impersonation.ts";
 import type { Encryption } from "./encryption/mod.ts";
 import type { Fairness, Leave } from "./fairness/fairness.ts";
 import { oneSeat, workOf } from "./fairness/work.ts";
@@ -22,7 +24,7 @@ import type { Documents } from "./http/documents.ts";
 import { injectFaults } from "./http/faults.ts";
 import type { FrontProxy } from "./http/front-proxy.ts";
 import { type HealthChecks, health } from "./http/health.ts";
-import { impersonated } from "./http/impersonation.ts";
+import { wantedUser } from "./http/impersonation.ts";
 import { type Incoming, sourcesOf } from "./http/incoming.ts";
 import type { InFlight } from "./http/inflight.ts";
 import { ApiMetrics } from "./http/metrics.ts";
@@ -59,6 +61,7 @@ export interface AppOptions {
   encryption: Pick<Encryption, "metrics"> | undefined;
   /** Absent: no request is told of. */
   audit: Audit | undefined;
+  described: Described;
 }
 
 interface Routed extends Asked {
@@ -71,10 +74,13 @@ type Env = { Bindings: Routed };
 export class App {
   readonly #options: AppOptions;
   readonly #hono: Hono<Env>;
+  readonly #impersonation: Impersonation;
   readonly metrics = new ApiMetrics();
 
   constructor(options: AppOptions) {
     this.#options = options;
+    const { api } = options;
+    this.#impersonation = new Impersonation((attributes) => api.check(attributes), api.registry.gates.enabled("ConstrainedImpersonation"));
     this.#hono = this.#routes();
   }
 
@@ -222,8 +228,10 @@ export class App {
       const told = incoming.audit && audit.confirmed(incoming.audit);
       if (told) await told;
     }
-    const user = await impersonated(incoming, known, (attributes) => this.#options.api.check(attributes));
-    if (user !== known) incoming.audit?.impersonates(user);
+    const wanted = wantedUser(incoming);
+    if (!wanted) return known;
+    const { user, constraint } = await this.#impersonation.authorize(attributesOf(asked, incoming.method, known), wanted);
+    incoming.audit?.impersonates(user, constraint);
     return user;
   }
 
@@ -266,6 +274,12 @@ export class App {
     app.get(TUNNEL_PATH, (c) => checkKubelet(this.#options.api.registry.resources, c.env.user));
     // The calls of proto/kubun/test are authorized and audited as requests for these paths.
     app.on(["GET", "POST"], ["/testing/clock", "/testing/faults"], () => json(200, { enabled: this.#options.faults !== undefined }));
+    const { described } = this.#options;
+    for (const path of zPaths(described.gates))
+      app.get(path, async (c) => {
+        const { status, headers, body } = await zPage(described, path, c.env.incoming.header("accept"));
+        return new Reply(status, headers, body);
+      });
     app.get("/version", () => documents.version());
     app.get("/metrics", () => this.#metricsText());
     app.get("/metrics/slis", () => new Reply(200, prometheus, results.text()));
@@ -323,7 +337,7 @@ export class App {
       "/readyz",
       "/version",
     ];
-    return [...new Set([...fixed, ...groups, ...versions])].sort();
+    return [...new Set([...fixed, ...zPaths(this.#options.api.registry.gates), ...groups, ...versions])].sort();
   }
 
   #metricsText(): Reply {

@@ -1,3 +1,4 @@
+import type { FlagValues } from "../api/options/settings.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import type { PluginConfigurations } from "./admission/model/configuration.ts";
@@ -12,6 +13,7 @@ import type { ConsoleHandler } from "./http/console.ts";
 import type { Explainers } from "./model/explainers.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
 import type { ApiServerSettings } from "./model/settings.ts";
+import type { Signer } from "./model/signer.ts";
 import type { StorageMediaType } from "./storage/codec.ts";
 
 /** What an apiserver needs to be told; the other settings have upstream's defaults. */
@@ -33,6 +35,8 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
     issuer: string;
     signingKeyPem?: string;
     publicKeysPem: string[];
+    /** Signs and verifies tokens in place of these keys. */
+    signer?: Signer | undefined;
     /** By default the issuer alone. */
     apiAudiences?: string[];
   };
@@ -70,6 +74,8 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   encryption?: Encryption | undefined;
   /** Lets clients inject faults and advance the clock. Only for a cluster that was started for testing. */
   testing?: TestControls | undefined;
+  /** What /flagz shows; by default the settings. */
+  flags?: FlagValues;
   now?: () => number;
 }
 

@@ -66,11 +66,12 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   const node = new NodeAuthorizer(nodeSource(resources), nodeRules, readsAccounts);
   const { authorization, authorizationModes } = options;
   const authorizer = new ModesAuthorizer(authorization ? () => authorization.steps : authorizationModes, node, rbac);
-  const { issuer, signingKeyPem, publicKeysPem, apiAudiences } = options.serviceAccount;
+  const { issuer, signingKeyPem, publicKeysPem, signer, apiAudiences } = options.serviceAccount;
   const serviceAccounts = new ServiceAccountTokens({
     issuer,
     signingKeyPem,
     publicKeysPem,
+    signer,
     audiences: apiAudiences,
     lookup: tokenLookup(resources),
     usedSecret: secretUse(() => registry),
@@ -129,6 +130,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     serverAddress,
     issuer,
     publicKeysPem,
+    signer,
   });
   const sizes = new StorageSizes(storages.all.map(({ client }) => client));
   return { storages, registry, api, authenticator, documents, services, networks, customResources, availability, sizes, clientTls };

@@ -1,6 +1,9 @@
 // The side of an API server that faces sockets. Its code loads with the first listener or HTTP request.
+
 import { createRequire } from "node:module";
+import { describe } from "../api/features/z-pages.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { healthPaths } from "../platform/health-endpoints.ts";
 import { lacksRequire } from "../platform/program.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
@@ -10,6 +13,7 @@ import type { InFlight } from "./http/inflight.ts";
 import type { Listener } from "./http/listener.ts";
 import { StallMonitor } from "./http/stalls.ts";
 import type { RequestHeaders } from "./model/request-headers.ts";
+import { apiServerOptions } from "./model/settings.ts";
 import type { CompleteOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { fairnessSource } from "./sources.ts";
@@ -66,6 +70,7 @@ export class Serving {
           anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
           ...this.#gate(InFlight, Fairness),
           health: this.#health,
+          described: describe("kube-apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
           documents: this.#parts.documents,
           metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#parts.sizes },
           stalls: this.#stalls,

@@ -1,8 +1,10 @@
 // Authentication and authorization for a component's own HTTPS port, delegated to the API server
 // with TokenReviews and SubjectAccessReviews.
+
 import type * as authenticationV1 from "../api/gen/authentication/v1.ts";
 import type * as authorizationV1 from "../api/gen/authorization/v1.ts";
 import { subjectOf } from "../platform/crypto/x509/subject.ts";
+import type { Peer } from "../rpc/model/peer.ts";
 import type { ApiTransport } from "./transport.ts";
 
 export interface User {
@@ -17,6 +19,8 @@ export const TOKEN_TTL = 0;
 export const ALLOWED_TTL = 300_000;
 export const DENIED_TTL = 30_000;
 const MAX_DECISIONS = 1024;
+
+const anonymous: User = { name: "system:anonymous", groups: ["system:unauthenticated"] };
 
 function userOf(certificate: Uint8Array): User | undefined {
   const { commonName: name, organizations } = subjectOf(certificate);
@@ -47,6 +51,15 @@ export class DelegatedAuth {
     );
     const user = review.status?.authenticated ? review.status.user : undefined;
     return user?.username ? { name: user.username, groups: user.groups ?? [] } : undefined;
+  }
+
+  /** The 401 or 403 for a GET of a path; undefined if it is allowed. */
+  async refusal(path: string, authorization: string | undefined, peer: Partial<Peer> = {}): Promise<Response | undefined> {
+    const hasCredentials = authorization !== undefined || peer.certificateError !== undefined;
+    const user = (await this.authenticate(peer.certificate, authorization)) ?? (hasCredentials ? undefined : anonymous);
+    if (!user) return new Response("Unauthorized\n", { status: 401 });
+    if (await this.allows(user, { nonResourceAttributes: { verb: "get", path } })) return undefined;
+    return new Response(`forbidden: User ${JSON.stringify(user.name)} cannot get path ${JSON.stringify(path)}\n`, { status: 403 });
   }
 
   async allows(user: User, access: Access): Promise<boolean> {

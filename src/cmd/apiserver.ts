@@ -1,8 +1,10 @@
 // `kubun apiserver`: kube-apiserver with upstream's flags.
 
 import { networkInterfaces } from "node:os";
+import { gatesOf } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { storageMediaType } from "../api/options/storage-media-type.ts";
+import type { ExternalSigner } from "../apiserver/auth/external-signer.ts";
 import type { ApiServerOptions } from "../apiserver/mod.ts";
 import { apiServerOptions } from "../apiserver/model/settings.ts";
 import { checkEndpoints, storeThere } from "../client/external-etcd.ts";
@@ -46,7 +48,14 @@ export default componentCommand({
     "tls-private-key-file": text("FILE", "", "private key file for the API server's --tls-cert-file"),
     "cert-dir": certDir("apiserver"),
     "client-ca-file": optionalText("FILE", "CA file to authenticate client certificates"),
-    "service-account-signing-key-file": optionalText("FILE", "private key file to sign service account tokens (required)"),
+    "service-account-signing-key-file": optionalText(
+      "FILE",
+      "private key file to sign service account tokens (required without an external signer)",
+    ),
+    "service-account-signing-endpoint": optionalText(
+      "SOCKET",
+      "Unix socket of an external signer of service account tokens, in place of the key files; @NAME is an abstract socket",
+    ),
     "service-cluster-ip-range": text(
       "CIDRS",
       "10.0.0.0/24",
@@ -63,13 +72,17 @@ export default componentCommand({
   },
   settings: apiServerOptions,
   unused: unusedApiserverFlags,
-  async run(o, _args, given) {
+  async run(o, _args, given, flags) {
     setVerbosity(o.v);
     if (o["etcd-servers"].length === 0) throw new UsageError("--etcd-servers must be specified");
     checkEndpoints(o["etcd-servers"]);
     const issuer = o["service-account-issuer"][0];
     if (!issuer) throw new UsageError("--service-account-issuer is a required flag");
-    if (!o["service-account-signing-key-file"]) throw new UsageError("--service-account-signing-key-file is a required flag");
+    const signerSocket = o["service-account-signing-endpoint"];
+    if (!o["service-account-signing-key-file"] && !signerSocket)
+      throw new UsageError("--service-account-signing-key-file is a required flag");
+    if (signerSocket && (o["service-account-signing-key-file"] || o["service-account-key-file"].length > 0))
+      throw new UsageError("--service-account-signing-endpoint excludes --service-account-signing-key-file and --service-account-key-file");
     pair("etcd-certfile", o["etcd-certfile"], "etcd-keyfile", o["etcd-keyfile"]);
     pair("proxy-client-cert-file", o["proxy-client-cert-file"], "proxy-client-key-file", o["proxy-client-key-file"]);
     pair("kubelet-client-certificate", o["kubelet-client-certificate"], "kubelet-client-key", o["kubelet-client-key"]);
@@ -81,7 +94,7 @@ export default componentCommand({
       logger("kube-apiserver").warn(
         "--requestheader-client-ca-file has no effect without --client-ca-file: clients are not asked for a certificate",
       );
-    const signingKeyPem = file("service-account-signing-key-file")!;
+    const signingKeyPem = file("service-account-signing-key-file");
     const bind = o["bind-address"];
     const [{ ApiServer, checkNetworks, publicKeyOf }, { EtcdClient }, tls] = await Promise.all([
       import("../apiserver/mod.ts"),
@@ -92,6 +105,7 @@ export default componentCommand({
     if (wrong) throw new UsageError(`--service-cluster-ip-range: ${wrong}`);
     const keyFiles = o["service-account-key-file"];
     const warn = (text: string) => logger("kube-apiserver").warn(text);
+    const signer = signerSocket ? await openSigner(signerSocket) : undefined;
     const etcdTls = { ca: file("etcd-cafile"), cert: file("etcd-certfile"), key: file("etcd-keyfile") };
     const store = new EtcdClient({ endpoints: o["etcd-servers"], tls: etcdTls });
     const overrides = openOverrides(o["etcd-servers-overrides"], (endpoints) => new EtcdClient({ endpoints, tls: etcdTls }));
@@ -107,9 +121,11 @@ export default componentCommand({
       serviceAccount: {
         issuer,
         signingKeyPem,
-        publicKeysPem: keyFiles.length
-          ? keyFiles.map((path) => readFlagFile("service-account-key-file", path))
-          : [publicKeyOf(signingKeyPem)],
+        publicKeysPem:
+          signingKeyPem && keyFiles.length === 0
+            ? [publicKeyOf(signingKeyPem)]
+            : keyFiles.map((path) => readFlagFile("service-account-key-file", path)),
+        signer,
         apiAudiences: [...o["api-audiences"]],
       },
       serviceCidr: o["service-cluster-ip-range"],
@@ -120,8 +136,15 @@ export default componentCommand({
       },
       proxyClient: { cert: file("proxy-client-cert-file"), key: file("proxy-client-key-file") },
       requestHeaders: requestHeadersOf(o, file("requestheader-client-ca-file")),
-      ...(await openAccessControl(o, settingsOf(apiServerOptions, o).authorizationModes, given, warn)),
+      ...(await openAccessControl(
+        o,
+        settingsOf(apiServerOptions, o).authorizationModes,
+        given,
+        warn,
+        gatesOf(settingsOf(apiServerOptions, o)),
+      )),
       explainers,
+      flags,
       console: serveConsole,
     };
     const end = new AbortController();
@@ -142,10 +165,18 @@ export default componentCommand({
       throw error;
     } finally {
       end.abort();
+      signer?.close();
       for (const each of [store, ...new Set(overrides.values())]) await each.close();
     }
   },
 });
+
+async function openSigner(socket: string): Promise<ExternalSigner> {
+  const { ExternalSigner } = await import("../apiserver/auth/external-signer.ts");
+  return ExternalSigner.open(socket).catch((error: Error) => {
+    throw new UsageError(`--service-account-signing-endpoint ${socket}: failed to set up the external JWT signer: ${error.message}`);
+  });
+}
 
 function pair(a: string, first: string | undefined, b: string, second: string | undefined): void {
   if (!first !== !second) throw new UsageError(`--${a} and --${b} must be set together`);

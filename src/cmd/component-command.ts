@@ -3,7 +3,7 @@
 
 import type { Features } from "../api/features/gates.ts";
 import type { GivenGates } from "../api/features/option.ts";
-import { flagsByField } from "../api/options/settings.ts";
+import { type FlagValues, flagsByField, flagValues } from "../api/options/settings.ts";
 import type { KubernetesVersion } from "../api/version.ts";
 import { type ConfigKind, configDirFlag, configFlag, readConfig } from "../cluster/components/model/component-config.ts";
 import { gateWarnings } from "../cluster/components/model/gate-warnings.ts";
@@ -13,15 +13,17 @@ import { overlay } from "./model/flag-file.ts";
 import { type AnyCommand, type Command, command, type FlagTable, parseFlags, withSettings } from "./model/flags.ts";
 import { printKubernetesVersion, versionFlag } from "./version-flag.ts";
 
-export interface ComponentCommand<F extends FlagTable> extends Command<F> {
+export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, "run"> {
   /** Flags of the original that this one has no use for. */
   unused: UnusedFlags;
   /** What --config takes. */
   config?: ConfigKind;
+  /** @param texts the values of the flags that it uses, for /flagz */
+  run(...args: [...Parameters<Command<F>["run"]>, texts: FlagValues]): Promise<number | void>;
 }
 
 export function componentCommand<F extends FlagTable>({ config: kind, settings, ...c }: ComponentCommand<F>): AnyCommand {
-  const { run } = c as unknown as AnyCommand;
+  const { run } = c as unknown as ComponentCommand<FlagTable>;
   const own = withSettings(c.name, c.flags, settings);
   const config = kind && { ...kind, flags: { ...kind.flags, ...flagsByField(settings ?? {}) } };
   // Rows of tables that several components share, and what one of them does after all.
@@ -52,7 +54,7 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
       warnings.push(...checkUnused(unused, (name) => values[name]));
       const name = c.name === "kubelet" ? c.name : `kube-${c.name}`;
       for (const warning of warnings) logger(name).warn(warning);
-      return run(values, args, given);
+      return run(values, args, given, flagValues(own, values));
     },
   });
 }

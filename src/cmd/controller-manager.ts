@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { gatesOf } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { metricsPorts } from "../api/rules/metrics-ports.ts";
+import { DelegatedAuth } from "../client/delegated-auth.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { AccountTransports } from "../client/service-account.ts";
@@ -41,7 +42,7 @@ export default componentCommand({
   },
   settings: managerOptions,
   unused: unusedManagerFlags,
-  async run(o) {
+  async run(o, _args, _given, flags) {
     setVerbosity(o.v);
     const settings = settingsOf(managerOptions, o);
     const rootCaPem = readPem("root-ca-file", o["root-ca-file"], /-----BEGIN CERTIFICATE-----/, "certificate");
@@ -73,6 +74,7 @@ export default componentCommand({
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
       metrics: () => manager.metrics.text(),
+      zPages: { component: { ...manager.described, flags: () => flags }, auth: new DelegatedAuth(transport) },
       tls: o["secure-port"] ? await servingCertificate(o, "kube-controller-manager", "kube-controller-manager") : undefined,
     });
     try {

@@ -3,6 +3,8 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
+import { type Described, zPaths, zResponse } from "../api/features/z-pages.ts";
+import type { DelegatedAuth } from "../client/delegated-auth.ts";
 import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 import { writeDurable } from "../platform/files.ts";
 import { healthEndpoints, type Monitored } from "../platform/health-endpoints.ts";
@@ -21,16 +23,24 @@ export interface HealthOptions extends Monitored {
   /** `kubun up` has the default ports of the scheduler and the controller manager, and a second one may run beside it. */
   isDefaultPort?: boolean;
   /** In place of all that: what the component itself answers. */
-  answer?(request: Request): Response;
+  answer?(request: Request): Response | Promise<Response>;
+  /** /statusz and /flagz. They show the configuration, so they need a bearer token that `auth` allows. */
+  zPages?: { component: Described; auth: DelegatedAuth };
   tls?: { cert: string; key: string };
 }
 
 /** Throws a UsageError when it can't listen there. */
 export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   if (o.port === 0) return { stop: async () => {} };
-  const answer = healthEndpoints(o);
+  const endpoints = healthEndpoints(o);
+  const answer = async ({ url, headers }: Request): Promise<Response> => {
+    const { pathname: path } = new URL(url);
+    if (!o.zPages || !zPaths(o.zPages.component.gates).includes(path)) return endpoints(path);
+    const { component, auth } = o.zPages;
+    return (await auth.refusal(path, headers.get("authorization") ?? undefined)) ?? zResponse(component, path, headers.get("accept"));
+  };
   try {
-    return serveHttp(o, o.answer ?? (({ url }) => answer(new URL(url).pathname)), o.tls);
+    return serveHttp(o, o.answer ?? answer, o.tls);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "EADDRINUSE" && o.isDefaultPort) {

@@ -93,7 +93,7 @@ export default componentCommand({
   settings: kubeletOptions,
   unused: unusedKubeletFlags,
   config: kubeletConfig,
-  async run(o) {
+  async run(o, _args, _given, flags) {
     setVerbosity(o.v);
     if (process.getuid?.() !== 0) throw needsRoot("the kubelet needs root: it mounts volumes and makes cgroups");
     if (o.cleanup) {
@@ -128,6 +128,7 @@ export default componentCommand({
     const clientCa = o["client-ca-file"] && readPem("client-ca-file", o["client-ca-file"]);
     const kubelet = new Kubelet({
       ...settings,
+      flags,
       transport,
       nodeName,
       credentialProviders,

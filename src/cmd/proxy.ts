@@ -39,7 +39,7 @@ export default componentCommand({
   settings: proxyOptions,
   unused: unusedProxyFlags,
   config: proxyConfig,
-  async run(o) {
+  async run(o, _args, _given, flags) {
     setVerbosity(o.v);
     if (process.getuid?.() !== 0) throw needsRoot("kube-proxy needs root to change the kernel's tables");
     const { answerHealth, answerStatus, cleanup, Proxy: KubeProxy } = await import("../proxy/mod.ts");
@@ -61,6 +61,7 @@ export default componentCommand({
       nodeName: o["hostname-override"] || nodeNameOf(),
       tableName: o["nftables-table"],
       podCidrs,
+      flags,
       ...settingsOf(proxyOptions, o),
       ...(o["localhost-nodeports"] ? { setSysctl: (key, value) => setSysctlFor(o["nftables-table"], key, value) } : {}),
     });

@@ -2,6 +2,7 @@
 
 import { settingsOf } from "../api/options/settings.ts";
 import { metricsPorts } from "../api/rules/metrics-ports.ts";
+import { DelegatedAuth } from "../client/delegated-auth.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { configFlag } from "../cluster/components/model/component-config.ts";
@@ -35,7 +36,7 @@ export default componentCommand({
   settings: schedulerOptions,
   unused: unusedSchedulerFlags,
   config: schedulerConfig,
-  async run(o) {
+  async run(o, _args, _given, flags) {
     setVerbosity(o.v);
     const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
       userAgent: "kube-scheduler/v1.35.0",
@@ -51,6 +52,7 @@ export default componentCommand({
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
       metrics: () => scheduler.metrics.text(),
+      zPages: { component: { ...scheduler.described, flags: () => flags }, auth: new DelegatedAuth(transport) },
       tls: o["secure-port"] ? await servingCertificate(o, "kube-scheduler", "kube-scheduler") : undefined,
     });
     try {

@@ -2,6 +2,7 @@
 // set of shared informers.
 
 import { gatesOf } from "../api/features/gates.ts";
+import { type Described, describe } from "../api/features/z-pages.ts";
 import type { KubeObject } from "../api/object.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { type Clock, realClock } from "../client/clock.ts";
@@ -9,6 +10,7 @@ import { EventRecorder, type EventSink } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
+import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import type { Controller, ControllerContext } from "./framework/context.ts";
 import { type ManagerSettings, managerOptions } from "./framework/settings.ts";
@@ -41,6 +43,7 @@ const noting = (informers: InformerFactory, needs: Needs): ControllerContext["in
 export class ControllerManager implements Component {
   readonly name = "kube-controller-manager";
   readonly metrics: Metrics;
+  readonly described: Described;
   readonly #options: ControllerManagerOptions;
   readonly #log: Logger;
   readonly #clock: Clock;
@@ -53,7 +56,8 @@ export class ControllerManager implements Component {
   /** Throws a RangeError on a controller that does not exist. */
   constructor(options: ControllerManagerOptions) {
     enabled(options.controllers ?? ["*"]);
-    this.metrics = new Metrics(gatesOf(options));
+    this.described = describe("kube-controller-manager", managerOptions, options, [...healthPaths, "/metrics"]);
+    this.metrics = new Metrics(this.described.gates);
     this.#options = { ...options, transport: this.metrics.requests.wrap(options.transport) };
     this.#log = options.log ?? logger("kube-controller-manager");
     this.#clock = options.clock ?? realClock;

@@ -3,6 +3,7 @@
 
 import { join } from "node:path";
 import { gatesOf } from "../api/features/gates.ts";
+import { describe } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { UsageError } from "../api/options/usage-error.ts";
@@ -391,6 +392,7 @@ export class Kubelet implements Component {
       pods: manager,
       nodeName,
       configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
+      described: describe("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
       requests: this.#requests,
       imageCalls: this.#options.imageCalls,
       figures: () => ({

@@ -1,4 +1,5 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import type { FlagValues } from "../api/options/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { AroundPull, Providers } from "./images/manager.ts";
 import type { NodePaths } from "./model/node-paths.ts";
@@ -10,6 +11,8 @@ type Needed = "containerRuntimeEndpoint" | "rootDir";
 /** What a kubelet needs to be told; the other settings have upstream's defaults. */
 export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, Pick<KubeletSettings, Needed> {
   transport: ApiTransport;
+  /** What /flagz shows; by default the settings. */
+  flags?: FlagValues;
   credentialProviders?: Providers;
   aroundPull?: AroundPull;
   /** Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it there is no such endpoint. */

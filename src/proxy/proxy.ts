@@ -2,9 +2,10 @@
 // the table in the kernel follows. A resync finds what others did to it.
 
 import { networkInterfaces } from "node:os";
-import { gatesOf } from "../api/features/gates.ts";
+import { type Described, describe } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
+import type { FlagValues } from "../api/options/settings.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { serviceOf } from "../api/rules/endpoint-slices.ts";
 import { ZONE_LABEL } from "../api/rules/well-known.ts";
@@ -19,6 +20,7 @@ import { Maglev } from "../network/maglev/maglev.ts";
 import { Nft } from "../network/nft.ts";
 import type { PortClaims } from "../network/port-claims.ts";
 import type { Component } from "../platform/component.ts";
+import { healthPaths } from "../platform/health-endpoints.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import type { HttpServer } from "../platform/runtime/serve-http.ts";
@@ -62,6 +64,8 @@ export interface ProxyOptions extends Partial<ProxySettings> {
   portClaims?: Pick<PortClaims, "claim">;
   /** Where it tells of itself, but for addresses that others have. */
   status?: StatusAddresses;
+  /** What /flagz shows; by default the settings. */
+  flags?: FlagValues;
   /** Put before nft and conntrack: ["ip", "netns", "exec", NAME]. */
   commandPrefix?: readonly string[];
   clock?: Clock;
@@ -84,6 +88,7 @@ const TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time";
 export class KubeProxy implements Component, Status {
   readonly name = "kube-proxy";
   readonly metrics: Metrics;
+  readonly described: Described;
   readonly #options: ProxyOptions & ProxySettings;
   readonly #informers: InformerFactory;
   readonly #clock: Clock;
@@ -120,7 +125,8 @@ export class KubeProxy implements Component, Status {
   #stopped = false;
 
   constructor(options: ProxyOptions) {
-    this.metrics = new Metrics(gatesOf(options));
+    this.described = describe("kube-proxy", proxyOptions, options, [...healthPaths, "/metrics", "/proxyMode"]);
+    this.metrics = new Metrics(this.described.gates);
     const transport = this.metrics.requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(proxyOptions, options), transport };
     this.#clock = options.clock ?? realClock;
@@ -317,12 +323,11 @@ export class KubeProxy implements Component, Status {
 
   /** The rules of what is dirty. */
   #compile(): void {
-    const serviceLister = this.#informers.for(services).lister;
     const sliceLister = this.#informers.for(endpointSlices).lister;
     this.#networksDirty = false;
     this.#claimPorts();
     for (const key of this.#dirty) {
-      const service = serviceLister.get(key);
+      const service = this.#service(key);
       const slices = sliceLister.byIndex("service", key);
       for (const table of this.#tables) table.set(key, service, slices, this.#place);
       this.#healthChecks.set(key, service, healthCheckOf(service, slices, this.#place.node));
@@ -330,10 +335,18 @@ export class KubeProxy implements Component, Status {
     this.#dirty.clear();
   }
 
+  /** A Service as far as it is proxied. */
+  #service(key: string): coreV1.Service | undefined {
+    const service = this.#informers.for(services).lister.get(key);
+    const { gates } = this.described;
+    const allowsExternalIPs = !gates.atLeast("1.36") || gates.enabled("AllowServiceExternalIPs");
+    return !service || allowsExternalIPs ? service : { ...service, spec: { ...service.spec, externalIPs: [] } };
+  }
+
   #claimPorts(): void {
     const shared = this.#sharedPorts;
     if (!shared) return;
-    for (const key of this.#dirty) shared.set(key, this.#informers.for(services).lister.get(key));
+    for (const key of this.#dirty) shared.set(key, this.#service(key));
     for (const key of shared.settle()) this.#dirty.add(key);
     this.#conflictTimer?.cancel();
     if (shared.conflicting.length === 0) return;

@@ -1,10 +1,13 @@
 import { expect, test } from "bun:test";
+import { describe } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { proxyOptions } from "./settings.ts";
 import { answerHealth, answerStatus, isLeaving } from "./status.ts";
 
-const status = { notReady: () => undefined as string | undefined, isLeaving: false, metrics: { text: () => "kubeproxy_x 1\n" } };
-const ask = async (answer: typeof answerHealth, path: string, changed: Partial<typeof status> = {}) => {
-  const response = answer({ ...status, ...changed }, new Request(`http://node${path}`));
+const described = describe("kube-proxy", proxyOptions, { kubernetesVersion: "1.36" }, []);
+const status = { described, notReady: () => undefined as string | undefined, isLeaving: false, metrics: { text: () => "kubeproxy_x 1\n" } };
+const ask = async (answer: typeof answerStatus, path: string, changed: Partial<typeof status> = {}) => {
+  const response = await answer({ ...status, ...changed }, new Request(`http://node${path}`));
   return [response.status, await response.text()] as const;
 };
 
@@ -20,8 +23,9 @@ test("load balancers hear whether the node wants connections, and others whether
 test("the node's own programs hear of its mode and metrics, and nobody else does", async () => {
   expect(await ask(answerStatus, "/proxyMode")).toEqual([200, "nftables"]);
   expect(await ask(answerStatus, "/metrics")).toEqual([200, "kubeproxy_x 1\n"]);
+  expect((await ask(answerStatus, "/flagz"))[1]).toContain("\nkubernetes-version=1.36\n");
   expect((await ask(answerStatus, "/livez"))[0]).toBe(200);
-  for (const path of ["/proxyMode", "/metrics"]) expect((await ask(answerHealth, path))[0]).toBe(404);
+  for (const path of ["/proxyMode", "/metrics", "/flagz"]) expect((await ask(answerHealth, path))[0]).toBe(404);
 });
 
 test("a node is about to go once it is being deleted, or the autoscaler has marked it", () => {

@@ -1,5 +1,6 @@
 // What the proxy tells of itself over HTTP, by upstream's paths: load balancers ask
 // whether to send to this node, and programs how it works.
+import { type Described, zPaths, zResponse } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Logger } from "../platform/log.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
@@ -10,6 +11,7 @@ export interface Status {
   /** Whether the node is about to go, and wants no new connections. */
   readonly isLeaving: boolean;
   readonly metrics: { text(): string };
+  readonly described: Described;
 }
 
 /** The autoscaler's, on nodes that it is about to delete. */
@@ -34,8 +36,9 @@ export function answerHealth(status: Status, { url }: Request): Response {
 }
 
 /** The same, and what is for the node's own programs. */
-export function answerStatus(status: Status, request: Request): Response {
+export function answerStatus(status: Status, request: Request): Response | Promise<Response> {
   const { pathname } = new URL(request.url);
+  if (zPaths(status.described.gates).includes(pathname)) return zResponse(status.described, pathname, request.headers.get("accept"));
   if (pathname === "/proxyMode") return new Response("nftables", { headers: plain });
   if (pathname !== "/metrics") return answerHealth(status, request);
   return new Response(status.metrics.text(), { headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" } });
@@ -48,7 +51,7 @@ export interface StatusAddresses {
 
 /** Serves them but at addresses that another program has, such as another cluster's proxy. */
 export function serveStatus(proxy: Status, addresses: StatusAddresses, log: Logger): HttpServer[] {
-  const serve = (address: HostPort, answer: typeof answerHealth) => {
+  const serve = (address: HostPort, answer: typeof answerStatus) => {
     try {
       return [serveHttp(address, (request) => answer(proxy, request))];
     } catch (error) {

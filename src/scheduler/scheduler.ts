@@ -1,10 +1,12 @@
-import { featuresOf, gatesOf } from "../api/features/gates.ts";
+import { featuresOf } from "../api/features/gates.ts";
+import { type Described, describe } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type Clock, realClock, type Timer } from "../client/clock.ts";
 import { type EventSink, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
+import { healthPaths } from "../platform/health-endpoints.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { Binder, Rejected } from "./binder.ts";
 import { Cache } from "./cache.ts";
@@ -59,6 +61,7 @@ const SLICE = 5;
 export class Scheduler implements Component {
   readonly name = "kube-scheduler";
   readonly metrics: Metrics;
+  readonly described: Described;
   readonly #informers: InformerFactory;
   readonly #ownsInformers: boolean;
   readonly #profiles: ReadonlyMap<string, Profile>;
@@ -89,7 +92,8 @@ export class Scheduler implements Component {
   /** @throws {Error} for a configuration that can't be followed */
   constructor(options: SchedulerOptions) {
     const { configuration = {}, plugins = [] } = options;
-    this.metrics = new Metrics(gatesOf(options));
+    this.described = describe("kube-scheduler", schedulerOptions, options, [...healthPaths, "/metrics"]);
+    this.metrics = new Metrics(this.described.gates);
     const transport = this.metrics.requests.wrap(options.transport);
     this.#clock = options.clock ?? realClock;
     const { random = Math.random } = options;

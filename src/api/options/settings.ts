@@ -29,3 +29,23 @@ export function withDefaults<O extends Options>(options: O, given: Partial<Setti
   const of = given as Record<string, unknown>;
   return Object.fromEntries(Object.entries(options).map(([name, { fallback }]) => [name, of[name] ?? fallback])) as Settings<O>;
 }
+
+/** Values as text, by the names of their flags. */
+export type FlagValues = Readonly<Record<string, string>>;
+
+/** @param settings by the keys of `options`; absent ones have their defaults */
+export function flagValues(options: Options, settings: object): FlagValues {
+  const values = Object.entries(withDefaults(options, settings));
+  return Object.fromEntries(values.map(([name, value]) => [flagOf(name, options[name]!), textOf(options[name]!, value)]));
+}
+
+function textOf(option: Option<unknown>, value: unknown): string {
+  if (value === undefined || typeof value === "string") return value ?? "";
+  const shown = option.show?.(value);
+  if (shown) return shown;
+  if (Array.isArray(value)) return `[${value.map(plain).join()}]`;
+  if (typeof value !== "object" || value === null) return String(value);
+  return Array.from(value instanceof Map ? value : Object.entries(value), ([key, each]) => `${key}=${plain(each)}`).join();
+}
+
+const plain = (value: unknown): string => (typeof value === "object" ? JSON.stringify(value) : String(value));

@@ -52,6 +52,7 @@ export class AuditRecord implements Audited {
   readonly #at = Date.now();
   readonly #annotations = new Map<string, string>();
   #impersonated: UserInfo | undefined;
+  #constraint: string | undefined;
   #object: Partial<Record<"namespace" | "name" | "uid" | "resourceVersion", string | undefined>> = {};
   #status: Partial<Status> | undefined;
   #request: string | undefined;
@@ -90,7 +91,8 @@ export class AuditRecord implements Audited {
     this.#annotations.set("authorization.k8s.io/reason", reason);
   }
 
-  impersonates(user: UserInfo): void {
+  impersonates(user: UserInfo, constraint?: string): void {
+    this.#constraint = constraint;
     this.#impersonated = user;
   }
 
@@ -138,6 +140,7 @@ export class AuditRecord implements Audited {
       ...{ kind: "Event", apiVersion: "audit.k8s.io/v1", level: this.#kept.level, auditID: id, stage },
       ...{ requestURI: uri, verb: attributes.verb, user: isUnknown ? {} : userOf(attributes.user) },
       ...(this.#impersonated && { impersonatedUser: userOf(this.#impersonated) }),
+      ...(this.#constraint && { authenticationMetadata: { impersonationConstraint: this.#constraint } }),
       ...(sourceIPs.length > 0 && { sourceIPs }),
       ...(agent && { userAgent: agent }),
       ...(attributes.resource && { objectRef: this.#reference(attributes.resource) }),

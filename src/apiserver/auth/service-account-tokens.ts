@@ -10,6 +10,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { invalid } from "../../api/status.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../model/request.ts";
+import type { Signer } from "../model/signer.ts";
 
 type Lookup = (namespace: string, name: string) => KubeObject | undefined;
 
@@ -18,6 +19,8 @@ export interface ServiceAccountTokenOptions {
   /** PEM; without it tokens are only checked. */
   signingKeyPem?: string;
   publicKeysPem: readonly string[];
+  /** In place of both. */
+  signer?: Signer | undefined;
   /** What a token is for when its request names nothing; [issuer] when absent. */
   audiences?: readonly string[];
   lookup: { serviceAccount: Lookup; pod: Lookup; secret: Lookup; node(name: string): KubeObject | undefined };
@@ -120,10 +123,12 @@ export class ServiceAccountTokens {
 
   async #check(token: string): Promise<Claims | undefined> {
     const [{ jwtVerify }, errors] = await Promise.all([import("jose/jwt/verify"), import("jose/errors")]);
-    for (const key of this.#keys) {
+    for (const key of await this.#keysFor(token)) {
       try {
         const options = { issuer: [this.#options.issuer, SECRET_ISSUER], algorithms: algorithmsOf(key) };
         const { payload } = await jwtVerify(token, key, options);
+        // An external signer can withdraw its key at any time.
+        if (this.#options.signer) return payload as Claims;
         if (this.#checked.size >= CACHE) this.#checked.clear();
         this.#checked.set(token, payload as Claims);
         return payload as Claims;
@@ -133,6 +138,13 @@ export class ServiceAccountTokens {
       }
     }
     return undefined;
+  }
+
+  async #keysFor(token: string): Promise<KeyObject[]> {
+    const { signer } = this.#options;
+    if (!signer) return this.#keys;
+    const id = keyIdOf(token);
+    return id === undefined ? [] : (await signer.keys(id)).map(({ key }) => key);
   }
 
   #user(claims: Claims): UserInfo | undefined {
@@ -172,7 +184,8 @@ export class ServiceAccountTokens {
     spec: authenticationV1.TokenRequestSpec,
     bound?: BoundObject,
   ): Promise<{ token: string; expirationTimestamp: string; id: string }> {
-    if (!this.#signing)
+    const { issuer, signer } = this.#options;
+    if (!this.#signing && !signer)
       throw new Error("this apiserver has no key to sign service account tokens with (--service-account-signing-key-file)");
     const seconds = spec.expirationSeconds ?? 3600;
     const refuse = (message: string) =>
@@ -182,27 +195,41 @@ export class ServiceAccountTokens {
     if (seconds < MIN_SECONDS) throw refuse("may not specify a duration less than 10 minutes");
     if (seconds > MAX_SECONDS) throw refuse("may not specify a duration larger than 2^32 seconds");
     const now = Math.floor(Date.now() / 1000);
-    // The part that signs, of a library that is four times as large: the first pod waits for it.
-    const { SignJWT } = await import("jose/jwt/sign");
-    const audiences = this.audiencesOf(spec);
     const reference = bound && {
       [bound.kind.toLowerCase()]: { name: bound.name, uid: bound.uid },
       ...(bound.node ? { node: bound.node } : {}),
     };
     const claims = {
       "kubernetes.io": { namespace: account.namespace, serviceaccount: { name: account.name, uid: account.uid }, ...reference },
+      iss: issuer,
+      sub: accountUser(account.namespace, account.name),
+      aud: this.audiencesOf(spec),
+      jti: crypto.randomUUID(),
+      iat: now,
+      nbf: now,
+      exp: now + seconds,
     };
-    const id = crypto.randomUUID();
-    const token = await new SignJWT(claims)
-      .setProtectedHeader({ alg: signingAlgorithm(this.#signing) })
-      .setIssuer(this.#options.issuer)
-      .setSubject(accountUser(account.namespace, account.name))
-      .setAudience(audiences)
-      .setJti(id)
-      .setIssuedAt(now)
-      .setNotBefore(now)
-      .setExpirationTime(now + seconds)
-      .sign(this.#signing);
-    return { token, expirationTimestamp: timestamp((now + seconds) * 1000), id: `JTI=${id}` };
+    const token = await (signer ? signer.sign(claims) : signWith(this.#signing!, claims));
+    return { token, expirationTimestamp: timestamp(claims.exp * 1000), id: `JTI=${claims.jti}` };
+  }
+
+  /** The longest lifetime of a token, if it is limited. */
+  get maxSeconds(): number | undefined {
+    return this.#options.signer?.maxSeconds;
+  }
+}
+
+async function signWith(key: KeyObject, claims: Record<string, unknown>): Promise<string> {
+  // The part that signs, of a library that is four times as large: the first pod waits for it.
+  const { SignJWT } = await import("jose/jwt/sign");
+  return new SignJWT(claims).setProtectedHeader({ alg: signingAlgorithm(key) }).sign(key);
+}
+
+/** Undefined for what is no JWT, and "" for one without a key ID. */
+function keyIdOf(token: string): string | undefined {
+  try {
+    return String(JSON.parse(Buffer.from(token.split(".")[0]!, "base64url").toString()).kid ?? "");
+  } catch {
+    return undefined;
   }
 }

@@ -11,6 +11,7 @@ import { v2ContentTypes, v2MediaTypes } from "../../api/openapi/media.ts";
 import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
 import { type KubernetesVersion, releaseOf, versionInfo } from "../../api/version.ts";
+import type { Signer, SignerKey } from "../model/signer.ts";
 import { encoderOf } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import { json, Reply } from "./reply.ts";
@@ -27,6 +28,7 @@ export interface DocumentsOptions {
   serverAddress(): string;
   issuer: string;
   publicKeysPem: readonly string[];
+  signer?: Signer | undefined;
 }
 
 export class Documents {
@@ -157,28 +159,39 @@ export class Documents {
   }
 
   /** /.well-known/openid-configuration */
-  openid(): Reply {
+  async openid(): Promise<Reply> {
     return json(200, {
       issuer: this.#options.issuer,
       jwks_uri: `https://${this.#options.serverAddress()}/openid/v1/jwks`,
       response_types_supported: ["id_token"],
       subject_types_supported: ["public"],
-      id_token_signing_alg_values_supported: [...new Set(this.#keys().map((k) => k.alg))],
+      id_token_signing_alg_values_supported: [...new Set((await this.#keys()).map((k) => k.alg))],
     });
   }
 
   /** /openid/v1/jwks */
-  jwks(): Reply {
-    return new Reply(200, { "content-type": "application/jwk-set+json" }, JSON.stringify({ keys: this.#keys() }));
+  async jwks(): Promise<Reply> {
+    return new Reply(200, { "content-type": "application/jwk-set+json" }, JSON.stringify({ keys: await this.#keys() }));
   }
 
-  #keys() {
-    return this.#options.publicKeysPem.map((pem) => {
-      const key = createPublicKey(pem);
-      const kid = createHash("sha256")
-        .update(key.export({ type: "spki", format: "der" }))
-        .digest("base64url");
-      return { use: "sig", kid, alg: key.asymmetricKeyType === "rsa" ? "RS256" : "ES256", ...key.export({ format: "jwk" }) };
+  async #keys() {
+    const { publicKeysPem, signer } = this.#options;
+    const keys = signer ? (await signer.keys()).filter(({ isPublished }) => isPublished) : publicKeysPem.map(withId);
+    return keys.map(({ id, key }) => {
+      const jwk = key.export({ format: "jwk" });
+      return { use: "sig", kid: id, alg: jwk.kty === "RSA" ? "RS256" : (curveAlgorithms[jwk.crv ?? ""] ?? "ES256"), ...jwk };
     });
   }
+}
+
+const curveAlgorithms: Readonly<Record<string, string>> = { "P-384": "ES384", "P-521": "ES512" };
+
+function withId(pem: string): Pick<SignerKey, "id" | "key"> {
+  const key = createPublicKey(pem);
+  return {
+    id: createHash("sha256")
+      .update(key.export({ type: "spki", format: "der" }))
+      .digest("base64url"),
+    key,
+  };
 }

@@ -64,6 +64,11 @@ export const token: Subresource<authn.TokenRequest> = {
           message: `Invalid value: ${String(spec.expirationSeconds)}: must be a whole number`,
         },
       ]);
+    const { maxSeconds = Number.POSITIVE_INFINITY } = tokens;
+    if (spec.expirationSeconds > maxSeconds) {
+      context.warn?.(`requested expiration of ${spec.expirationSeconds} seconds shortened to ${maxSeconds} seconds`);
+      spec.expirationSeconds = maxSeconds;
+    }
     const bound = spec.boundObjectRef && (await boundTo(registry, target.namespace, account, spec.boundObjectRef));
     const owner = { namespace: target.namespace!, name: target.name, uid: account.metadata.uid };
     const { id, ...status } = await tokens.create(owner, spec, bound);

@@ -1,6 +1,7 @@
 // The HTTPS port of the scheduler or the controller manager in `up`. As upstream, the health
 // endpoints are open to everybody, and the API server decides who may read the others.
-import { DelegatedAuth, type User } from "../../client/delegated-auth.ts";
+import { type Described, zPaths, zResponse } from "../../api/features/z-pages.ts";
+import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { healthEndpoints, healthPaths, type Monitored } from "../../platform/health-endpoints.ts";
@@ -14,6 +15,8 @@ import type { PlanePki } from "../certificates/plane-pki.ts";
 export interface MetricsPortOptions {
   name: string;
   component: Monitored;
+  /** For /statusz and /flagz. */
+  described?(): Described;
   hosts: readonly string[];
   port: number;
   serving: NonNullable<PlanePki["serving"]>;
@@ -22,8 +25,6 @@ export interface MetricsPortOptions {
   /** May create TokenReviews and SubjectAccessReviews. */
   transport: ApiTransport;
 }
-
-const anonymous: User = { name: "system:anonymous", groups: ["system:unauthenticated"] };
 
 const field = (fields: readonly string[], name: string): string | undefined => fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
 
@@ -76,8 +77,12 @@ export class MetricsPort implements Component {
       const body = new Uint8Array(await response.arrayBuffer());
       if (isGone) return;
       const type = response.headers.get("content-type") ?? "text/plain; charset=utf-8";
+      const warning = response.headers.has("warning") ? ["warning", response.headers.get("warning")!] : [];
       const isHead = field(fields, ":method") === "HEAD";
-      exchange.sendHeaders([":status", String(response.status), "content-type", type, "content-length", String(body.length)], isHead);
+      exchange.sendHeaders(
+        [":status", String(response.status), "content-type", type, "content-length", String(body.length), ...warning],
+        isHead,
+      );
       if (!isHead) exchange.sendData(body, true);
     };
     void this.#answer(fields, peer)
@@ -89,14 +94,14 @@ export class MetricsPort implements Component {
     return { headers() {}, data: (data) => exchange.consume(data.length), drain() {}, failed };
   }
 
-  async #answer(fields: readonly string[], { certificate, certificateError }: Peer): Promise<Response> {
+  async #answer(fields: readonly string[], peer: Peer): Promise<Response> {
     const path = field(fields, ":path")?.split("?")[0] ?? "/";
     if (healthPaths.includes(path)) return this.#endpoints(path);
-    const authorization = field(fields, "authorization");
-    const hasCredentials = authorization !== undefined || certificateError !== undefined;
-    const user = (await this.#auth.authenticate(certificate, authorization)) ?? (hasCredentials ? undefined : anonymous);
-    if (!user) return new Response("Unauthorized\n", { status: 401 });
-    if (await this.#auth.allows(user, { nonResourceAttributes: { verb: "get", path } })) return this.#endpoints(path);
-    return new Response(`forbidden: User ${JSON.stringify(user.name)} cannot get path ${JSON.stringify(path)}\n`, { status: 403 });
+    const refusal = await this.#auth.refusal(path, field(fields, "authorization"), peer);
+    if (refusal) return refusal;
+    const described = this.#options.described?.();
+    return described && zPaths(described.gates).includes(path)
+      ? zResponse(described, path, field(fields, "accept"))
+      : this.#endpoints(path);
   }
 }

@@ -1,4 +1,5 @@
 // How the scheduler and the controller manager of `up` are scraped.
+import type { Described } from "../../api/features/z-pages.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
@@ -9,6 +10,7 @@ import { type ClusterSpec, isEnabled } from "../model/spec.ts";
 export interface Measured extends Component {
   readonly name: "kube-controller-manager" | "kube-scheduler";
   readonly metrics: { text(): string };
+  readonly described: Described;
 }
 
 interface Place {
@@ -61,6 +63,7 @@ export class Monitoring {
       return new MetricsPort({
         name,
         component,
+        described: () => this.#current.get(name)!.described,
         hosts,
         port: metricsPorts[name],
         serving,

@@ -12,6 +12,8 @@ const subresources: [prefix: string, subresource: string][] = [
   ["/spec", "spec"],
   ["/checkpoint", "checkpoint"],
   ["/configz", "configz"],
+  ["/flagz", "configz"],
+  ["/statusz", "statusz"],
   ["/healthz", "healthz"],
   ["/pods", "pods"],
   ["/runningpods", "pods"],

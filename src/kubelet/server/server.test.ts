@@ -3,6 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { describe } from "../../api/features/z-pages.ts";
 import { Pki } from "../../cluster/certificates/pki.ts";
 import { logger } from "../../platform/log.ts";
 import { dialExec } from "../../rpc/remotecommand/mod.ts";
@@ -38,6 +39,7 @@ beforeAll(async () => {
     pods: { pods: [], find: () => ({ metadata: { uid: "u" } }) },
     nodeName: "node",
     configz: () => ({ maxPods: 110 }),
+    described: describe("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
     trouble: () => undefined,
     log: logger("kubelet"),
   } as unknown as KubeletServerOptions);
@@ -54,6 +56,8 @@ const get = (path: string, client?: { cert: string; key: string }, method = "GET
 test("a client of the cluster's authority is answered, and others only by /healthz", async () => {
   expect(await (await get("/configz", admin)).json()).toEqual({ kubeletconfig: { maxPods: 110 } });
   expect((await get("/configz")).status).toBe(401);
+  expect(await (await get("/flagz", admin)).text()).toEndWith("\nmax-pods=110\n");
+  expect((await get("/flagz")).status).toBe(401);
   expect((await get("/configz", stranger)).status).toBe(401);
   expect(await (await get("/healthz")).text()).toBe("ok");
 });

@@ -2,6 +2,7 @@
 // attach and port-forward, and what monitoring reads.
 
 import type { Duplex } from "node:stream";
+import { type Described, zPage, zPaths } from "../../api/features/z-pages.ts";
 import { spoken } from "../../api/status.ts";
 import type { RequestMeter } from "../../client/request-metrics.ts";
 import { HealthResults } from "../../platform/health-results.ts";
@@ -32,6 +33,7 @@ export interface KubeletServerOptions {
   pods: PodManager;
   nodeName: string;
   configz(): Record<string, unknown>;
+  described: Described;
   requests: RequestMeter;
   /** How many pods were evicted, by the signal. */
   figures(): NodeFigures;
@@ -186,6 +188,11 @@ export class KubeletServer {
     try {
       const { url, parts } = this.#parse(head.url);
       await this.#authorize(peer, head, url.pathname);
+      const { described } = this.options;
+      if (zPaths(described.gates).includes(url.pathname)) {
+        const page = await zPage(described, url.pathname, head.headers.accept);
+        return reply.text(page.status, page.body, page.headers["content-type"]);
+      }
       const verb = parts.shift() ?? "";
       if (streams.has(verb)) throw new HttpError(400, "Upgrade request required");
       const handler = Object.hasOwn(routes, verb) ? routes[verb] : undefined;

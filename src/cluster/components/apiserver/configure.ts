@@ -1,4 +1,5 @@
 // An API server's options from --apiserver-arg, on top of those that the cluster gives it.
+import { gatesOf } from "../../../api/features/gates.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { ApiServerOptions } from "../../../apiserver/mod.ts";
 import { naming, resolveArguments, type Warn } from "../model/arguments.ts";
@@ -22,7 +23,13 @@ export function configureApiServer(base: ApiServerBase, args: readonly string[],
     const { "service-account-issuer": issuers, "service-account-key-file": keyFiles, "api-audiences": audiences } = values;
     const issuer = issuers[0] ?? serviceAccount.issuer;
     const publicKeysPem = [...serviceAccount.publicKeysPem, ...keyFiles.map((path) => readFlagFile("service-account-key-file", path))];
-    const access = await openAccessControl({ ...values, "service-account-issuer": [issuer, ...issuers.slice(1)] }, modes, given, warn);
+    const access = await openAccessControl(
+      { ...values, "service-account-issuer": [issuer, ...issuers.slice(1)] },
+      modes,
+      given,
+      warn,
+      gatesOf({ ...base, ...settings }),
+    );
     return {
       ...settings,
       ...access,

@@ -1,5 +1,7 @@
 // The API server's flags that work both in its own command and inside a cluster.
+
 import { readFileSync } from "node:fs";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import { bool, list, type Option, optionalText, text } from "../../../api/options/option.ts";
 import type { Settings } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
@@ -68,8 +70,8 @@ export const apiServerFlags = {
     "service-cluster-ip-range": ownFlag("service-cidr"),
     ...each("tls-cert-file tls-private-key-file cert-dir", ownFlag("tls-san")),
     ...each(
-      "client-ca-file service-account-signing-key-file kubelet-certificate-authority kubelet-client-certificate kubelet-client-key " +
-        "proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file",
+      "client-ca-file service-account-signing-key-file service-account-signing-endpoint kubelet-certificate-authority " +
+        "kubelet-client-certificate kubelet-client-key proxy-client-cert-file proxy-client-key-file requestheader-client-ca-file",
       managed("its keys and certificates are in DATA-DIR/pki"),
     ),
     ...each(
@@ -86,6 +88,7 @@ export async function openAccessControl(
   modes: readonly AuthorizationMode[],
   given: ReadonlySet<string>,
   warn: Warn,
+  gates: FeatureGates,
 ) {
   const { "enable-admission-plugins": enabled, "disable-admission-plugins": disabled, "token-auth-file": tokenFile } = o;
   return {
@@ -93,12 +96,12 @@ export async function openAccessControl(
     anonymous: o["anonymous-auth"],
     enabledAdmission: enabled,
     disabledAdmission: disabled,
-    configuredAdmission: await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig),
+    configuredAdmission: await openAdmission(enabled, disabled, o["admission-control-config-file"], readConfig, gates),
     encryption: await openEncryption(o),
     authentication: await openAuthentication(o, o["service-account-issuer"], readFlagFile, given.has("anonymous-auth")),
     authorization: await openAuthorization(o, modes, given),
     bootstrapTokens: o["enable-bootstrap-token-auth"],
-    audit: await auditOptions(o, warn),
+    audit: await auditOptions(o, warn, gates),
   } satisfies Partial<ApiServerOptions>;
 }
 

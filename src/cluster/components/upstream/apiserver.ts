@@ -55,7 +55,6 @@ export const unusedApiserverFlags: UnusedFlags = {
   "service-account-jwks-uri": tunes(TOKENS),
   "service-account-lookup": toggles("a token always becomes invalid when its service account is deleted", "true"),
   "service-account-max-token-expiration": tunes(TOKENS, "0s", "0"),
-  "service-account-signing-endpoint": refuses("tokens are signed with --service-account-signing-key-file"),
   "shutdown-send-retry-after": toggles("requests that arrive during shutdown are served", "true", "false"),
   "shutdown-watch-termination-grace-period": tunes("watches are closed when the server shuts down", "0s", "0"),
   "storage-initialization-timeout": tunes("the server waits one minute for etcd", "1m0s", "1m"),

@@ -1,0 +1,108 @@
+// /statusz and /flagz, which every Kubernetes component serves (KEP-4827, KEP-4828).
+import { mediaTypes, parseAccept } from "../codec/media.ts";
+import { type FlagValues, flagValues, type Options } from "../options/settings.ts";
+import { timestamp } from "../rules/time.ts";
+import { notAcceptable } from "../status.ts";
+import { releaseOf } from "../version.ts";
+import { type FeatureGates, type Features, gatesOf } from "./gates.ts";
+
+/** A component, as these pages show it. */
+export interface Described {
+  readonly name: string;
+  readonly gates: FeatureGates;
+  /** Its other endpoints for debugging. */
+  readonly paths: readonly string[];
+  flags(): FlagValues;
+}
+
+/** @param settings their `flags` are the command line's; without those, the settings are shown as flags */
+export const describe = (
+  name: string,
+  table: Options,
+  settings: Features & { flags?: FlagValues },
+  paths: readonly string[],
+): Described => ({
+  name,
+  gates: gatesOf(settings),
+  paths,
+  flags: () => settings.flags ?? flagValues(table, settings),
+});
+
+/** A body and the ResponseInit that goes with it. */
+export interface Page {
+  readonly status: number;
+  readonly headers: Record<string, string>;
+  readonly body: string;
+}
+
+const GROUP = "config.k8s.io";
+const TEXT = "text/plain";
+const WARNING =
+  "Warning: This endpoint is not meant to be machine parseable, has no formatting compatibility guarantees and is for debugging purposes only.";
+
+/** The pages whose gates are on. */
+export const zPaths = (gates: FeatureGates): string[] => [
+  ...(gates.enabled("ComponentFlagz") ? ["/flagz"] : []),
+  ...(gates.enabled("ComponentStatusz") ? ["/statusz"] : []),
+];
+
+interface Content {
+  readonly kind: string;
+  readonly fields: object;
+  readonly lines: readonly string[];
+}
+
+function statusz({ gates, paths: others }: Described): Content {
+  const seconds = Math.floor(process.uptime());
+  const startTime = timestamp(performance.timeOrigin);
+  const paths = [...others, ...zPaths(gates).filter((path) => path !== "/statusz")].sort();
+  const binaryVersion = releaseOf(gates.version).slice(1);
+  const two = (n: number) => String(Math.floor(n) % 60).padStart(2, "0");
+  return {
+    kind: "Statusz",
+    fields: { startTime, uptimeSeconds: seconds, goVersion: "", binaryVersion, emulationVersion: gates.version, paths },
+    lines: [
+      "",
+      `Started: ${startTime}`,
+      `Up: ${Math.floor(seconds / 3600)} hr ${two(seconds / 60)} min ${two(seconds)} sec`,
+      `Binary version: ${binaryVersion}`,
+      `Emulation version: ${gates.version}`,
+      `Paths: ${paths.join(" ")}`,
+    ],
+  };
+}
+
+function flagz(component: Described): Content {
+  const flags = Object.entries(component.flags()).sort(([a], [b]) => (a < b ? -1 : 1));
+  return { kind: "Flagz", fields: { flags: Object.fromEntries(flags) }, lines: flags.map(([name, value]) => `${name}=${value}`) };
+}
+
+/**
+ * Text by default. A structured form has to be named in full: `application/json;v=v1beta1;g=config.k8s.io;as=Statusz`.
+ * @param path one of {@link zPaths}
+ */
+export async function zPage(component: Described, path: string, accept: string | null | undefined): Promise<Page> {
+  const { kind, fields, lines } = path === "/flagz" ? flagz(component) : statusz(component);
+  const hasBeta = component.gates.atLeast("1.36");
+  for (const { type, parameters } of parseAccept(accept?.trim() || TEXT)) {
+    const { as, g, v } = parameters;
+    if ([TEXT, "text/*", "*/*"].includes(type) && !as && !g && !v) {
+      const body = ["", `${component.name} ${path.slice(1)}`, WARNING, ...lines, ""].join("\n");
+      return { status: 200, headers: { "content-type": `${TEXT}; charset=utf-8` }, body };
+    }
+    if (as !== kind || g !== GROUP || !(v === "v1alpha1" || (hasBeta && v === "v1beta1"))) continue;
+    if (type !== mediaTypes.json && type !== mediaTypes.yaml) continue;
+    const object = { kind, apiVersion: `${GROUP}/${v}`, metadata: { name: component.name }, ...fields };
+    const body = type === mediaTypes.json ? JSON.stringify(object) : (await import("../codec/yaml.ts")).encodeYaml(object);
+    const warning = `299 - "This version of the ${path.slice(1)} endpoint is deprecated. Please use a newer version."`;
+    return { status: 200, headers: { "content-type": type, ...(hasBeta && v === "v1alpha1" && { warning }) }, body };
+  }
+  const { status } = notAcceptable([mediaTypes.json, mediaTypes.yaml, TEXT]);
+  return { status: 406, headers: { "content-type": mediaTypes.json }, body: JSON.stringify(status) };
+}
+
+/** {@link zPage} for servers that answer with a Response. */
+export async function zResponse(component: Described, path: string, accept: string | null | undefined): Promise<Response> {
+  const page = await zPage(component, path, accept);
+  return new Response(page.body, page);
+}

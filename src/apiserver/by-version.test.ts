@@ -1,0 +1,246 @@
+// What the API server does differently from one Kubernetes version to the next. Each test lists 1.35, 1.36 and 1.37.
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { constants, gunzipSync } from "node:zlib";
+import { MemoryStore } from "../store/memory.ts";
+import { type Answered, startApiServer, type TestApiServer } from "../testing/api-server.ts";
+import { until } from "../testing/until.ts";
+
+const versions = ["1.35", "1.36", "1.37"] as const;
+const stores = versions.map(() => new MemoryStore());
+const tokens = [{ token: "ann-token", user: "ann" }];
+let servers: TestApiServer[] = [];
+
+beforeAll(async () => {
+  servers = await Promise.all(
+    versions.map((kubernetesVersion, i) =>
+      startApiServer({ kubernetesVersion, store: stores[i]!, tokens, disabledAdmission: ["ServiceAccount"], mayReach: () => true }),
+    ),
+  );
+});
+afterAll(() => Promise.all(servers.map((s) => s[Symbol.asyncDispose]())));
+
+const each = <T>(run: (s: TestApiServer, i: number) => Promise<T>): Promise<T[]> => Promise.all(servers.map(run));
+const get = (s: TestApiServer, path: string, headers: Record<string, string> = {}, more: BunFetchRequestInit = {}) =>
+  fetch(s.server + path, { headers, tls: { ca: s.ca, ...(!headers.authorization && s.admin) }, ...more });
+const warning = ({ headers }: Answered) => headers.get("warning") ?? "";
+const has = (text: string): string => expect.stringContaining(text);
+
+const CORE = "/api/v1/namespaces/default";
+const RBAC = "/apis/rbac.authorization.k8s.io/v1";
+const ADMISSION = "/apis/admissionregistration.k8s.io/v1";
+const MERGE = "application/merge-patch+json";
+const pod = (name: string, spec: object = {}) => ({
+  metadata: { name, labels: { app: name } },
+  spec: { containers: [{ name: "a", image: "a" }], ...spec },
+});
+
+function define(s: TestApiServer, plural: string, schema: object): Promise<Answered> {
+  const served = { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object", ...schema } } };
+  return s.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", {
+    metadata: { name: `${plural}.example.com` },
+    spec: { group: "example.com", scope: "Cluster", names: { plural, kind: plural.toUpperCase() }, versions: [served] },
+  });
+}
+
+test("/statusz and /flagz are served from 1.36, as text or as the kind that is asked for", async () => {
+  expect(await each(async (s) => (await get(s, "/statusz")).status)).toEqual([404, 200, 200]);
+  const s = servers[1]!;
+  expect(await (await get(s, "/flagz")).text()).toContain("\nservice-node-port-range=30000-32767\n");
+  const accept = (kind: string, version = "v1beta1") => ({ accept: `application/json;v=${version};g=config.k8s.io;as=${kind}` });
+  expect(await (await get(s, "/statusz", accept("Statusz"))).json()).toMatchObject({
+    apiVersion: "config.k8s.io/v1beta1",
+    metadata: { name: "kube-apiserver" },
+    emulationVersion: "1.36",
+    paths: ["/flagz", "/healthz", "/livez", "/metrics", "/readyz", "/version"],
+  });
+  expect((await get(s, "/flagz", accept("Flagz", "v1alpha1"))).headers.get("warning")).toContain("deprecated");
+  expect((await get(s, "/flagz", accept("Statusz"))).status).toBe(406);
+  expect((await get(s, "/flagz", { accept: "application/json" })).status).toBe(406);
+  expect((await get(s, "/flagz", { authorization: "Bearer ann-token" })).status).toBe(403);
+});
+
+test("from 1.36 a user can be allowed to impersonate for certain requests only", async () => {
+  const codes = await each(async (s) => {
+    const grant = async (name: string, rules: object[]) => {
+      await s.call("POST", `${RBAC}/clusterroles`, { metadata: { name }, rules });
+      const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name };
+      await s.call("POST", `${RBAC}/clusterrolebindings`, { metadata: { name }, roleRef, subjects: [{ kind: "User", name }] });
+    };
+    await grant("bob", [{ apiGroups: [""], resources: ["pods", "secrets"], verbs: ["list"] }]);
+    await grant("ann", [
+      { apiGroups: ["authentication.k8s.io"], resources: ["users"], resourceNames: ["bob"], verbs: ["impersonate:user-info"] },
+      { apiGroups: [""], resources: ["pods"], verbs: ["impersonate-on:user-info:list"] },
+    ]);
+    const asBob = async (path: string) => (await get(s, path, { authorization: "Bearer ann-token", "impersonate-user": "bob" })).status;
+    return [await asBob(`${CORE}/pods`), await asBob(`${CORE}/secrets`)].join();
+  });
+  expect(codes).toEqual(["403,403", "200,403", "200,403"]);
+});
+
+test("externalIPs get a warning from 1.36", async () => {
+  const service = { metadata: { name: "outer" }, spec: { ports: [{ port: 80 }], externalIPs: ["192.0.2.7"] } };
+  const deprecated = has("spec.externalIPs is deprecated");
+  expect(await each(async (s) => warning(await s.call("POST", `${CORE}/services`, service)))).toEqual(["", deprecated, deprecated]);
+});
+
+test("numbers in custom resources have to fit their format from 1.36", async () => {
+  const properties = {
+    small: { type: "integer", format: "int32" },
+    real: { type: "number", format: "float" },
+    odd: { type: "integer", format: "uint8" },
+  };
+  const unknown = has("unrecognized format");
+  expect(await each(async (s) => warning(await define(s, "counts", { properties })))).toEqual(["", unknown, unknown]);
+  const create = (fields: object) =>
+    each(async (s) => {
+      const object = { apiVersion: "example.com/v1", kind: "COUNTS", metadata: { generateName: "c" }, ...fields };
+      return (await s.call("POST", "/apis/example.com/v1/counts", object)).body.message;
+    });
+  const outOfRange = (text: string) => [undefined, has(text), has(text)];
+  expect(await create({ small: 2 ** 31 })).toEqual(outOfRange("Checked value must be of type integer with format int32 in small"));
+  expect(await create({ real: 1e39 })).toEqual(outOfRange("must be of type number with format float in real"));
+  expect(await create({ small: -(2 ** 31), real: 0.1, odd: 300 })).toEqual([undefined, undefined, undefined]);
+});
+
+test("from 1.37 the cost of a rule on metadata.name is that of a valid name, and sets of objects get a warning", async () => {
+  const rule = "self.metadata.name.matches('^" + "[a-z]".repeat(40) + "$')";
+  expect(await each(async (s) => (await define(s, "names", { "x-kubernetes-validations": [{ rule }] })).code)).toEqual([422, 422, 201]);
+  const set = { type: "array", "x-kubernetes-list-type": "set", items: { type: "object", "x-kubernetes-map-type": "atomic" } };
+  expect(await each(async (s) => warning(await define(s, "sets", { properties: { set } })))).toEqual([
+    "",
+    "",
+    has("is not supported by server-side apply"),
+  ]);
+});
+
+test("the baseline Pod Security Standard allows two more sysctls from 1.37, if the cluster is that new", async () => {
+  const codes = (version: string) =>
+    each(async (s) => {
+      const name = version.replace(".", "-");
+      const labels = { "pod-security.kubernetes.io/enforce": "baseline", "pod-security.kubernetes.io/enforce-version": version };
+      await s.call("POST", "/api/v1/namespaces", { metadata: { name, labels } });
+      const securityContext = { sysctls: [{ name: "net.ipv4.tcp_notsent_lowat", value: "1" }] };
+      return (await s.call("POST", `/api/v1/namespaces/${name}/pods`, pod("a", { securityContext }))).code;
+    });
+  expect(await codes("latest")).toEqual([403, 403, 201]);
+  expect(await codes("v1.37")).toEqual([403, 403, 201]);
+  expect(await codes("v1.36")).toEqual([403, 403, 403]);
+});
+
+test("a binding has to name a valid node from 1.37", async () => {
+  const codes = await each(async (s) => {
+    await s.call("POST", `${CORE}/pods`, pod("bound"));
+    const { code, body } = await s.call("POST", `${CORE}/pods/bound/binding`, { metadata: { name: "bound" }, target: { name: "No_Node" } });
+    return code === 422 && body.details.causes[0].field === "target.name";
+  });
+  expect(codes).toEqual([false, false, true]);
+});
+
+test("an eviction that a broken budget forbids has a cause from 1.37", async () => {
+  const causes = await each(async (s) => {
+    const budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+    await s.call("POST", `${CORE}/pods`, pod("guarded"));
+    await s.call("PATCH", `${CORE}/pods/guarded/status`, { status: { phase: "Running" } }, MERGE);
+    await s.call("POST", budgets, { metadata: { name: "b" }, spec: { selector: { matchLabels: { app: "guarded" } } } });
+    const disruptedPods = Object.fromEntries(Array.from({ length: 2001 }, (_, i) => [`p${i}`, "2026-01-01T00:00:00Z"]));
+    await s.call("PATCH", `${budgets}/b/status`, { status: { observedGeneration: 1, disruptedPods } }, MERGE);
+    const { code, body } = await s.call("POST", `${CORE}/pods/guarded/eviction`, { metadata: { name: "guarded" } });
+    return `${code} ${body.details.causes?.[0].reason}`;
+  });
+  expect(causes).toEqual(["403 undefined", "403 undefined", "403 DisruptionBudget"]);
+});
+
+test("services/proxy follows EndpointSlices from 1.37", async () => {
+  await using backend = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("hello") });
+  const codes = await each(async (s, i) => {
+    await s.call("POST", `${CORE}/pods`, pod("web"));
+    await s.call("PATCH", `${CORE}/pods/web/status`, { status: { podIP: "127.0.0.1", podIPs: [{ ip: "127.0.0.1" }] } }, MERGE);
+    await s.call("POST", `${CORE}/services`, { metadata: { name: "web" }, spec: { ports: [{ port: 80 }] } });
+    // Validation refuses a loopback address, so this goes to the store directly.
+    const slice = {
+      kind: "EndpointSlice",
+      apiVersion: "discovery.k8s.io/v1",
+      metadata: { name: "web", namespace: "default", labels: { "kubernetes.io/service-name": "web" } },
+      addressType: "IPv4",
+      ports: [{ name: "", port: backend.port }],
+      endpoints: [{ addresses: ["127.0.0.1"], targetRef: { kind: "Pod", namespace: "default", name: "web" } }],
+    };
+    await write(i, "endpointslices/default/web", JSON.stringify(slice));
+    await s.call("GET", "/apis/discovery.k8s.io/v1/endpointslices");
+    return (await get(s, `${CORE}/services/web/proxy/`)).status;
+  });
+  expect(codes).toEqual([404, 404, 200]);
+});
+
+const write = (i: number, key: string, value: string) =>
+  stores[i]!.txn([], [{ type: "put", key: Buffer.from(`/registry/${key}`), value: Buffer.from(value) }]);
+
+test("names for admission manifests are reserved, and rules for reviews get a warning", async () => {
+  const rules = [{ operations: ["CREATE"], apiGroups: ["authentication.k8s.io"], apiVersions: ["v1"], resources: ["tokenreviews"] }];
+  const hook = {
+    name: "a.example.com",
+    clientConfig: { url: "https://127.0.0.1:1" },
+    sideEffects: "None",
+    admissionReviewVersions: ["v1"],
+  };
+  const create = (name: string, webhooks: object[]) =>
+    each(async (s) => {
+      const answer = await s.call("POST", `${ADMISSION}/validatingwebhookconfigurations?dryRun=All`, { metadata: { name }, webhooks });
+      return `${answer.code} ${warning(answer)}`.trim();
+    });
+  expect(await create("a.static.k8s.io", [hook])).toEqual(["201", has("are reserved for static"), has("422")]);
+  expect(await create("a", [{ ...hook, rules }])).toEqual(["201", "201", has("tokenreviews.authentication.k8s.io is excluded")]);
+});
+
+test("an object that cannot be decoded can be deleted from 1.37, and no other in that way", async () => {
+  const options = { ignoreStoreReadErrorWithClusterBreakingPotential: true };
+  const path = `${CORE}/secrets/lost`;
+  await each((_, i) => write(i, "secrets/default/lost", "k8s:enc:aesgcm:v1:gone:data"));
+  const s = servers[2]!;
+  expect((await s.call("DELETE", path, { ...options, dryRun: ["All"] })).code).toBe(200);
+  expect((await s.call("DELETE", path, { ...options, gracePeriodSeconds: 0 })).body.message).toContain("cannot be set together");
+  expect((await s.call("DELETE", `${CORE}/secrets`, options)).body.message).toContain("is not allowed with DELETECOLLECTION");
+  const rules = [{ apiGroups: [""], resources: ["secrets"], verbs: ["delete"] }];
+  await s.call("POST", `${RBAC}/namespaces/default/roles`, { metadata: { name: "ann" }, rules });
+  const roleRef = { apiGroup: "rbac.authorization.k8s.io", kind: "Role", name: "ann" };
+  await s.call("POST", `${RBAC}/namespaces/default/rolebindings`, {
+    metadata: { name: "ann" },
+    roleRef,
+    subjects: [{ kind: "User", name: "ann" }],
+  });
+  const asAnn = await get(s, path, { authorization: "Bearer ann-token" }, { method: "DELETE", body: JSON.stringify(options) });
+  expect(await asAnn.text()).toContain("cannot unsafe-delete-ignore-read-errors");
+
+  expect(await each(async (each) => (await each.call("DELETE", path, options)).code)).toEqual([500, 500, 200]);
+  expect((await s.call("DELETE", path, options)).code).toBe(404);
+  await s.call("POST", `${CORE}/secrets`, { metadata: { name: "lost" } });
+  expect((await s.call("DELETE", path, options)).body.message).toContain("is exclusively used to delete corrupt object(s)");
+});
+
+test("a watch that begins with the list is compressed from 1.37, and each event can be read on arrival", async () => {
+  const path = `${CORE}/configmaps?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true`;
+  const watch = (s: TestApiServer, query = "") => get(s, path + query, { "accept-encoding": "gzip" }, { decompress: false });
+  const encodings = await each(async (s) => {
+    const response = await watch(s);
+    await response.body!.cancel();
+    return response.headers.get("content-encoding");
+  });
+  expect(encodings).toEqual([null, null, "gzip"]);
+
+  const s = servers[2]!;
+  await s.call("POST", `${CORE}/configmaps`, { metadata: { name: "large" }, data: { a: "a".repeat(100_000) } });
+  const reader = (await watch(s)).body!.getReader();
+  const chunks: Uint8Array[] = [];
+  const arrival = (text: string) =>
+    until(text, async () => {
+      chunks.push((await reader.read()).value!);
+      return gunzipSync(Buffer.concat(chunks), { finishFlush: constants.Z_SYNC_FLUSH }).includes(text);
+    });
+  await arrival("k8s.io/initial-events-end");
+  await s.call("POST", `${CORE}/configmaps`, { metadata: { name: "later" } });
+  await arrival('"later"');
+  await reader.cancel();
+  expect(Buffer.concat(chunks).length).toBeLessThan(5000);
+  // This verifies the checksum at the end.
+  expect(gunzipSync(await (await watch(s, "&timeoutSeconds=1")).bytes()).toString()).toContain('"later"');
+});

@@ -1,0 +1,18 @@
+import type { KeyObject } from "node:crypto";
+
+export interface SignerKey {
+  readonly id: string;
+  readonly key: KeyObject;
+  /** It is listed in /openid/v1/jwks. */
+  readonly isPublished: boolean;
+}
+
+/** Signs service account tokens with keys that the API server does not have. */
+export interface Signer {
+  /** The longest lifetime of a token. */
+  readonly maxSeconds: number;
+  /** Resolves with the whole JWT. */
+  sign(claims: object): Promise<string>;
+  /** The public keys with this ID, or all. Never rejects. */
+  keys(id?: string): Promise<readonly SignerKey[]>;
+}
