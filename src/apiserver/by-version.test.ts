@@ -49,9 +49,9 @@ test("/statusz and /flagz are served from 1.36, as text or as the kind that is a
   const accept = (kind: string, version = "v1beta1") => ({ accept: `application/json;v=${version};g=config.k8s.io;as=${kind}` });
   expect(await (await get(s, "/statusz", accept("Statusz"))).json()).toMatchObject({
     apiVersion: "config.k8s.io/v1beta1",
-    metadata: { name: "kube-apiserver" },
+    metadata: { name: "apiserver" },
     emulationVersion: "1.36",
-    paths: ["/flagz", "/healthz", "/livez", "/metrics", "/readyz", "/version"],
+    paths: ["/flagz", "/healthz", "/livez", "/metrics", "/readyz", "/statusz", "/version"],
   });
   expect((await get(s, "/flagz", accept("Flagz", "v1alpha1"))).headers.get("warning")).toContain("deprecated");
   expect((await get(s, "/flagz", accept("Statusz"))).status).toBe(406);
@@ -214,7 +214,7 @@ test("an object that cannot be decoded can be deleted from 1.37, and no other in
   expect(await each(async (each) => (await each.call("DELETE", path, options)).code)).toEqual([500, 500, 200]);
   expect((await s.call("DELETE", path, options)).code).toBe(404);
   await s.call("POST", `${CORE}/secrets`, { metadata: { name: "lost" } });
-  expect((await s.call("DELETE", path, options)).body.message).toContain("is exclusively used to delete corrupt object(s)");
+  expect((await s.call("DELETE", path, options)).body.message).toContain("the object is decodable from storage");
 });
 
 test("a watch that begins with the list is compressed from 1.37, and each event can be read on arrival", async () => {

@@ -70,7 +70,7 @@ export class Serving {
           anonymous: (path) => this.#options.authentication?.allowsAnonymous(path) ?? this.#options.anonymous ?? true,
           ...this.#gate(InFlight, Fairness),
           health: this.#health,
-          described: describe("kube-apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
+          described: describe("apiserver", apiServerOptions, this.#options, [...healthPaths, "/metrics", "/version"]),
           documents: this.#parts.documents,
           metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#parts.sizes },
           stalls: this.#stalls,

@@ -55,7 +55,7 @@ interface Content {
 function statusz({ gates, paths: others }: Described): Content {
   const seconds = Math.floor(process.uptime());
   const startTime = timestamp(performance.timeOrigin);
-  const paths = [...others, ...zPaths(gates).filter((path) => path !== "/statusz")].sort();
+  const paths = [...others, ...zPaths(gates)].sort();
   const binaryVersion = releaseOf(gates.version).slice(1);
   const two = (n: number) => String(Math.floor(n) % 60).padStart(2, "0");
   return {

@@ -11,7 +11,7 @@ const root = mkdtempSync(join(tmpdir(), "kubun-manifests-"));
 afterAll(() => rmSync(root, { recursive: true }));
 
 const gates = new FeatureGates({}, "1.37");
-const apiVersion = "admissionregistration.k8s.io/v1";
+const API_VERSION = "admissionregistration.k8s.io/v1";
 const rule = (group: string, resource: string) => ({
   operations: ["CREATE"],
   apiGroups: [group],
@@ -19,7 +19,7 @@ const rule = (group: string, resource: string) => ({
   resources: [resource],
 });
 const policy = (name = "p.static.k8s.io", spec: object = {}) => ({
-  apiVersion,
+  apiVersion: API_VERSION,
   kind: "ValidatingAdmissionPolicy",
   metadata: { name },
   spec: {
@@ -29,13 +29,13 @@ const policy = (name = "p.static.k8s.io", spec: object = {}) => ({
   },
 });
 const binding = {
-  apiVersion,
+  apiVersion: API_VERSION,
   kind: "ValidatingAdmissionPolicyBinding",
   metadata: { name: "b.static.k8s.io" },
   spec: { policyName: "p.static.k8s.io", validationActions: ["Deny"] },
 };
 const webhooks = (clientConfig: object) => ({
-  apiVersion,
+  apiVersion: API_VERSION,
   kind: "ValidatingWebhookConfiguration",
   metadata: { name: "w.static.k8s.io" },
   webhooks: [
@@ -72,7 +72,7 @@ test("webhooks and policies from files apply, also to admission configurations, 
     ["ValidatingAdmissionWebhook", "WebhookAdmissionConfiguration", directory(webhooks({ url: `https://127.0.0.1:${peer.port}` }))],
   );
   await using s = await startApiServer({ kubernetesVersion: "1.37", configuredAdmission });
-  const policies = `/apis/${apiVersion}/validatingadmissionpolicies`;
+  const policies = `/apis/${API_VERSION}/validatingadmissionpolicies`;
   expect((await s.call("POST", policies, policy("mine"))).body.message).toContain("with binding 'b.static.k8s.io' denied request: frozen");
   expect((await s.call("GET", policies)).body.items).toEqual([]);
   const secret = await s.call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "a" } });

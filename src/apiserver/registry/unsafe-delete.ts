@@ -1,6 +1,6 @@
 // Deletes an object that can't be read from the store, without admission, finalizers or preconditions (KEP-3926).
 import type { FeatureGates } from "../../api/features/gates.ts";
-import { invalid, notFound, type StatusError } from "../../api/status.ts";
+import { conflict, invalid, notFound, type StatusError } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
@@ -17,10 +17,10 @@ export const isUnsafe = (options: DeleteOptions, gates: FeatureGates): boolean =
   options[OPTION] === true && gates.enabled("AllowUnsafeMalformedObjectDeletion");
 
 /** 422 for the option. */
-export function misused(reasons: readonly string[], kind = { group: "meta.k8s.io", kind: "DeleteOptions" }, name = ""): StatusError {
+export function misused(reasons: readonly string[]): StatusError {
   const errors = new Errors();
   for (const why of reasons) errors.invalid(OPTION, true, why);
-  return invalid(kind, name, errors.list);
+  return invalid({ group: "meta.k8s.io", kind: "DeleteOptions" }, "", errors.list);
 }
 
 export async function removeUnreadable(
@@ -34,11 +34,10 @@ export async function removeUnreadable(
   const others = exclusive.filter((field) => options[field] !== undefined);
   if (others.length > 0) throw misused(others.map((field) => `cannot be set together with .${field}`));
   context.audit?.annotate("apiserver.k8s.io/unsafe-delete-ignore-read-error", "");
-  const { storage, bucket, info } = resource;
+  const { storage, bucket } = resource;
   const key = objectKey(namespace, name);
   const found = await storage.deleteUnreadable(bucket, key, Boolean(context.dryRun || options.dryRun?.length));
   if (found === "absent") throw notFound(named(resource), name);
   if (found === "unreadable") return { entry: new Entry(key, 0, { metadata: { name, namespace } }), gone: true, unreadable: true };
-  const why = "is exclusively used to delete corrupt object(s), try again by removing this option";
-  throw misused([why], { group: info.group, kind: info.plural }, name);
+  throw conflict(named(resource), name, "unsafe deletion is not allowed because the object is decodable from storage");
 }

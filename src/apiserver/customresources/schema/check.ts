@@ -152,8 +152,16 @@ class Checker {
     const invalid = (message: string) => result.add(path, message, (errors, at) => errors.invalid(at, value, message.replace(/^\./, "")));
     result.matches++;
     const format = checkedFormat(schema, this.#gates);
-    if (format && !isInRange(value, schema.type, format))
-      result.addWhole(`Checked value must be of type ${schema.type} with format ${format} in ${path}`);
+    // A bound that does not fit the format makes every value invalid.
+    if (format)
+      for (const [what, n] of Object.entries({
+        Checked: value,
+        MultipleOf: multipleOf,
+        "Minimum boundary": minimum,
+        "Maximum boundary": maximum,
+      }))
+        if (n !== undefined && !isInRange(n, schema.type, format))
+          result.addWhole(`${what} value must be of type ${schema.type} with format ${format} in ${path}`);
     if (multipleOf !== undefined && !isMultiple(Number(value), multipleOf))
       invalid(`${path} in body should be a multiple of ${multipleOf}`);
     if (minimum !== undefined && (exclusiveMinimum ? value <= minimum : value < minimum))
