@@ -21,7 +21,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
   front,
   plane: [
     ...front,
-    "cluster/start.ts",
+    "cluster/{start,steps/control-plane}.ts",
     "cluster/{addons/usual-objects,control-plane/metrics-port}.ts",
     "{apiserver,controllers,scheduler,store}/mod.ts",
     "apiserver/sockets.ts",

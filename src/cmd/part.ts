@@ -2,10 +2,10 @@
 // machine: what it has to know lies in the data directory, and it tells `up` how
 // far it is on its output.
 
-import { readSync } from "node:fs";
 import { isUnanswered } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
+import { isReleased } from "../cluster/processes/launch.ts";
 import { armWatchdog } from "../cluster/processes/watchdog.ts";
 import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
@@ -49,9 +49,6 @@ export interface PartOptions {
   load?(args: readonly string[]): Promise<unknown>;
   start(start: PartStart): Promise<Part>;
 }
-
-/** Blocks until `launch` writes a line; false if the pipe is closed instead. */
-const isReleased = (): boolean => readSync(0, Buffer.alloc(1)) === 1;
 
 export const partCommand = ({ name, summary, index: [value, what, range], argument, load, start }: PartOptions) =>
   command({

@@ -12,6 +12,7 @@ import { isRoot } from "../cluster/model/owner.ts";
 import { checkChanges } from "../cluster/model/setting-changes.ts";
 import { isEnabled } from "../cluster/model/spec.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
+import { isReleased } from "../cluster/processes/launch.ts";
 import { preloadProcesses } from "../cluster/processes/preload.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { checkEncryption } from "../cluster/spec/encryption.ts";
@@ -24,7 +25,15 @@ import { consoleLine } from "./model/console-line.ts";
 import { clusterToStart } from "./model/find-cluster.ts";
 import type { FlagValues } from "./model/flags.ts";
 import { command, parseFlags, UsageError } from "./model/flags.ts";
-import { answers, detach, type MainProcess, runAsDetachedChild, runInForeground } from "./model/main-process.ts";
+import {
+  answers,
+  detach,
+  type MainProcess,
+  preloadDetached,
+  redirectErrorsToLog,
+  runAsDetachedChild,
+  runInForeground,
+} from "./model/main-process.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
 import { checked, flags } from "./up/flags.ts";
 import { checkSettings, settingsToStore } from "./up/settings.ts";
@@ -71,9 +80,17 @@ const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProces
   hint: () => hint(options.kubeconfig, options.dataDir),
 });
 
+/** In the process of `preloadDetached`. False if the start has failed meanwhile. */
+async function loadAndWait(): Promise<boolean> {
+  const [{ loadAhead }] = await Promise.all([import("../cluster/steps/control-plane.ts"), import("../cluster/start.ts")]);
+  await loadAhead("own");
+  return isReleased();
+}
+
 async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, argv = process.argv.slice(2)): Promise<number> {
   setVerbosity(values.v);
   const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
+  if (values.preload) await redirectErrorsToLog(dir);
   const checkedValues = { ...checked({ ...values, "data-dir": dir.path }), name };
   const stored = dir.read();
   const warnings = await gateWarnings(["apiserver", "kubelet"], checkedValues);
@@ -107,6 +124,9 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, 
   }
   checkRuntime(options, stored, said);
   for (const warning of await checkSettings(options, stored, dir)) process.stderr.write(`${warning}\n`);
+  const isUsual = !options.controlPlaneOnly && options.controlPlanes === 1 && !(options.etcd ?? stored?.etcd);
+  const preloaded = values.detach && isUsual ? preloadDetached(argv) : undefined;
+  using _ = { [Symbol.dispose]: () => void preloaded?.stdin?.end() };
   const node = options.controlPlaneOnly ? undefined : await checkMachine(options, dir, stored);
   // Before anything is made that would bind the data dir to it.
   const etcd = options.etcd ?? stored?.etcd;
@@ -116,7 +136,7 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, 
   for (const note of settle(options, dir, said)) process.stdout.write(`${note}\n`);
   if (node?.overlay) (await import("../cluster/machine/runtime-fs.ts")).enableRuntimeFs(dir);
   const main = mainProcess(keepSettings(asked, dir.read(), said), said);
-  return values.detach ? detach(main, argv) : runInForeground(main, values.v);
+  return values.detach ? detach(main, argv, preloaded) : runInForeground(main, values.v);
 }
 
 const upCommand = command({
@@ -152,6 +172,7 @@ const upCommand = command({
   flags,
   settings: settingRows,
   async run(values, _args, given) {
+    if (values.preload && !(await loadAndWait())) return 0;
     if (!values.config) return up(values, given);
     const { withSpecFile } = await import("./up/spec-file.ts");
     return withSpecFile(values.config, { values, given }, (all) => up(all.values as typeof values, all.given));

@@ -1,7 +1,7 @@
 // Spawns the processes that run parts of a cluster. One can be preloaded: it then loads its code on
 // another CPU while the control plane starts, and does nothing else until it is launched.
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync } from "node:fs";
+import { closeSync, readSync } from "node:fs";
 import { basename } from "node:path";
 import { selfCommand } from "../../platform/program.ts";
 import { selfEnvironment } from "../../platform/program-files.ts";
@@ -50,6 +50,9 @@ export function preload(what: Launch): void {
   preloaded.set(key, child.once("error", forget).once("exit", forget));
   child.stdin?.on("error", forget);
 }
+
+/** In a preloaded process: blocks until its parent writes a line; false if the pipe is closed instead. */
+export const isReleased = (): boolean => readSync(0, Buffer.alloc(1)) === 1;
 
 export const isPreloaded = (pid: number): boolean => [...preloaded.values()].some((child) => child.pid === pid);
 

@@ -27,7 +27,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
           progress,
         )
       : startControlPlane(options, dir, cluster, { ips, listen, address }, renewal, progress);
-  loadAhead(several ? "none" : cluster.etcd ? "outside" : "own");
+  void loadAhead(several ? "none" : cluster.etcd ? "outside" : "own");
   const plane = await starting;
   start.group.adopt(...plane.components);
   start.shown.push(...plane.components);
@@ -54,7 +54,7 @@ export async function admitPeers({ cluster, group, progress }: Start, { machine 
  * Begins to load the systems' code while certificates are made and files are
  * opened. A failure comes up again where the code is used.
  */
-function loadAhead(store: "own" | "outside" | "none"): void {
+export async function loadAhead(store: "own" | "outside" | "none"): Promise<void> {
   const systems = [
     ...(store === "own" ? [import("../../store/mod.ts")] : []),
     ...(store === "outside" ? [import("../control-plane/external-etcd.ts")] : []),
@@ -68,5 +68,5 @@ function loadAhead(store: "own" | "outside" | "none"): void {
           import("../../scheduler/mod.ts"),
         ]),
   ];
-  void Promise.allSettled(systems);
+  await Promise.allSettled(systems);
 }

@@ -1,5 +1,5 @@
 // How `up` and `join` run the main process of a data directory: in the foreground, or detached.
-import { spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, writeSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { RunningCluster } from "../../cluster/cluster.ts";
@@ -50,16 +50,36 @@ export async function answers(cluster: ClusterFile): Promise<boolean> {
   return false;
 }
 
+function spawnDetached(argv: readonly string[], input: "pipe" | "ignore", errors: number | "ignore"): ChildProcess {
+  const [program, ...args] = selfCommand(...argv, "--detached-child");
+  return spawn(program!, args, { detached: true, env: selfEnvironment(), stdio: [input, "pipe", errors] });
+}
+
+/**
+ * Spawns the detached process before its data directory exists, so that it loads its code while this
+ * one checks the machine. It does nothing else until `detach` releases it, and exits if this process does.
+ */
+export function preloadDetached(argv: readonly string[]): ChildProcess {
+  const child = spawnDetached([...argv, "--preload"], "pipe", "ignore");
+  // `detach` reports a process that has exited.
+  child.stdin!.on("error", () => undefined);
+  return child;
+}
+
+/** The other end of `preloadDetached`: standard error goes to the log, as that of any detached process. */
+export async function redirectErrorsToLog(dir: DataDir): Promise<void> {
+  const { check, libc } = await import("../../platform/ffi.ts");
+  const log = dir.openLog("kubun.log");
+  check(libc().dup2(log, 2), "dup2");
+  closeSync(log);
+}
+
 /** Starts a second process that stays, and shows what it reports until it is ready. */
-export async function detach({ dir, hint }: MainProcess, argv: readonly string[]): Promise<number> {
+export async function detach({ dir, hint }: MainProcess, argv: readonly string[], preloaded?: ChildProcess): Promise<number> {
   const logFile = dir.file("log/kubun.log");
   const log = dir.openLog("kubun.log");
-  const [program, ...args] = selfCommand(...argv, "--detached-child");
-  const child = spawn(program!, args, {
-    detached: true,
-    env: selfEnvironment(),
-    stdio: ["ignore", "pipe", log],
-  });
+  const child = preloaded?.exitCode === null && preloaded.signalCode === null ? preloaded : spawnDetached(argv, "ignore", log);
+  child.stdin?.end("\n");
   closeSync(log);
   const checklist = new Checklist();
   let buffered = "";

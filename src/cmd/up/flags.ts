@@ -110,6 +110,7 @@ export const flags = {
   v: verbosity,
   // Set by --detach for the process that stays.
   "detached-child": { ...bool(false, ""), hidden: true },
+  preload: { ...bool(false, ""), hidden: true },
 };
 
 export function checked(values: FlagValues<typeof flags>): Omit<UpOptions, "network"> {

@@ -26,7 +26,7 @@ function save(text: string): string {
 
 test("every flag of up has a field, except those about this process and this user", () => {
   const without = Object.keys(allFlags).filter((flag) => !fields.some((field) => field.flag === flag));
-  expect(without.sort()).toEqual(["config", "data-dir", "detach", "detached-child", "kubeconfig", "owner", "v"]);
+  expect(without.sort()).toEqual(["config", "data-dir", "detach", "detached-child", "kubeconfig", "owner", "preload", "v"]);
 });
 
 test.each([
