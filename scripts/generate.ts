@@ -193,6 +193,8 @@ function fieldRow(f: DescField) {
     structType: o.structType,
     featureGate: o.featureGate,
     any: o.any,
+    since: o.since,
+    until: o.until,
   });
 }
 
@@ -203,7 +205,11 @@ type KindRow = Omit<KindInfo, "schema" | "listSchema"> & { message: string };
 const kinds: Omit<KindRow, "listKind" | "singular">[] = [];
 for (const file of files) {
   for (const t of getOption(file, opts.string_types)) {
-    stringTypes[`${file.proto.package}.${t.name}`] = compact({ values: t.values, closed: t.closed });
+    stringTypes[`${file.proto.package}.${t.name}`] = compact({
+      values: t.values,
+      closed: t.closed,
+      since: Object.keys(t.since).length ? t.since : undefined,
+    });
   }
   for (const m of file.messages) {
     messages[m.typeName] = compact({
@@ -224,6 +230,7 @@ for (const file of files) {
       shortNames: k.shortNames,
       categories: k.categories,
       subresources: k.subresources,
+      ...compact({ since: k.since }),
     });
   }
 }
@@ -272,7 +279,8 @@ function fileName(kind: string): string {
  */
 function writeRules(): void {
   const served = kindRows.filter((k) => k.plural !== "");
-  const newest = new Map(served.map((k) => [`${k.group}/${k.kind}`, k.version]));
+  const stableLast = served.toSorted((a, b) => Number(/^v\d+$/.test(a.version)) - Number(/^v\d+$/.test(b.version)));
+  const newest = new Map(stableLast.map((k) => [`${k.group}/${k.kind}`, k.version]));
   const rows = served.map((k) => {
     const file = files.find((f) => k.message.startsWith(`${f.proto.package}.`))!;
     const own = newest.get(`${k.group}/${k.kind}`) === k.version ? "" : `-${k.version}`;

@@ -6,6 +6,7 @@
 import type { Decoded, DecodeOptions } from "./decoded.ts";
 import schemaJson from "./gen/schema.json" with { type: "text" };
 import type { StructType } from "./merge-type.ts";
+import { existsIn, type KubernetesVersion, type Lifetime } from "./version.ts";
 
 export type JsonForm =
   | "OBJECT"
@@ -30,10 +31,12 @@ export interface StringType {
   readonly values: readonly string[];
   /** No other values are allowed. */
   readonly closed?: boolean;
+  /** The Kubernetes version that added a value, by that value. */
+  readonly since?: Readonly<Record<string, string>>;
 }
 
 /** One field of a message. Flags that are false, and empty settings, are absent. */
-export interface FieldSchema {
+export interface FieldSchema extends Lifetime {
   /** The name in JSON. */
   readonly json: string;
   /** The protobuf field number. */
@@ -95,13 +98,16 @@ export interface MessageDefinition {
 export class MessageSchema {
   /** Full name, as "k8s.io.api.core.v1.Pod". */
   readonly name: string;
+  /** Where `schemaIn` made this one: the message with the fields of all Kubernetes versions. */
+  readonly whole: MessageSchema | undefined;
   readonly #define: () => MessageDefinition;
   #definition: MessageDefinition | undefined;
   #jsonFields: readonly FieldSchema[] | undefined;
   #byJsonName: ReadonlyMap<string, FieldSchema> | undefined;
 
   /** @param define called when the message is first looked into, so that messages can hold each other */
-  constructor(name: string, define: () => MessageDefinition) {
+  constructor(name: string, define: () => MessageDefinition, whole?: MessageSchema) {
+    this.whole = whole;
     this.name = name;
     this.#define = define;
   }
@@ -160,6 +166,28 @@ export function messageSchema(name: string): MessageSchema {
     messages.set(name, schema);
   }
   return schema;
+}
+
+const views = new Map<KubernetesVersion, WeakMap<MessageSchema, MessageSchema>>();
+
+/** A message as one Kubernetes version has it: without the fields and values that came later or are gone. */
+export function schemaIn(version: KubernetesVersion, schema: MessageSchema): MessageSchema {
+  if (schema.own || schema.json !== "OBJECT") return schema;
+  if (!views.has(version)) views.set(version, new WeakMap());
+  const made = views.get(version)!;
+  if (!made.has(schema)) {
+    const fields = () => schema.fields.filter((field) => existsIn(version, field)).map((field) => fieldIn(version, field));
+    const define = () => ({ structType: schema.structType, kind: schema.isKind, fields: fields() });
+    made.set(schema, new MessageSchema(schema.name, define, schema));
+  }
+  return made.get(schema)!;
+}
+
+function fieldIn(version: KubernetesVersion, field: FieldSchema): FieldSchema {
+  const { message, values: type } = field;
+  if (message) return { ...field, message: schemaIn(version, message) };
+  if (!type?.since) return field;
+  return { ...field, values: { ...type, values: type.values.filter((value) => existsIn(version, { since: type.since![value] })) } };
 }
 
 /** Every message of proto/. */

@@ -16,6 +16,16 @@ export const LATEST_VERSION: KubernetesVersion = "1.37";
 /** 36 for "1.36" and for "v1.36.2+build". */
 export const minorOf = (version: string): number => Number.parseInt(version.slice(version.indexOf(".") + 1), 10);
 
+/** The Kubernetes versions that have a kind, a field or a value. An absent end is open. */
+export interface Lifetime {
+  readonly since?: string | undefined;
+  /** The first version without it. */
+  readonly until?: string | undefined;
+}
+
+export const existsIn = (version: KubernetesVersion, { since, until }: Lifetime): boolean =>
+  (!since || minorOf(since) <= minorOf(version)) && (!until || minorOf(version) < minorOf(until));
+
 /** "v1.36.8" for "1.36". */
 export const releaseOf = (version: KubernetesVersion): string => `v${version}.${patches[version]}`;
 

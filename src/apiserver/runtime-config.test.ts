@@ -1,14 +1,17 @@
 // --runtime-config as clients of an apiserver meet it.
+
 import { expect, test } from "bun:test";
+import { defaultGates, FeatureGates } from "../api/features/gates.ts";
 import { resourceKinds } from "../api/kinds/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "../testing/api-server.ts";
 import { lacks } from "../testing/needs.ts";
-import { isSwitchedOff, runtimeConfig, runtimeConfigWarnings } from "./model/runtime-config.ts";
+import { isServed, runtimeConfig, runtimeConfigWarnings } from "./model/runtime-config.ts";
 
+const gated = new FeatureGates({ MutatingAdmissionPolicy: true, StorageVersionMigrator: true });
 const { parse } = runtimeConfig;
 const left = (text: string) =>
-  new Set(resourceKinds.filter((kind) => !isSwitchedOff(parse(text), kind)).map((kind) => `${kind.group}/${kind.version}`));
+  new Set(resourceKinds.filter((kind) => isServed(kind, gated, parse(text))).map((kind) => `${kind.group}/${kind.version}`));
 
 test("a resource counts more than its version, that than its stage, and that than all", () => {
   expect(left("api/v1=true,batch/v1/jobs,api/all=false")).toEqual(new Set(["/v1", "batch/v1", "metrics.k8s.io/v1beta1"]));
@@ -28,7 +31,7 @@ test.each([
 
 test("what comes to nothing is told", () => {
   const config = parse("api/alpha=true,batch/v1=true,resource.k8s.io/v1beta1=true,storagemigration.k8s.io/v1beta1=true");
-  expect(runtimeConfigWarnings(config, resourceKinds, ({ gate }) => !gate)).toEqual([
+  expect(runtimeConfigWarnings(config, resourceKinds, defaultGates)).toEqual([
     "--runtime-config resource.k8s.io/v1beta1=true is ignored: this server has no such version or resource",
     "--runtime-config storagemigration.k8s.io/v1beta1=true needs --feature-gates StorageVersionMigrator=true",
   ]);

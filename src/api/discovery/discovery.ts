@@ -1,9 +1,12 @@
 // The discovery documents: which groups, versions and resources are served
 // (/api, /apis, /apis/GROUP, /apis/GROUP/VERSION, and the aggregated form).
+
 import { hash } from "node:crypto";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import type { Kind } from "../kinds/model/kind.ts";
+import { storageVersionOf } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
 import { aggregateRemote, customPriority, type RemoteVersion } from "./remote-discovery.ts";
 
 const createOnly = ["create"];
@@ -82,9 +85,9 @@ export function compareVersions(a: string, b: string): number {
 }
 
 /** Tells clients whether two resources are one in storage. */
-export function storageVersionHash(info: Kind): string {
+export function storageVersionHash(info: Kind, version: KubernetesVersion = DEFAULT_VERSION): string {
   const s = info.storedAs ?? info;
-  const digest = hash("sha256", `${s.group}/${s.storageVersion ?? s.version}/${s.kind}`, "buffer");
+  const digest = hash("sha256", `${s.group}/${storageVersionOf(info, version)}/${s.kind}`, "buffer");
   return digest.subarray(0, 8).toString("base64");
 }
 
@@ -102,8 +105,10 @@ const byName = (a: { name: string }, b: { name: string }) => (a.name < b.name ? 
 /** Builds the documents for one set of resources; make a new one when the set changes. */
 export class Discovery {
   readonly #groups: Group[];
+  readonly #version: KubernetesVersion;
 
-  constructor(resources: Iterable<Kind>, remote: Iterable<RemoteVersion> = []) {
+  constructor(resources: Iterable<Kind>, remote: Iterable<RemoteVersion> = [], version: KubernetesVersion = DEFAULT_VERSION) {
+    this.#version = version;
     const groups = new Map<string, Group>();
     const groupOf = (name: string, priority: number): Group => {
       const g = groups.get(name) ?? { name, versions: new Map(), remote: new Map(), priority };
@@ -147,7 +152,10 @@ export class Discovery {
   resources(gv: { group: string; version: string }): metaV1.APIResourceList | undefined {
     const served = this.#groups.find((g) => g.name === gv.group)?.versions.get(gv.version);
     if (!served) return undefined;
-    const resources = served.flatMap((info) => [describeResource(info), ...info.subresources.map((s) => describeSubresource(info, s))]);
+    const resources = served.flatMap((info) => [
+      describeResource(info, this.#version),
+      ...info.subresources.map((s) => describeSubresource(info, s)),
+    ]);
     return {
       kind: "APIResourceList",
       ...(gv.group ? { apiVersion: "v1" } : {}),
@@ -191,7 +199,7 @@ function describeGroup(g: Group): metaV1.APIGroup {
   return { name: g.name, versions, preferredVersion: versions[0]! };
 }
 
-function describeResource(info: Kind): metaV1.APIResource {
+function describeResource(info: Kind, version: KubernetesVersion): metaV1.APIResource {
   return {
     name: info.plural,
     singularName: info.singular,
@@ -200,7 +208,7 @@ function describeResource(info: Kind): metaV1.APIResource {
     verbs: [...info.verbs],
     ...(info.shortNames.length > 0 ? { shortNames: [...info.shortNames] } : {}),
     ...(info.categories.length > 0 ? { categories: [...info.categories] } : {}),
-    ...(info.verbs.includes("list") && !info.virtual ? { storageVersionHash: storageVersionHash(info) } : {}),
+    ...(info.verbs.includes("list") && !info.virtual ? { storageVersionHash: storageVersionHash(info, version) } : {}),
   };
 }
 

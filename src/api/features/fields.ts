@@ -12,9 +12,12 @@ type Json = Record<string, unknown>;
 export const keptFields: Readonly<Record<string, string>> = {
   "ContainerStatus.allocatedResources": "upstream asks InPlacePodVerticalScaling instead, which can't be off",
   "ContainerStatus.stopSignal": "the kubelet reports what the runtime says",
+  "ListMeta.shardInfo": "only the server writes it",
+  "ListOptions.shardSelector": "a parameter of a request",
   "NodeRuntimeHandlerFeatures.userNamespaces": "upstream drops handlers only where RecursiveReadOnlyMounts is off too, and it can't be",
   "NodeStatus.runtimeHandlers": "upstream drops them only where RecursiveReadOnlyMounts is off too, and it can't be",
   "PodLogOptions.stream": "a parameter of a request, which the log's reader refuses",
+  "TokenRequestSpec.attestations": "the request is not stored, and tokens have no attestations",
 };
 
 /** What goes with the field: the whole reference, as half of it would mean another object, or a message that nothing is left of. */

@@ -2,7 +2,7 @@
 // (k8s.io/component-base/featuregate).
 import { MetricSet } from "../../platform/metrics.ts";
 import { DEFAULT_VERSION, type KubernetesVersion, minorOf } from "../version.ts";
-import { type Asked, type Gate, gatesIn, type Stage } from "./table.ts";
+import { type Asked, type Feature, type Gate, gatesIn, type Stage } from "./table.ts";
 
 /** The settings that decide which features a component has. Every component's options include them. */
 export interface Features {
@@ -78,6 +78,11 @@ export class FeatureGates {
   /** False in versions before the gate. After its removal, its last default. */
   enabled(feature: Asked): boolean {
     return this.#on.has(feature);
+  }
+
+  /** On because somebody asked for it, and not only by default. */
+  requested(feature: Feature): boolean {
+    return this.#on.has(feature) && (this.#given.has(feature) || !this.#gates.get(feature)!.on);
   }
 
   /** Of a field: all that it names, with commas between them. */

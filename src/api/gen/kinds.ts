@@ -15,6 +15,7 @@ import type * as coreV1 from "./core/v1.ts";
 import type * as discoveryV1 from "./discovery/v1.ts";
 import type * as eventsV1 from "./events/v1.ts";
 import type * as flowcontrolV1 from "./flowcontrol/v1.ts";
+import type * as metricsV1 from "./metrics/v1.ts";
 import type * as metricsV1beta1 from "./metrics/v1beta1.ts";
 import type * as networkingV1 from "./networking/v1.ts";
 import type * as nodeV1 from "./node/v1.ts";
@@ -23,6 +24,7 @@ import type * as rbacV1 from "./rbac/v1.ts";
 import type * as resourceV1 from "./resource/v1.ts";
 import type * as schedulingV1 from "./scheduling/v1.ts";
 import type * as storageV1 from "./storage/v1.ts";
+import type * as storagemigrationV1 from "./storagemigration/v1.ts";
 import type * as storagemigrationV1beta1 from "./storagemigration/v1beta1.ts";
 
 /** The kinds that are served, by apiVersion and kind. */
@@ -31,6 +33,8 @@ export interface Kinds {
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding": admissionregistrationV1.ValidatingAdmissionPolicyBinding;
   "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration": admissionregistrationV1.ValidatingWebhookConfiguration;
   "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration": admissionregistrationV1.MutatingWebhookConfiguration;
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy": admissionregistrationV1.MutatingAdmissionPolicy;
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": admissionregistrationV1.MutatingAdmissionPolicyBinding;
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationV1beta1.MutatingAdmissionPolicy;
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationV1beta1.MutatingAdmissionPolicyBinding;
   "apiextensions.k8s.io/v1/CustomResourceDefinition": apiextensionsV1.CustomResourceDefinition;
@@ -51,6 +55,8 @@ export interface Kinds {
   "batch/v1/Job": batchV1.Job;
   "batch/v1/CronJob": batchV1.CronJob;
   "certificates.k8s.io/v1/CertificateSigningRequest": certificatesV1.CertificateSigningRequest;
+  "certificates.k8s.io/v1/ClusterTrustBundle": certificatesV1.ClusterTrustBundle;
+  "certificates.k8s.io/v1/PodCertificateRequest": certificatesV1.PodCertificateRequest;
   "coordination.k8s.io/v1/Lease": coordinationV1.Lease;
   "v1/PersistentVolume": coreV1.PersistentVolume;
   "v1/PersistentVolumeClaim": coreV1.PersistentVolumeClaim;
@@ -73,6 +79,8 @@ export interface Kinds {
   "events.k8s.io/v1/Event": eventsV1.Event;
   "flowcontrol.apiserver.k8s.io/v1/FlowSchema": flowcontrolV1.FlowSchema;
   "flowcontrol.apiserver.k8s.io/v1/PriorityLevelConfiguration": flowcontrolV1.PriorityLevelConfiguration;
+  "metrics.k8s.io/v1/NodeMetrics": metricsV1.NodeMetrics;
+  "metrics.k8s.io/v1/PodMetrics": metricsV1.PodMetrics;
   "metrics.k8s.io/v1beta1/NodeMetrics": metricsV1beta1.NodeMetrics;
   "metrics.k8s.io/v1beta1/PodMetrics": metricsV1beta1.PodMetrics;
   "networking.k8s.io/v1/NetworkPolicy": networkingV1.NetworkPolicy;
@@ -90,6 +98,7 @@ export interface Kinds {
   "resource.k8s.io/v1/ResourceClaim": resourceV1.ResourceClaim;
   "resource.k8s.io/v1/DeviceClass": resourceV1.DeviceClass;
   "resource.k8s.io/v1/ResourceClaimTemplate": resourceV1.ResourceClaimTemplate;
+  "resource.k8s.io/v1/DeviceTaintRule": resourceV1.DeviceTaintRule;
   "scheduling.k8s.io/v1/PriorityClass": schedulingV1.PriorityClass;
   "storage.k8s.io/v1/StorageClass": storageV1.StorageClass;
   "storage.k8s.io/v1/VolumeAttachment": storageV1.VolumeAttachment;
@@ -97,5 +106,6 @@ export interface Kinds {
   "storage.k8s.io/v1/CSINode": storageV1.CSINode;
   "storage.k8s.io/v1/CSIStorageCapacity": storageV1.CSIStorageCapacity;
   "storage.k8s.io/v1/VolumeAttributesClass": storageV1.VolumeAttributesClass;
+  "storagemigration.k8s.io/v1/StorageVersionMigration": storagemigrationV1.StorageVersionMigration;
   "storagemigration.k8s.io/v1beta1/StorageVersionMigration": storagemigrationV1beta1.StorageVersionMigration;
 }

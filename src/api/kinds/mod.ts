@@ -32,8 +32,8 @@ export const kindOf = (gvk: GroupVersionKind): Kind | undefined => named(rowName
 /** Kinds that can be served as resources. */
 export const resourceKinds: readonly Kind[] = [...kindRows].flatMap(([name, { plural }]) => (plural === "" ? [] : [named(name)!]));
 
-/** Those of them that are, whatever feature gates say. */
-export const kinds: readonly Kind[] = resourceKinds.filter((kind) => !kind.gate);
+/** Those of them that are, in every version and whatever feature gates say. */
+export const kinds: readonly Kind[] = resourceKinds.filter((kind) => !kind.gate && !kind.since);
 
 /** All of them, lists and options too. */
 export const allKinds = (): Kind[] => [...kindRows.keys()].map((name) => named(name)!);

@@ -1,11 +1,13 @@
 // The OpenAPI documents of the apiserver, built when first asked for. A document is a
 // list of encoded parts, one for each kind's paths and one for each schema. Parts outlive
 // documents, so a changed CRD costs only its own, and other requests run between them.
+
 import { hash } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion } from "../object.ts";
-import { type MessageSchema, schemaText } from "../schema.ts";
+import { type MessageSchema, schemaIn, schemaText } from "../schema.ts";
+import { type KubernetesVersion, releaseOf } from "../version.ts";
 import { docsText } from "./docs.ts";
 import { type Format, v2Json, v2Protobuf, v3Json } from "./formats.ts";
 import type { v2MediaTypes } from "./media.ts";
@@ -50,7 +52,7 @@ class Builder {
     this.#format = format;
   }
 
-  async build(kinds: readonly Kind[], version: string): Promise<Uint8Array[]> {
+  async build(kinds: readonly Kind[], version: KubernetesVersion): Promise<Uint8Array[]> {
     const format = this.#format;
     const paths = await cachedMap(kinds, this.#paths, (kind) => {
       const all = pathsOf(kind).sort((a, b) => (a.path < b.path ? -1 : 1));
@@ -58,12 +60,14 @@ class Builder {
       return { part: format.paths(all), schemas: [...new Set(bodies.filter((body) => typeof body === "object"))] };
     });
     const define = definer(format.dialect, kinds);
-    const schemas = [...reach(paths.flatMap((p) => p.schemas))].sort((a, b) => (a.name < b.name ? -1 : 1));
+    const schemas = [...reach(paths.flatMap((p) => p.schemas.map((schema) => schemaIn(version, schema))))].sort((a, b) =>
+      a.name < b.name ? -1 : 1,
+    );
     // A document has each name once, even if a custom kind takes that of a built-in schema.
     const named = new Map(schemas.map((schema) => [definitionName(schema.name), schema]));
     const definitions = await cachedMap(named.values(), this.#definitions, (s) => format.definition(definitionName(s.name), define(s)));
     return format.document(
-      version,
+      releaseOf(version),
       paths.map((p) => p.part),
       definitions,
     );
@@ -77,11 +81,10 @@ let builtinHash: string | undefined;
 /** Make a new one when the served resources change. */
 export class OpenApi {
   readonly #resources: ReadonlyMap<string, Kind[]>;
-  readonly #version: string;
+  readonly #version: KubernetesVersion;
   readonly #built = new Map<string, Promise<Document>>();
 
-  /** @param version of the server, as "v1.35.0" */
-  constructor(resources: Iterable<Kind>, version: string) {
+  constructor(resources: Iterable<Kind>, version: KubernetesVersion) {
     this.#version = version;
     this.#resources = Map.groupBy(resources, pathOf);
   }

@@ -13,7 +13,7 @@ import { v2ContentTypes, v2MediaTypes } from "./media.ts";
 import { type Document, OpenApi } from "./mod.ts";
 import type { Json } from "./schemas.ts";
 
-const api = new OpenApi(kinds, "v1.35.0");
+const api = new OpenApi(kinds, "1.35");
 const bytesOf = async (document: Promise<Document | undefined>) => Buffer.concat((await document)!.parts);
 const read = (bytes: Uint8Array) => JSON.parse(new TextDecoder().decode(bytes)) as Record<string, never>;
 
@@ -53,7 +53,7 @@ test("a changed kind changes the hash of its own group only, and no other part i
     return definedKind({ ...names, group, version: "v1", namespaced: true, subresources: [], schema });
   };
   const same = custom("same", "a");
-  const [before, after] = ["a", "b"].map((text) => new OpenApi([same, custom("changed", text)], "v1.35.0")) as [OpenApi, OpenApi];
+  const [before, after] = ["a", "b"].map((text) => new OpenApi([same, custom("changed", text)], "1.35")) as [OpenApi, OpenApi];
   const hashes = (path: string) => Promise.all([before, after].map(async (api) => (await api.v3(path))!.hash));
   expect(new Set(await hashes("apis/same/v1")).size).toBe(1);
   expect(new Set(await hashes("apis/changed/v1")).size).toBe(2);

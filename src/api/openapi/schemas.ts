@@ -122,7 +122,7 @@ function groupVersionKinds(schema: MessageSchema, kindsOf: KindsOf): Json[] {
       return { group, kind: short, version };
     });
   }
-  return kindsOf(schema).map((k) => ({ group: k.group, kind: k.kind, version: k.version }));
+  return kindsOf(schema.whole ?? schema).map((k) => ({ group: k.group, kind: k.kind, version: k.version }));
 }
 
 /** The schema of one message. */

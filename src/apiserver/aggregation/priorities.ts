@@ -27,5 +27,5 @@ export const priorities: Readonly<Record<string, Priorities>> = {
   "discovery.k8s.io": { group: 16_200, versions: { v1: 15 } },
   "resource.k8s.io": { group: 16_200, versions: { v1: 21 } },
   "flowcontrol.apiserver.k8s.io": { group: 16_100, versions: { v1: 21 } },
-  "storagemigration.k8s.io": { group: 15_800, versions: { v1beta1: 9 } },
+  "storagemigration.k8s.io": { group: 15_800, versions: { v1: 15, v1beta1: 9 } },
 };

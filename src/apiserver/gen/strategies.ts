@@ -7,6 +7,8 @@ import { validatingWebhookConfiguration as admissionregistrationValidatingWebhoo
 import { mutatingWebhookConfiguration as admissionregistrationMutatingWebhookConfiguration } from "../kinds/admissionregistration/mutating-webhook-configuration.ts";
 import { mutatingAdmissionPolicy as admissionregistrationMutatingAdmissionPolicy } from "../kinds/admissionregistration/mutating-admission-policy.ts";
 import { mutatingAdmissionPolicyBinding as admissionregistrationMutatingAdmissionPolicyBinding } from "../kinds/admissionregistration/mutating-admission-policy-binding.ts";
+import { mutatingAdmissionPolicyV1beta1 as admissionregistrationMutatingAdmissionPolicyV1beta1 } from "../kinds/admissionregistration/mutating-admission-policy-v1beta1.ts";
+import { mutatingAdmissionPolicyBindingV1beta1 as admissionregistrationMutatingAdmissionPolicyBindingV1beta1 } from "../kinds/admissionregistration/mutating-admission-policy-binding-v1beta1.ts";
 import { customResourceDefinition as apiextensionsCustomResourceDefinition } from "../kinds/apiextensions/custom-resource-definition.ts";
 import { daemonSet as appsDaemonSet } from "../kinds/apps/daemon-set.ts";
 import { horizontalPodAutoscalerV1 as autoscalingHorizontalPodAutoscalerV1 } from "../kinds/autoscaling/horizontal-pod-autoscaler-v1.ts";
@@ -35,8 +37,10 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding": admissionregistrationValidatingAdmissionPolicyBinding,
   "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration": admissionregistrationValidatingWebhookConfiguration,
   "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration": admissionregistrationMutatingWebhookConfiguration,
-  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicy,
-  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBinding,
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicy,
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBinding,
+  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicyV1beta1,
+  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBindingV1beta1,
   "apiextensions.k8s.io/v1/CustomResourceDefinition": apiextensionsCustomResourceDefinition,
   "apps/v1/DaemonSet": appsDaemonSet,
   "autoscaling/v1/HorizontalPodAutoscaler": autoscalingHorizontalPodAutoscalerV1,

@@ -10,7 +10,7 @@ import type { GroupVersionKind } from "../../api/object.ts";
 import { v2ContentTypes, v2MediaTypes } from "../../api/openapi/media.ts";
 import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
-import { type KubernetesVersion, releaseOf, versionInfo } from "../../api/version.ts";
+import { type KubernetesVersion, versionInfo } from "../../api/version.ts";
 import type { Signer, SignerKey } from "../model/signer.ts";
 import { encoderOf } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
@@ -49,7 +49,7 @@ export class Documents {
   }
 
   get discovery(): Discovery {
-    this.#discovery ??= new Discovery(this.#options.resources(), this.#options.remote?.());
+    this.#discovery ??= new Discovery(this.#options.resources(), this.#options.remote?.(), this.#options.version);
     return this.#discovery;
   }
 
@@ -63,9 +63,7 @@ export class Documents {
 
   /** Its code is loaded when somebody asks for the documents. */
   #openapi(): Promise<OpenApi> {
-    this.#api ??= import("../../api/openapi/mod.ts").then(
-      (m) => new m.OpenApi(this.#options.resources(), releaseOf(this.#options.version)),
-    );
+    this.#api ??= import("../../api/openapi/mod.ts").then((m) => new m.OpenApi(this.#options.resources(), this.#options.version));
     return this.#api;
   }
 

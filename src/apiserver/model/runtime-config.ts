@@ -1,7 +1,9 @@
 // --runtime-config: which versions and resources of Kubernetes' own are served.
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { Option } from "../../api/options/option.ts";
 import { switchOf } from "../../api/options/switch.ts";
+import { existsIn } from "../../api/version.ts";
 
 /** By "GROUP/VERSION", "GROUP/VERSION/RESOURCE" or one of `stages`. The core group's name is empty. */
 export type RuntimeConfig = Readonly<Record<string, boolean>>;
@@ -34,17 +36,25 @@ function keysOf({ group, version, plural }: Kind): string[] {
   return group === METRICS ? own : [...own, `api/${/alpha|beta/.exec(version)?.[0] ?? "ga"}`, "api/all"];
 }
 
-export const isSwitchedOff = (config: RuntimeConfig, kind: Kind): boolean =>
-  keysOf(kind)
-    .map((key) => config[key])
-    .find((said) => said !== undefined) === false;
+/** Whether the cluster's version has a kind, and its feature gate is on. */
+export const isAvailable = (kind: Kind, gates: FeatureGates): boolean =>
+  existsIn(gates.version, kind) && (!kind.gate || gates.allEnabled(kind.gate));
+
+/** A beta API is off by default. Asking for its gate is enough to turn it on. */
+export function isServed(kind: Kind, gates: FeatureGates, config: RuntimeConfig): boolean {
+  const byDefault = !kind.gate || !kind.version.includes("beta") || gates.requested(kind.gate);
+  const said = keysOf(kind).map((key) => config[key]);
+  return isAvailable(kind, gates) && (said.find((isOn) => isOn !== undefined) ?? byDefault);
+}
 
 /** What to say of keys that come to nothing. */
-export function runtimeConfigWarnings(config: RuntimeConfig, kinds: readonly Kind[], hasGate: (kind: Kind) => boolean): string[] {
+export function runtimeConfigWarnings(config: RuntimeConfig, kinds: readonly Kind[], gates: FeatureGates): string[] {
   return Object.entries(config).flatMap(([key, isOn]) => {
     if (stages.has(key)) return [];
-    const meant = kinds.filter((kind) => keysOf(kind).includes(key));
+    const meant = kinds.filter((kind) => existsIn(gates.version, kind) && keysOf(kind).includes(key));
     if (meant.length === 0) return [`--runtime-config ${key}=${isOn} is ignored: this server has no such version or resource`];
-    return isOn && !meant.some(hasGate) ? [`--runtime-config ${key}=true needs --feature-gates ${meant[0]!.gate}=true`] : [];
+    return isOn && !meant.some((kind) => isAvailable(kind, gates))
+      ? [`--runtime-config ${key}=true needs --feature-gates ${meant[0]!.gate}=true`]
+      : [];
   });
 }

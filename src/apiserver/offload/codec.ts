@@ -20,6 +20,7 @@ export interface Parsed {
   readonly value: unknown;
   readonly duplicates?: readonly string[];
   readonly repeated?: string;
+  readonly isProtobuf?: boolean;
 }
 
 function decoded<T>(read: () => T): T {
@@ -54,7 +55,7 @@ async function parse(bytes: Uint8Array, format: Format, isExact: boolean): Promi
   }
   if (format === "protobuf") {
     const { builtinSchema, decodeProtobuf } = await import("../../api/codec/protobuf.ts");
-    return { value: decoded(() => decodeProtobuf(bytes, builtinSchema)) };
+    return { value: decoded(() => decodeProtobuf(bytes, builtinSchema)), isProtobuf: true };
   }
   const { decodeCbor } = await import("../../api/codec/cbor.ts");
   return { value: decoded(() => decodeCbor(bytes)) };

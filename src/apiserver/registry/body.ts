@@ -6,6 +6,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { MAX_STRICT_ERRORS, truncated } from "../../api/limits.ts";
 import { apiVersion } from "../../api/object.ts";
+import { schemaIn } from "../../api/schema.ts";
 import { badRequest, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
 import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
@@ -24,6 +25,7 @@ export interface Body {
   readonly duplicates?: readonly string[];
   /** What the parser said of them, where it did. */
   readonly repeated?: string;
+  readonly isProtobuf?: boolean;
 }
 
 /** What is told of members that stand twice. */
@@ -62,12 +64,13 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, alike: r
     );
   let decoded: ReturnType<typeof decodeJson>;
   try {
-    decoded = decodeJson(info.schema, value);
+    decoded = decodeJson(schemaIn(gates.version, info.schema), value);
   } catch (error) {
     if (error instanceof DecodeError) throw cannot(info, error.message);
     throw error;
   }
-  report(info, [...decoded.unknown, ...repeatedIn(body)], context);
+  // Protobuf has no strict decoding: what a newer client adds is skipped.
+  if (!body.isProtobuf) report(info, [...decoded.unknown, ...repeatedIn(body)], context);
   const object = decoded.object as Partial<Fresh> as Fresh;
   object.metadata ??= {};
   info.defaults?.(object, gates);

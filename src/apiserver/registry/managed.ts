@@ -5,6 +5,7 @@ import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
+import { schemaIn } from "../../api/schema.ts";
 import { badRequest } from "../../api/status.ts";
 import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
@@ -46,14 +47,14 @@ export function managedFieldsOf(
 
 /** The current object after a server-side apply of the body. */
 export function applied(scope: Scope, current: KubeObject | undefined, body: Body, subresource?: string): Fresh {
-  const { info, context } = scope;
+  const { info, gates, context } = scope;
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw badRequest("error decoding YAML: the configuration is not an object");
   const { apiVersion: given, kind } = value as { apiVersion?: unknown; kind?: unknown };
   if (typeof given === "string" && !kind) throw badRequest(`invalid object type: ${given.includes("/") ? given : `/${given}`}, Kind=`);
   const result = apply(current, value, {
-    schema: info.schema,
+    schema: schemaIn(gates.version, info.schema),
     manager: context.fieldManager || UNKNOWN_MANAGER,
     apiVersion: apiVersion(info),
     time: timestamp(Date.now()),

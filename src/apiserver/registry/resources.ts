@@ -2,17 +2,22 @@
 // and the collection it lies in.
 
 import { FeatureGates } from "../../api/features/gates.ts";
-import { kinds, resourceKinds } from "../../api/kinds/mod.ts";
-import type { Kind } from "../../api/kinds/model/kind.ts";
+import { resourceKinds } from "../../api/kinds/mod.ts";
+import { type Kind, storageVersionOf } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
-import { isSwitchedOff, type RuntimeConfig, runtimeConfigWarnings } from "../model/runtime-config.ts";
+import { isAvailable, isServed, type RuntimeConfig, runtimeConfigWarnings } from "../model/runtime-config.ts";
 import { NodeTunnels } from "../model/tunnels.ts";
 import type { Index } from "../storage/lookups.ts";
 import type { Storages } from "../storage/storages.ts";
 import type { Resource, Resources, Strategy } from "./registry.ts";
+import { alikeVersions } from "./versions.ts";
 
-export const virtualKinds: readonly Kind[] = kinds.filter((k) => k.virtual);
+export const virtualKinds: readonly Kind[] = resourceKinds.filter((k) => k.virtual);
+
+/** Whether another version of the kind has the same fields, and so needs no conversion. */
+const hasTwin = (kind: Kind): boolean =>
+  resourceKinds.some((k) => k !== kind && k.group === kind.group && k.kind === kind.kind && !k.storedAs && !kind.storedAs);
 
 const indexesOf = ({ fields, indexes }: Kind): Record<string, Index> =>
   Object.fromEntries(indexes.map((name) => [name, (e) => fields[name]!(e.object) ?? ""]));
@@ -36,11 +41,14 @@ export class ResourceTable implements Resources {
     config: RuntimeConfig = {},
   ) {
     this.#storages = storages;
-    const hasGate = (info: Kind) => !info.gate || gates.enabled(info.gate);
-    this.off = new Set(resourceKinds.filter((info) => !hasGate(info) || isSwitchedOff(config, info)));
-    for (const warning of runtimeConfigWarnings(config, resourceKinds, hasGate)) logger("kube-apiserver").warn(warning);
-    for (const info of resourceKinds)
-      if (!info.virtual && hasGate(info)) this.#byPath.set(pathOf(info), this.#open(info, strategies[nameOfKind(info)] ?? {}));
+    this.off = new Set(resourceKinds.filter((info) => !isServed(info, gates, config)));
+    for (const warning of runtimeConfigWarnings(config, resourceKinds, gates)) logger("kube-apiserver").warn(warning);
+    for (const info of resourceKinds) {
+      if (info.virtual || !isAvailable(info, gates)) continue;
+      const strategy = strategies[nameOfKind(info)] ?? {};
+      const versions = hasTwin(info) ? { versions: alikeVersions(info, storageVersionOf(info, gates.version)) } : {};
+      this.#byPath.set(pathOf(info), this.#open(info, { ...versions, ...strategy }));
+    }
   }
 
   #open(info: Kind, strategy: Strategy): Resource {

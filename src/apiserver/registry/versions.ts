@@ -1,5 +1,5 @@
 // How a kind is stored where the store holds other versions than are served.
-import type { KubeObject } from "../../api/object.ts";
+import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 import type { Fresh } from "../model/object.ts";
 
 /** How the version that is served becomes the one that is stored, and back. Neither changes what it is given. */
@@ -19,4 +19,13 @@ export interface Versions {
   ask?(stored: readonly KubeObject[]): Promise<readonly KubeObject[]>;
   /** The object as it is to be stored. */
   store(object: Fresh): Fresh | Promise<Fresh>;
+}
+
+/** For a kind whose versions differ only in their name, as a beta version and its stable successor do. */
+export function alikeVersions({ group, version }: GroupVersionKind, storageVersion: string): Versions {
+  const [served, stored] = [apiVersion({ group, version }), apiVersion({ group, version: storageVersion })];
+  return {
+    show: (object) => (object.apiVersion === served ? object : Object.freeze({ ...object, apiVersion: served })),
+    store: (object) => ({ ...object, apiVersion: stored }),
+  };
 }

@@ -17,6 +17,8 @@ export type ReinvocationPolicyType = "Never" | "IfNeeded";
 
 export type OperationType = "*" | "CREATE" | "UPDATE" | "DELETE" | "CONNECT";
 
+export type PatchType = "ApplyConfiguration" | "JSONPatch";
+
 export interface Rule {
   apiGroups?: string[];
   apiVersions?: string[];
@@ -203,4 +205,62 @@ export interface ServiceReference {
 export interface MatchCondition {
   name: string;
   expression: string;
+}
+
+export interface MutatingAdmissionPolicy {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ObjectMeta;
+  spec: MutatingAdmissionPolicySpec;
+}
+
+export interface MutatingAdmissionPolicyList {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ListMeta;
+  items: MutatingAdmissionPolicy[];
+}
+
+export interface MutatingAdmissionPolicySpec {
+  paramKind?: ParamKind;
+  matchConstraints?: MatchResources;
+  variables?: Variable[];
+  mutations?: Mutation[];
+  failurePolicy?: FailurePolicyType;
+  matchConditions?: MatchCondition[];
+  reinvocationPolicy?: ReinvocationPolicyType;
+}
+
+export interface Mutation {
+  patchType: PatchType;
+  applyConfiguration?: ApplyConfiguration;
+  jsonPatch?: JSONPatch;
+}
+
+export interface ApplyConfiguration {
+  expression?: string;
+}
+
+export interface JSONPatch {
+  expression?: string;
+}
+
+export interface MutatingAdmissionPolicyBinding {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ObjectMeta;
+  spec: MutatingAdmissionPolicyBindingSpec;
+}
+
+export interface MutatingAdmissionPolicyBindingList {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ListMeta;
+  items: MutatingAdmissionPolicyBinding[];
+}
+
+export interface MutatingAdmissionPolicyBindingSpec {
+  policyName?: string;
+  paramRef?: ParamRef;
+  matchResources?: MatchResources;
 }

@@ -2,13 +2,11 @@
 import type * as admissionregistrationV1 from "../admissionregistration/v1.ts";
 import type * as metaV1 from "../meta/v1.ts";
 
-export type PatchType = "ApplyConfiguration" | "JSONPatch";
-
 export interface MutatingAdmissionPolicy {
   apiVersion?: string;
   kind?: string;
   metadata: metaV1.ObjectMeta;
-  spec: MutatingAdmissionPolicySpec;
+  spec: admissionregistrationV1.MutatingAdmissionPolicySpec;
 }
 
 export interface MutatingAdmissionPolicyList {
@@ -18,35 +16,11 @@ export interface MutatingAdmissionPolicyList {
   items: MutatingAdmissionPolicy[];
 }
 
-export interface MutatingAdmissionPolicySpec {
-  paramKind?: admissionregistrationV1.ParamKind;
-  matchConstraints?: admissionregistrationV1.MatchResources;
-  variables?: admissionregistrationV1.Variable[];
-  mutations?: Mutation[];
-  failurePolicy?: admissionregistrationV1.FailurePolicyType;
-  matchConditions?: admissionregistrationV1.MatchCondition[];
-  reinvocationPolicy?: admissionregistrationV1.ReinvocationPolicyType;
-}
-
-export interface Mutation {
-  patchType: PatchType;
-  applyConfiguration?: ApplyConfiguration;
-  jsonPatch?: JSONPatch;
-}
-
-export interface ApplyConfiguration {
-  expression?: string;
-}
-
-export interface JSONPatch {
-  expression?: string;
-}
-
 export interface MutatingAdmissionPolicyBinding {
   apiVersion?: string;
   kind?: string;
   metadata: metaV1.ObjectMeta;
-  spec: MutatingAdmissionPolicyBindingSpec;
+  spec: admissionregistrationV1.MutatingAdmissionPolicyBindingSpec;
 }
 
 export interface MutatingAdmissionPolicyBindingList {
@@ -54,10 +28,4 @@ export interface MutatingAdmissionPolicyBindingList {
   kind?: string;
   metadata: metaV1.ListMeta;
   items: MutatingAdmissionPolicyBinding[];
-}
-
-export interface MutatingAdmissionPolicyBindingSpec {
-  policyName?: string;
-  paramRef?: admissionregistrationV1.ParamRef;
-  matchResources?: admissionregistrationV1.MatchResources;
 }

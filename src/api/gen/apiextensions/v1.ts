@@ -7,7 +7,7 @@ export type ResourceScope = "Cluster" | "Namespaced" | (string & {});
 
 export type ConditionStatus = "True" | "False" | "Unknown" | (string & {});
 
-export type CustomResourceDefinitionConditionType = "Established" | "NamesAccepted" | "NonStructuralSchema" | "Terminating" | "KubernetesAPIApprovalPolicyConformant" | (string & {});
+export type CustomResourceDefinitionConditionType = "Established" | "NamesAccepted" | "NonStructuralSchema" | "Terminating" | "KubernetesAPIApprovalPolicyConformant" | "StorageMigrating" | (string & {});
 
 export type FieldValueErrorReason = "FieldValueRequired" | "FieldValueDuplicate" | "FieldValueInvalid" | "FieldValueForbidden";
 

@@ -1,10 +1,11 @@
 // Generated from proto/ by scripts/generate.ts. Do not edit.
 import type * as coreV1 from "../core/v1.ts";
 import type * as metaV1 from "../meta/v1.ts";
+import type * as schedulingV1 from "../scheduling/v1.ts";
 
 export type PodManagementPolicyType = "OrderedReady" | "Parallel";
 
-export type StatefulSetUpdateStrategyType = "RollingUpdate" | "OnDelete";
+export type StatefulSetUpdateStrategyType = "RollingUpdate" | "OnDelete" | "Recreate";
 
 export type PersistentVolumeClaimRetentionPolicyType = "Retain" | "Delete" | (string & {});
 
@@ -102,6 +103,7 @@ export interface DeploymentSpec {
   revisionHistoryLimit?: number;
   paused?: boolean;
   progressDeadlineSeconds?: number;
+  scheduling?: DeploymentSchedulingConfiguration;
 }
 
 export interface DeploymentStrategy {
@@ -249,4 +251,11 @@ export interface ControllerRevisionList {
   kind?: string;
   metadata: metaV1.ListMeta;
   items: ControllerRevision[];
+}
+
+export interface DeploymentSchedulingConfiguration {
+  schedulingPolicy?: schedulingV1.WorkloadPodGroupSchedulingPolicy;
+  schedulingConstraints?: schedulingV1.WorkloadPodGroupSchedulingConstraints;
+  disruptionMode?: schedulingV1.WorkloadPodGroupDisruptionMode;
+  resourceClaims?: schedulingV1.WorkloadPodGroupResourceClaim[];
 }

@@ -42,6 +42,7 @@ export interface TokenRequestSpec {
   audiences: string[] | null;
   expirationSeconds?: number;
   boundObjectRef?: BoundObjectReference;
+  attestations?: Record<string, string[]>;
 }
 
 export interface TokenRequestStatus {
@@ -66,3 +67,5 @@ export interface SelfSubjectReview {
 export interface SelfSubjectReviewStatus {
   userInfo?: UserInfo;
 }
+
+export type AttestationValue = string[];

@@ -1,6 +1,8 @@
 // Generated from proto/ by scripts/generate.ts. Do not edit.
 import type * as metaV1 from "../meta/v1.ts";
 
+export type ConditionsAwareDecisionType = "Deny" | "Allow" | "NoOpinion" | "ConditionsMap" | "Union";
+
 export interface SubjectAccessReview {
   apiVersion?: string;
   kind?: string;
@@ -59,6 +61,7 @@ export interface SubjectAccessReviewSpec {
   groups?: string[];
   extra?: Record<string, string[]>;
   uid?: string;
+  authorizationOptions?: AuthorizationOptions;
 }
 
 export type ExtraValue = string[];
@@ -66,6 +69,7 @@ export type ExtraValue = string[];
 export interface SelfSubjectAccessReviewSpec {
   resourceAttributes?: ResourceAttributes;
   nonResourceAttributes?: NonResourceAttributes;
+  authorizationOptions?: AuthorizationOptions;
 }
 
 export interface SubjectAccessReviewStatus {
@@ -73,6 +77,7 @@ export interface SubjectAccessReviewStatus {
   denied?: boolean;
   reason?: string;
   evaluationError?: string;
+  conditionalDecision?: ConditionsAwareDecision;
 }
 
 export interface SelfSubjectRulesReview {
@@ -104,4 +109,40 @@ export interface ResourceRule {
 export interface NonResourceRule {
   verbs: string[];
   nonResourceURLs?: string[];
+}
+
+export interface AuthorizationOptions {
+  handledDecisionTypes: ConditionsAwareDecisionType[];
+}
+
+export interface ConditionsAwareDecision {
+  type: ConditionsAwareDecisionType;
+  deny?: UnconditionalDecision;
+  noOpinion?: UnconditionalDecision;
+  allow?: UnconditionalDecision;
+  conditionsMap?: ConditionsMap;
+  union?: NamedConditionsAwareDecision[];
+}
+
+export interface UnconditionalDecision {
+  reason?: string;
+  evaluationError?: string;
+}
+
+export interface ConditionsMap {
+  denyConditions?: Condition[];
+  noOpinionConditions?: Condition[];
+  allowConditions?: Condition[];
+}
+
+export interface Condition {
+  id: string;
+  condition?: string;
+  type?: string;
+  description?: string;
+}
+
+export interface NamedConditionsAwareDecision {
+  authorizerName: string;
+  decision: ConditionsAwareDecision;
 }

@@ -4,7 +4,7 @@ import type * as metaV1 from "../meta/v1.ts";
 
 export type MetricSourceType = "Object" | "Pods" | "Resource" | "ContainerResource" | "External";
 
-export type HorizontalPodAutoscalerConditionType = "ScalingActive" | "AbleToScale" | "ScalingLimited" | (string & {});
+export type HorizontalPodAutoscalerConditionType = "ScalingActive" | "AbleToScale" | "ScalingLimited" | "ScaledToZero" | (string & {});
 
 export interface CrossVersionObjectReference {
   kind: string;
@@ -117,6 +117,7 @@ export interface HorizontalPodAutoscalerCondition {
   lastTransitionTime?: string;
   reason?: string;
   message?: string;
+  observedGeneration?: number;
 }
 
 export interface ObjectMetricStatus {

@@ -10,7 +10,7 @@ export type MetricSourceType = "Object" | "Pods" | "Resource" | "ContainerResour
 
 export type MetricTargetType = "Utilization" | "Value" | "AverageValue" | (string & {});
 
-export type HorizontalPodAutoscalerConditionType = "ScalingActive" | "AbleToScale" | "ScalingLimited" | (string & {});
+export type HorizontalPodAutoscalerConditionType = "ScalingActive" | "AbleToScale" | "ScalingLimited" | "ScaledToZero" | (string & {});
 
 export interface HorizontalPodAutoscaler {
   apiVersion?: string;
@@ -115,6 +115,7 @@ export interface HorizontalPodAutoscalerCondition {
   lastTransitionTime?: string;
   reason?: string;
   message?: string;
+  observedGeneration?: number;
 }
 
 export interface MetricStatus {

@@ -1,6 +1,7 @@
 // Generated from proto/ by scripts/generate.ts. Do not edit.
 import type * as coreV1 from "../core/v1.ts";
 import type * as metaV1 from "../meta/v1.ts";
+import type * as schedulingV1 from "../scheduling/v1.ts";
 
 export type CompletionMode = "NonIndexed" | "Indexed";
 
@@ -44,6 +45,7 @@ export interface PodFailurePolicyRule {
   action: PodFailurePolicyAction;
   onExitCodes?: PodFailurePolicyOnExitCodesRequirement;
   onPodConditions?: PodFailurePolicyOnPodConditionsPattern[];
+  name?: string;
 }
 
 export interface PodFailurePolicy {
@@ -76,6 +78,7 @@ export interface JobSpec {
   suspend?: boolean;
   podReplacementPolicy?: PodReplacementPolicy;
   managedBy?: string;
+  scheduling?: JobSchedulingConfiguration;
 }
 
 export interface JobStatus {
@@ -141,4 +144,11 @@ export interface CronJobStatus {
   active?: coreV1.ObjectReference[];
   lastScheduleTime?: string;
   lastSuccessfulTime?: string;
+}
+
+export interface JobSchedulingConfiguration {
+  schedulingPolicy?: schedulingV1.WorkloadPodGroupSchedulingPolicy;
+  schedulingConstraints?: schedulingV1.WorkloadPodGroupSchedulingConstraints;
+  disruptionMode?: schedulingV1.WorkloadPodGroupDisruptionMode;
+  resourceClaims?: schedulingV1.WorkloadPodGroupResourceClaim[];
 }

@@ -47,3 +47,62 @@ export interface CertificateSigningRequestList {
   metadata: metaV1.ListMeta;
   items: CertificateSigningRequest[];
 }
+
+export interface ClusterTrustBundle {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ObjectMeta;
+  spec: ClusterTrustBundleSpec;
+}
+
+export interface ClusterTrustBundleSpec {
+  apiVersion?: string;
+  kind?: string;
+  signerName?: string;
+  trustBundle: string;
+}
+
+export interface ClusterTrustBundleList {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ListMeta;
+  items: ClusterTrustBundle[];
+}
+
+export interface PodCertificateRequest {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ObjectMeta;
+  spec: PodCertificateRequestSpec;
+  status?: PodCertificateRequestStatus;
+}
+
+export interface PodCertificateRequestSpec {
+  apiVersion?: string;
+  kind?: string;
+  signerName: string;
+  podName: string;
+  podUID: string;
+  serviceAccountName: string;
+  serviceAccountUID: string;
+  nodeName: string;
+  nodeUID: string;
+  maxExpirationSeconds?: number;
+  stubPKCS10Request: string;
+  unverifiedUserAnnotations?: Record<string, string>;
+}
+
+export interface PodCertificateRequestStatus {
+  conditions?: metaV1.Condition[];
+  certificateChain?: string;
+  notBefore?: string;
+  beginRefreshAt?: string;
+  notAfter?: string;
+}
+
+export interface PodCertificateRequestList {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ListMeta;
+  items: PodCertificateRequest[];
+}

@@ -5,7 +5,7 @@ export type PersistentVolumeReclaimPolicy = "Recycle" | "Delete" | "Retain";
 
 export type PersistentVolumeMode = "Block" | "Filesystem";
 
-export type PersistentVolumeClaimConditionType = "Resizing" | "FileSystemResizePending" | "ControllerResizeError" | "NodeResizeError" | "ModifyVolumeError" | "ModifyingVolume" | (string & {});
+export type PersistentVolumeClaimConditionType = "Resizing" | "FileSystemResizePending" | "ControllerResizeError" | "NodeResizeError" | "ModifyVolumeError" | "ModifyingVolume" | "Unused" | (string & {});
 
 export type ClaimResourceStatus = "ControllerResizeInProgress" | "ControllerResizeInfeasible" | "NodeResizePending" | "NodeResizeInProgress" | "NodeResizeInfeasible";
 
@@ -81,7 +81,7 @@ export type SupplementalGroupsPolicy = "Merge" | "Strict";
 
 export type PodSELinuxChangePolicy = "Recursive" | "MountOption" | (string & {});
 
-export type SeccompProfileType = "Unconfined" | "RuntimeDefault" | "Localhost";
+export type SeccompProfileType = "Unconfined" | "RuntimeDefault" | "Localhost" | "OCI";
 
 export type AppArmorProfileType = "Unconfined" | "RuntimeDefault" | "Localhost";
 
@@ -128,6 +128,20 @@ export type ComponentConditionType = "Healthy" | (string & {});
 export type ProcMountType = "Default" | "Unmasked";
 
 export type LoadBalancerIPMode = "VIP" | "Proxy" | (string & {});
+
+export type HTTPProtocol = "HTTP1" | "HTTP2";
+
+export type GRPCProbeMode = "Plaintext" | "TLS";
+
+export type PodNetwork = "Default" | "Isolated";
+
+export type VolumeHealthStatusType = "Unknown" | "Inaccessible" | "DataLoss" | "Degraded" | "Healthy";
+
+export type SecurityProfileOCIBaseType = "RuntimeDefault" | "Localhost";
+
+export type PodVolumeHostPhase = "Pending" | "HostMounted" | "Unmounting";
+
+export type CgroupMountMode = "ReadOnly" | "ReadWrite";
 
 export interface Volume extends VolumeSource {
   name: string;
@@ -291,6 +305,7 @@ export interface PersistentVolumeClaimStatus {
   allocatedResourceStatuses?: Record<string, string>;
   currentVolumeAttributesClassName?: string;
   modifyVolumeStatus?: ModifyVolumeStatus;
+  healthStatus?: VolumeHealthStatus;
 }
 
 export interface HostPathVolumeSource {
@@ -301,6 +316,7 @@ export interface HostPathVolumeSource {
 export interface EmptyDirVolumeSource {
   medium?: StorageMedium;
   sizeLimit?: string;
+  mode?: number;
 }
 
 export interface GlusterfsVolumeSource {
@@ -430,6 +446,7 @@ export interface SecretVolumeSource {
   items?: KeyToPath[];
   defaultMode?: number;
   optional?: boolean;
+  defaultUser?: number;
 }
 
 export interface SecretProjection extends LocalObjectReference {
@@ -565,6 +582,7 @@ export interface ConfigMapVolumeSource extends LocalObjectReference {
   items?: KeyToPath[];
   defaultMode?: number;
   optional?: boolean;
+  defaultUser?: number;
 }
 
 export interface ConfigMapProjection extends LocalObjectReference {
@@ -576,6 +594,7 @@ export interface ServiceAccountTokenProjection {
   audience?: string;
   expirationSeconds?: number;
   path: string;
+  user?: number;
 }
 
 export interface ClusterTrustBundleProjection {
@@ -584,6 +603,7 @@ export interface ClusterTrustBundleProjection {
   labelSelector?: metaV1.LabelSelector;
   optional?: boolean;
   path: string;
+  user?: number;
 }
 
 export interface PodCertificateProjection {
@@ -594,11 +614,13 @@ export interface PodCertificateProjection {
   keyPath?: string;
   certificateChainPath?: string;
   userAnnotations?: Record<string, string>;
+  user?: number;
 }
 
 export interface ProjectedVolumeSource {
   sources?: VolumeProjection[] | null;
   defaultMode?: number;
+  defaultUser?: number;
 }
 
 export interface VolumeProjection {
@@ -614,6 +636,7 @@ export interface KeyToPath {
   key: string;
   path: string;
   mode?: number;
+  user?: number;
 }
 
 export interface LocalVolumeSource {
@@ -667,6 +690,7 @@ export interface VolumeMount {
   subPath?: string;
   mountPropagation?: MountPropagationMode;
   subPathExpr?: string;
+  bindMountOptions?: string[];
 }
 
 export interface VolumeDevice {
@@ -741,6 +765,7 @@ export interface HTTPGetAction {
   host?: string;
   scheme?: URIScheme;
   httpHeaders?: HTTPHeader[];
+  protocol?: HTTPProtocol;
 }
 
 export interface TCPSocketAction {
@@ -751,6 +776,7 @@ export interface TCPSocketAction {
 export interface GRPCAction {
   port: number;
   service?: string;
+  mode?: GRPCProbeMode;
 }
 
 export interface ExecAction {
@@ -819,6 +845,7 @@ export interface Container {
   terminationMessagePolicy?: TerminationMessagePolicy;
   imagePullPolicy?: PullPolicy;
   securityContext?: SecurityContext;
+  hostCgroupNamespace?: boolean;
   stdin?: boolean;
   stdinOnce?: boolean;
   tty?: boolean;
@@ -895,6 +922,7 @@ export interface ResourceStatus {
 export interface ResourceHealth {
   resourceID: string;
   health?: ResourceHealthStatus;
+  message?: string;
 }
 
 export interface ContainerUser {
@@ -922,6 +950,7 @@ export interface VolumeMountStatus {
   mountPath: string;
   readOnly?: boolean;
   recursiveReadOnly?: RecursiveReadOnlyMode;
+  volumeStatus?: VolumeStatus;
 }
 
 export interface ContainerRestartRule {
@@ -1060,6 +1089,9 @@ export interface PodSpec {
   resources?: ResourceRequirements;
   hostnameOverride?: string;
   workloadRef?: WorkloadReference;
+  schedulingGroup?: PodSchedulingGroup;
+  evictionResponders?: EvictionResponder[];
+  podNetwork?: PodNetwork;
 }
 
 export interface PodResourceClaim {
@@ -1133,6 +1165,7 @@ export interface PodSecurityContext {
 export interface SeccompProfile {
   type: SeccompProfileType;
   localhostProfile?: string;
+  oci?: SecurityProfileOCI;
 }
 
 export interface AppArmorProfile {
@@ -1182,6 +1215,7 @@ export interface EphemeralContainerCommon {
   terminationMessagePolicy?: TerminationMessagePolicy;
   imagePullPolicy?: PullPolicy;
   securityContext?: SecurityContext;
+  hostCgroupNamespace?: boolean;
   stdin?: boolean;
   stdinOnce?: boolean;
   tty?: boolean;
@@ -1212,6 +1246,10 @@ export interface PodStatus {
   extendedResourceClaimStatus?: PodExtendedResourceClaimStatus;
   allocatedResources?: Record<string, string>;
   resources?: ResourceRequirements;
+  nodeAllocatableResourceClaimStatuses?: NodeAllocatableResourceClaimStatus[];
+  volumeHealth?: PodVolumeHealth[];
+  extraNodeAllocatableResources?: ExtraNodeAllocatableResource[];
+  volumeStatuses?: PodVolumeStatus[];
 }
 
 export interface PodStatusResult {
@@ -1423,6 +1461,7 @@ export interface NodeSpec {
   taints?: Taint[];
   configSource?: NodeConfigSource;
   externalID?: string;
+  podPreemptionPolicy?: NodePodPreemptionPolicy;
 }
 
 export interface NodeConfigSource {
@@ -1448,6 +1487,7 @@ export interface NodeDaemonEndpoints {
 export interface NodeRuntimeHandlerFeatures {
   recursiveReadOnlyMounts?: boolean;
   userNamespaces?: boolean;
+  cgroupNamespaces?: boolean;
 }
 
 export interface NodeRuntimeHandler {
@@ -1471,6 +1511,7 @@ export interface NodeSystemInfo {
   operatingSystem: string;
   architecture: string;
   swap?: NodeSwapStatus;
+  runningInUserNamespace?: boolean;
 }
 
 export interface NodeSwapStatus {
@@ -1848,6 +1889,7 @@ export interface ComponentStatusList {
 export interface DownwardAPIVolumeSource {
   items?: DownwardAPIVolumeFile[];
   defaultMode?: number;
+  defaultUser?: number;
 }
 
 export interface DownwardAPIVolumeFile {
@@ -1855,6 +1897,7 @@ export interface DownwardAPIVolumeFile {
   fieldRef?: ObjectFieldSelector;
   resourceFieldRef?: ResourceFieldSelector;
   mode?: number;
+  user?: number;
 }
 
 export interface DownwardAPIProjection {
@@ -1874,6 +1917,7 @@ export interface SecurityContext {
   procMount?: ProcMountType;
   seccompProfile?: SeccompProfile;
   appArmorProfile?: AppArmorProfile;
+  cgroupOptions?: CgroupOptions;
 }
 
 export interface SELinuxOptions {
@@ -1912,4 +1956,87 @@ export interface PortStatus {
 export interface ImageVolumeSource {
   reference?: string;
   pullPolicy?: PullPolicy;
+}
+
+export interface VolumeHealthStatus {
+  healthConditions?: VolumeHealthCondition[];
+  lastTransitionTime?: string;
+}
+
+export interface VolumeHealthCondition {
+  status: VolumeHealthStatusType;
+  reason: string;
+  message?: string;
+}
+
+export interface VolumeStatus {
+  image?: ImageVolumeStatus;
+}
+
+export interface ImageVolumeStatus {
+  imageRef: string;
+}
+
+export interface PodSchedulingGroup {
+  podGroupName?: string;
+}
+
+export interface EvictionResponder {
+  name: string;
+  priority: number;
+}
+
+export interface SecurityProfileOCI {
+  ref: string;
+  baseProfile?: SecurityProfileOCIBase;
+}
+
+export interface SecurityProfileOCIBase {
+  type: SecurityProfileOCIBaseType;
+  localhostProfile?: string;
+}
+
+export interface NodeAllocatableResourceClaimStatus {
+  resourceClaimName: string;
+  containers?: string[];
+  resources: Record<string, string>;
+  mapping?: NodeAllocatableMappedResources[];
+  overhead?: NodeAllocatableOverheadResources[];
+}
+
+export interface NodeAllocatableMappedResources {
+  name: ResourceName;
+  quantity: string;
+}
+
+export interface NodeAllocatableOverheadResources {
+  name: ResourceName;
+  perPod?: string;
+  perContainer?: string;
+}
+
+export interface PodVolumeHealth {
+  name: string;
+  healthConditions?: VolumeHealthCondition[];
+  lastTransitionTime?: string;
+}
+
+export interface ExtraNodeAllocatableResource {
+  containerName: string;
+  requests?: Record<string, string>;
+  limits: Record<string, string>;
+}
+
+export interface PodVolumeStatus {
+  name: string;
+  healthStatus?: VolumeHealthStatus;
+  hostPhase?: PodVolumeHostPhase;
+}
+
+export interface NodePodPreemptionPolicy {
+  disableResizePreemption?: string[];
+}
+
+export interface CgroupOptions {
+  mountMode?: CgroupMountMode;
 }

@@ -30,6 +30,7 @@ export interface ListMeta {
   resourceVersion?: string;
   continue?: string;
   remainingItemCount?: number;
+  shardInfo?: ShardInfo;
 }
 
 export interface ObjectMeta {
@@ -72,6 +73,7 @@ export interface ListOptions {
   limit?: number;
   continue?: string;
   sendInitialEvents?: boolean;
+  shardSelector?: string;
 }
 
 export interface GetOptions {
@@ -345,4 +347,8 @@ export interface GroupVersionResource {
 export interface WatchEvent {
   type: string;
   object: unknown;
+}
+
+export interface ShardInfo {
+  selector: string;
 }

@@ -1,5 +1,6 @@
 // Generated from proto/ by scripts/generate.ts. Do not edit.
 import type * as metaV1 from "../meta/v1.ts";
+import type * as metricsV1 from "../metrics/v1.ts";
 
 export interface NodeMetrics {
   apiVersion?: string;
@@ -23,7 +24,7 @@ export interface PodMetrics {
   metadata: metaV1.ObjectMeta;
   timestamp: string;
   window: string;
-  containers: ContainerMetrics[];
+  containers: metricsV1.ContainerMetrics[];
 }
 
 export interface PodMetricsList {
@@ -31,9 +32,4 @@ export interface PodMetricsList {
   kind?: string;
   metadata: metaV1.ListMeta;
   items: PodMetrics[];
-}
-
-export interface ContainerMetrics {
-  name: string;
-  usage: Record<string, string>;
 }

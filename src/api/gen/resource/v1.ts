@@ -8,6 +8,8 @@ export type DeviceTolerationOperator = "Exists" | "Equal";
 
 export type AllocationConfigSource = "FromClass" | "FromClaim";
 
+export type SkipNodeOperation = "NodePrepareResources" | "NodeUnprepareResources" | "*";
+
 export interface ResourceSlice {
   apiVersion?: string;
   kind?: string;
@@ -24,6 +26,8 @@ export interface ResourceSliceSpec {
   devices?: Device[];
   perDeviceNodeSelection?: boolean;
   sharedCounters?: CounterSet[];
+  partitionTypeAttribute?: string;
+  skipNodeOperations?: SkipNodeOperation[];
 }
 
 export interface CounterSet {
@@ -50,11 +54,14 @@ export interface Device {
   bindingConditions?: string[];
   bindingFailureConditions?: string[];
   allowMultipleAllocations?: boolean;
+  nodeAllocatableResourceMappings?: Record<string, NodeAllocatableResourceMapping>;
+  nodeAllocatableResources?: Record<string, NodeAllocatableResource>;
 }
 
 export interface DeviceCounterConsumption {
   counterSet: string;
   counters?: Record<string, Counter>;
+  compatibilityGroups?: string[];
 }
 
 export interface DeviceCapacity {
@@ -64,6 +71,7 @@ export interface DeviceCapacity {
 
 export interface Counter {
   value: string;
+  consumptionPolicy?: CapacityRequestPolicy;
 }
 
 export interface CapacityRequestPolicy {
@@ -83,6 +91,10 @@ export interface DeviceAttribute {
   bool?: boolean;
   string?: string;
   version?: string;
+  ints?: number[];
+  bools?: boolean[];
+  strings?: string[];
+  versions?: string[];
 }
 
 export interface DeviceTaint {
@@ -131,6 +143,7 @@ export interface ExactDeviceRequest {
   adminAccess?: boolean;
   tolerations?: DeviceToleration[];
   capacity?: CapacityRequirements;
+  derivedAttributes?: DeviceDerivedAttribute[];
 }
 
 export interface DeviceSubRequest {
@@ -141,6 +154,7 @@ export interface DeviceSubRequest {
   count?: number;
   tolerations?: DeviceToleration[];
   capacity?: CapacityRequirements;
+  derivedAttributes?: DeviceDerivedAttribute[];
 }
 
 export interface CapacityRequirements {
@@ -217,6 +231,8 @@ export interface DeviceRequestAllocationResult {
   bindingFailureConditions?: string[];
   shareID?: string;
   consumedCapacity?: Record<string, string>;
+  skipNodeOperations?: SkipNodeOperation[];
+  consumedCounters?: CounterSetConsumption[];
 }
 
 export interface DeviceAllocationConfiguration extends DeviceConfiguration {
@@ -242,6 +258,7 @@ export interface DeviceClassSpec {
   selectors?: DeviceSelector[];
   config?: DeviceClassConfiguration[];
   extendedResourceName?: string;
+  extendedResourceRequest?: ExtendedResourceRequest;
 }
 
 export interface DeviceClassConfiguration extends DeviceConfiguration {
@@ -287,4 +304,72 @@ export interface NetworkDeviceData {
   interfaceName?: string;
   ips?: string[];
   hardwareAddress?: string;
+}
+
+export interface NodeAllocatableResourceMapping {
+  capacityKey?: string;
+  allocationMultiplier?: string;
+}
+
+export interface NodeAllocatableResource {
+  mapping?: NodeAllocatableMapping;
+  overhead?: NodeAllocatableOverhead;
+}
+
+export interface NodeAllocatableMapping {
+  capacityKey?: string;
+  capacityMultiplier?: string;
+  deviceMultiplier?: string;
+}
+
+export interface NodeAllocatableOverhead {
+  perPod?: string;
+  perContainer?: string;
+}
+
+export interface DeviceDerivedAttribute {
+  name: string;
+  expression: string;
+}
+
+export interface CounterSetConsumption {
+  counterSet: string;
+  counters: Record<string, string>;
+}
+
+export interface ExtendedResourceRequest {
+  capacity?: CapacityRequirements;
+}
+
+export interface DeviceTaintRule {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ObjectMeta;
+  spec: DeviceTaintRuleSpec;
+  status?: DeviceTaintRuleStatus;
+}
+
+export interface DeviceTaintRuleSpec {
+  apiVersion?: string;
+  kind?: string;
+  deviceSelector?: DeviceTaintSelector;
+  taint: DeviceTaint;
+}
+
+export interface DeviceTaintSelector {
+  driver?: string;
+  pool?: string;
+  device?: string;
+  all?: boolean;
+}
+
+export interface DeviceTaintRuleStatus {
+  conditions?: metaV1.Condition[];
+}
+
+export interface DeviceTaintRuleList {
+  apiVersion?: string;
+  kind?: string;
+  metadata: metaV1.ListMeta;
+  items: DeviceTaintRule[];
 }

@@ -18,3 +18,40 @@ export interface PriorityClassList {
   metadata: metaV1.ListMeta;
   items: PriorityClass[];
 }
+
+export interface WorkloadPodGroupSchedulingPolicy {
+  basic?: WorkloadPodGroupBasicSchedulingPolicy;
+  gang?: WorkloadPodGroupGangSchedulingPolicy;
+}
+
+export interface WorkloadPodGroupBasicSchedulingPolicy {
+}
+
+export interface WorkloadPodGroupGangSchedulingPolicy {
+  minCount?: number;
+}
+
+export interface WorkloadPodGroupSchedulingConstraints {
+  topology?: WorkloadTopologyConstraint[];
+}
+
+export interface WorkloadTopologyConstraint {
+  key: string;
+}
+
+export interface WorkloadPodGroupDisruptionMode {
+  single?: WorkloadPodGroupSingleDisruptionMode;
+  all?: WorkloadPodGroupAllDisruptionMode;
+}
+
+export interface WorkloadPodGroupSingleDisruptionMode {
+}
+
+export interface WorkloadPodGroupAllDisruptionMode {
+}
+
+export interface WorkloadPodGroupResourceClaim {
+  name: string;
+  resourceClaimName?: string;
+  resourceClaimTemplateName?: string;
+}

@@ -8,6 +8,8 @@ export type FSGroupPolicy = "ReadWriteOnceWithFSType" | "File" | "None" | (strin
 
 export type VolumeLifecycleMode = "Persistent" | "Ephemeral" | (string & {});
 
+export type StorageHealthStatusType = "StorageHealthUnknown" | "StorageUnreachable" | "StorageDegraded" | "StorageHealthy";
+
 export interface StorageClass {
   apiVersion?: string;
   kind?: string;
@@ -92,6 +94,7 @@ export interface CSIDriverSpec {
   seLinuxMount?: boolean;
   nodeAllocatableUpdatePeriodSeconds?: number;
   serviceAccountTokenInSecrets?: boolean;
+  preventPodSchedulingIfMissing?: boolean;
 }
 
 export interface TokenRequest {
@@ -104,10 +107,12 @@ export interface CSINode {
   kind?: string;
   metadata: metaV1.ObjectMeta;
   spec: CSINodeSpec;
+  status?: CSINodeStatus;
 }
 
 export interface CSINodeSpec {
   drivers: CSINodeDriver[] | null;
+  driverRegistrations?: CSINodeDriverRegistration[];
 }
 
 export interface CSINodeDriver {
@@ -158,4 +163,27 @@ export interface VolumeAttributesClassList {
   kind?: string;
   metadata: metaV1.ListMeta;
   items: VolumeAttributesClass[];
+}
+
+export interface CSINodeStatus {
+  storageHealth?: StorageHealth[];
+}
+
+export interface StorageHealth {
+  name: string;
+  healthConditions?: StorageHealthCondition[];
+}
+
+export interface StorageHealthCondition {
+  status: StorageHealthStatusType;
+  reason: string;
+  message?: string;
+  accessMode?: coreV1.PersistentVolumeAccessMode;
+  volumeMode?: coreV1.PersistentVolumeMode;
+  lastTransitionTime?: string;
+}
+
+export interface CSINodeDriverRegistration {
+  name: string;
+  nodeID: string;
 }

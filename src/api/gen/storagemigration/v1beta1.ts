@@ -1,12 +1,13 @@
 // Generated from proto/ by scripts/generate.ts. Do not edit.
 import type * as metaV1 from "../meta/v1.ts";
+import type * as storagemigrationV1 from "../storagemigration/v1.ts";
 
 export interface StorageVersionMigration {
   apiVersion?: string;
   kind?: string;
   metadata: metaV1.ObjectMeta;
-  spec: StorageVersionMigrationSpec;
-  status?: StorageVersionMigrationStatus;
+  spec: storagemigrationV1.StorageVersionMigrationSpec;
+  status?: storagemigrationV1.StorageVersionMigrationStatus;
 }
 
 export interface StorageVersionMigrationList {
@@ -14,13 +15,4 @@ export interface StorageVersionMigrationList {
   kind?: string;
   metadata: metaV1.ListMeta;
   items: StorageVersionMigration[];
-}
-
-export interface StorageVersionMigrationSpec {
-  resource: metaV1.GroupResource;
-}
-
-export interface StorageVersionMigrationStatus {
-  conditions?: metaV1.Condition[];
-  resourceVersion?: string;
 }

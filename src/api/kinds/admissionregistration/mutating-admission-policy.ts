@@ -1,4 +1,4 @@
-import type * as admissionregistration from "../../gen/admissionregistration/v1beta1.ts";
+import type * as admissionregistration from "../../gen/admissionregistration/v1.ts";
 import { age, ageColumn, name, nameColumn, number, text } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 import { paramKindCell } from "./policy.ts";
@@ -6,6 +6,8 @@ import { matchDefaults } from "./webhook.ts";
 
 export const mutatingAdmissionPolicy: Rules<admissionregistration.MutatingAdmissionPolicy> = {
   gate: "MutatingAdmissionPolicy",
+  storageVersion: "v1beta1",
+  storageVersionUntil: "1.37",
   unconditionalUpdate: false,
   generation: ["spec"],
   defaults({ spec }) {

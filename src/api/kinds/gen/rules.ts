@@ -7,6 +7,8 @@ import { validatingWebhookConfiguration as admissionregistrationValidatingWebhoo
 import { mutatingWebhookConfiguration as admissionregistrationMutatingWebhookConfiguration } from "../admissionregistration/mutating-webhook-configuration.ts";
 import { mutatingAdmissionPolicy as admissionregistrationMutatingAdmissionPolicy } from "../admissionregistration/mutating-admission-policy.ts";
 import { mutatingAdmissionPolicyBinding as admissionregistrationMutatingAdmissionPolicyBinding } from "../admissionregistration/mutating-admission-policy-binding.ts";
+import { mutatingAdmissionPolicyV1beta1 as admissionregistrationMutatingAdmissionPolicyV1beta1 } from "../admissionregistration/mutating-admission-policy-v1beta1.ts";
+import { mutatingAdmissionPolicyBindingV1beta1 as admissionregistrationMutatingAdmissionPolicyBindingV1beta1 } from "../admissionregistration/mutating-admission-policy-binding-v1beta1.ts";
 import { customResourceDefinition as apiextensionsCustomResourceDefinition } from "../apiextensions/custom-resource-definition.ts";
 import { apiService as apiregistrationApiService } from "../apiregistration/api-service.ts";
 import { statefulSet as appsStatefulSet } from "../apps/stateful-set.ts";
@@ -25,6 +27,8 @@ import { horizontalPodAutoscaler as autoscalingHorizontalPodAutoscaler } from ".
 import { job as batchJob } from "../batch/job.ts";
 import { cronJob as batchCronJob } from "../batch/cron-job.ts";
 import { certificateSigningRequest as certificatesCertificateSigningRequest } from "../certificates/certificate-signing-request.ts";
+import { clusterTrustBundle as certificatesClusterTrustBundle } from "../certificates/cluster-trust-bundle.ts";
+import { podCertificateRequest as certificatesPodCertificateRequest } from "../certificates/pod-certificate-request.ts";
 import { lease as coordinationLease } from "../coordination/lease.ts";
 import { persistentVolume as corePersistentVolume } from "../core/persistent-volume.ts";
 import { persistentVolumeClaim as corePersistentVolumeClaim } from "../core/persistent-volume-claim.ts";
@@ -49,6 +53,8 @@ import { flowSchema as flowcontrolFlowSchema } from "../flowcontrol/flow-schema.
 import { priorityLevelConfiguration as flowcontrolPriorityLevelConfiguration } from "../flowcontrol/priority-level-configuration.ts";
 import { nodeMetrics as metricsNodeMetrics } from "../metrics/node-metrics.ts";
 import { podMetrics as metricsPodMetrics } from "../metrics/pod-metrics.ts";
+import { nodeMetricsV1beta1 as metricsNodeMetricsV1beta1 } from "../metrics/node-metrics-v1beta1.ts";
+import { podMetricsV1beta1 as metricsPodMetricsV1beta1 } from "../metrics/pod-metrics-v1beta1.ts";
 import { networkPolicy as networkingNetworkPolicy } from "../networking/network-policy.ts";
 import { ingress as networkingIngress } from "../networking/ingress.ts";
 import { ingressClass as networkingIngressClass } from "../networking/ingress-class.ts";
@@ -64,6 +70,7 @@ import { resourceSlice as resourceResourceSlice } from "../resource/resource-sli
 import { resourceClaim as resourceResourceClaim } from "../resource/resource-claim.ts";
 import { deviceClass as resourceDeviceClass } from "../resource/device-class.ts";
 import { resourceClaimTemplate as resourceResourceClaimTemplate } from "../resource/resource-claim-template.ts";
+import { deviceTaintRule as resourceDeviceTaintRule } from "../resource/device-taint-rule.ts";
 import { priorityClass as schedulingPriorityClass } from "../scheduling/priority-class.ts";
 import { storageClass as storageStorageClass } from "../storage/storage-class.ts";
 import { volumeAttachment as storageVolumeAttachment } from "../storage/volume-attachment.ts";
@@ -72,14 +79,17 @@ import { csiNode as storageCsiNode } from "../storage/csi-node.ts";
 import { csiStorageCapacity as storageCsiStorageCapacity } from "../storage/csi-storage-capacity.ts";
 import { volumeAttributesClass as storageVolumeAttributesClass } from "../storage/volume-attributes-class.ts";
 import { storageVersionMigration as storagemigrationStorageVersionMigration } from "../storagemigration/storage-version-migration.ts";
+import { storageVersionMigrationV1beta1 as storagemigrationStorageVersionMigrationV1beta1 } from "../storagemigration/storage-version-migration-v1beta1.ts";
 
 export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy": admissionregistrationValidatingAdmissionPolicy,
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding": admissionregistrationValidatingAdmissionPolicyBinding,
   "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration": admissionregistrationValidatingWebhookConfiguration,
   "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration": admissionregistrationMutatingWebhookConfiguration,
-  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicy,
-  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBinding,
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicy,
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBinding,
+  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicyV1beta1,
+  "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBindingV1beta1,
   "apiextensions.k8s.io/v1/CustomResourceDefinition": apiextensionsCustomResourceDefinition,
   "apiregistration.k8s.io/v1/APIService": apiregistrationApiService,
   "apps/v1/StatefulSet": appsStatefulSet,
@@ -98,6 +108,8 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "batch/v1/Job": batchJob,
   "batch/v1/CronJob": batchCronJob,
   "certificates.k8s.io/v1/CertificateSigningRequest": certificatesCertificateSigningRequest,
+  "certificates.k8s.io/v1/ClusterTrustBundle": certificatesClusterTrustBundle,
+  "certificates.k8s.io/v1/PodCertificateRequest": certificatesPodCertificateRequest,
   "coordination.k8s.io/v1/Lease": coordinationLease,
   "v1/PersistentVolume": corePersistentVolume,
   "v1/PersistentVolumeClaim": corePersistentVolumeClaim,
@@ -120,8 +132,10 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "events.k8s.io/v1/Event": eventsEvent,
   "flowcontrol.apiserver.k8s.io/v1/FlowSchema": flowcontrolFlowSchema,
   "flowcontrol.apiserver.k8s.io/v1/PriorityLevelConfiguration": flowcontrolPriorityLevelConfiguration,
-  "metrics.k8s.io/v1beta1/NodeMetrics": metricsNodeMetrics,
-  "metrics.k8s.io/v1beta1/PodMetrics": metricsPodMetrics,
+  "metrics.k8s.io/v1/NodeMetrics": metricsNodeMetrics,
+  "metrics.k8s.io/v1/PodMetrics": metricsPodMetrics,
+  "metrics.k8s.io/v1beta1/NodeMetrics": metricsNodeMetricsV1beta1,
+  "metrics.k8s.io/v1beta1/PodMetrics": metricsPodMetricsV1beta1,
   "networking.k8s.io/v1/NetworkPolicy": networkingNetworkPolicy,
   "networking.k8s.io/v1/Ingress": networkingIngress,
   "networking.k8s.io/v1/IngressClass": networkingIngressClass,
@@ -137,6 +151,7 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "resource.k8s.io/v1/ResourceClaim": resourceResourceClaim,
   "resource.k8s.io/v1/DeviceClass": resourceDeviceClass,
   "resource.k8s.io/v1/ResourceClaimTemplate": resourceResourceClaimTemplate,
+  "resource.k8s.io/v1/DeviceTaintRule": resourceDeviceTaintRule,
   "scheduling.k8s.io/v1/PriorityClass": schedulingPriorityClass,
   "storage.k8s.io/v1/StorageClass": storageStorageClass,
   "storage.k8s.io/v1/VolumeAttachment": storageVolumeAttachment,
@@ -144,5 +159,6 @@ export const rules: { readonly [K in keyof Kinds]: Rules<Kinds[K]> } = {
   "storage.k8s.io/v1/CSINode": storageCsiNode,
   "storage.k8s.io/v1/CSIStorageCapacity": storageCsiStorageCapacity,
   "storage.k8s.io/v1/VolumeAttributesClass": storageVolumeAttributesClass,
-  "storagemigration.k8s.io/v1beta1/StorageVersionMigration": storagemigrationStorageVersionMigration,
+  "storagemigration.k8s.io/v1/StorageVersionMigration": storagemigrationStorageVersionMigration,
+  "storagemigration.k8s.io/v1beta1/StorageVersionMigration": storagemigrationStorageVersionMigrationV1beta1,
 };

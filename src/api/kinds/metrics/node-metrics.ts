@@ -1,4 +1,4 @@
-import type * as metrics from "../../gen/metrics/v1beta1.ts";
+import type * as metrics from "../../gen/metrics/v1.ts";
 import { name, nameColumn, quantity, text } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 

@@ -4,7 +4,7 @@
 
 import { type Format, patchMediaTypes } from "../../codec/media.ts";
 import type { FeatureGates } from "../../features/gates.ts";
-import type { Asked } from "../../features/table.ts";
+import type { Feature } from "../../features/table.ts";
 import type { CustomResourceDefinition } from "../../gen/apiextensions/v1.ts";
 import type * as core from "../../gen/core/v1.ts";
 import type { Kinds } from "../../gen/kinds.ts";
@@ -14,6 +14,7 @@ import type { GroupVersionKind, KubeObject } from "../../object.ts";
 import { generic, type Printer } from "../../printers/column.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../schema.ts";
 import type { Validator } from "../../validation/errors.ts";
+import { type KubernetesVersion, minorOf } from "../../version.ts";
 
 /** What a kind is called, and where it is served. */
 export interface KindInfo {
@@ -31,6 +32,8 @@ export interface KindInfo {
   readonly subresources: readonly string[];
   /** Where the store holds the objects of all versions in another one. */
   readonly storageVersion?: string;
+  /** The Kubernetes version that added it. */
+  readonly since?: string;
   readonly schema: MessageSchema;
   readonly listSchema: MessageSchema;
 }
@@ -68,7 +71,9 @@ export interface Traits {
   /** The store has objects as JSON, whatever it has others as. */
   readonly storedAsJson: boolean;
   /** It is served only while this is on. */
-  readonly gate?: Asked;
+  readonly gate?: Feature;
+  /** The Kubernetes version from which `storageVersion` no longer applies, and the stable version is stored. */
+  readonly storageVersionUntil?: KubernetesVersion;
   /** What upstream warns of when the resource is used. */
   readonly deprecated?: string;
 }
@@ -173,6 +178,13 @@ export type AnyRules = Omit<Rules<KubeObject>, "storedAs" | "immutable" | "gener
 /** Media types of patches: strategies of merging are told in proto/, and definitions have none. */
 export const patchTypesOf = ({ schema }: Pick<Kind, "schema">): readonly string[] =>
   schema.own ? patchMediaTypes.filter((type) => !type.includes("strategic")) : patchMediaTypes;
+
+/** The API version in which a cluster stores the objects of a kind. */
+export function storageVersionOf(kind: Kind, version: KubernetesVersion): string {
+  const stored = kind.storedAs ?? kind;
+  const isOver = stored.storageVersionUntil && minorOf(version) >= minorOf(stored.storageVersionUntil);
+  return isOver ? stored.version.replace(/(alpha|beta).*/, "") : (stored.storageVersion ?? stored.version);
+}
 
 /** A kind out of its names and rules. */
 export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {

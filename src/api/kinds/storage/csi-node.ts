@@ -7,6 +7,9 @@ import type { Rules } from "../model/kind.ts";
 import { driverName } from "./shared.ts";
 
 export const csiNode: Rules<storage.CSINode> = {
+  defaults(node, gates) {
+    if (gates.atLeast("1.37")) node.status ??= {};
+  },
   unconditionalUpdate: false,
   returnsDeleted: true,
   validate({ spec }, errors, old) {

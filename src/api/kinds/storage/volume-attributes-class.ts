@@ -7,6 +7,7 @@ import { parameters, provisioner } from "./shared.ts";
 export const volumeAttributesClass: Rules<storage.VolumeAttributesClass> = {
   returnsDeleted: true,
   storageVersion: "v1beta1",
+  storageVersionUntil: "1.36",
   validate(c, errors, old) {
     for (const key of ["driverName", "parameters"] as const)
       if (old && !deepEqual(c[key], old[key])) errors.forbidden(key, `updates to ${key} are forbidden.`);

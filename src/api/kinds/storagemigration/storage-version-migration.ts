@@ -1,4 +1,4 @@
-import type * as storagemigration from "../../gen/storagemigration/v1beta1.ts";
+import type * as storagemigration from "../../gen/storagemigration/v1.ts";
 import { dns1035Label, dns1123Subdomain } from "../../names.ts";
 import { name, text } from "../../printers/column.ts";
 import { conditions as checkConditions } from "../../validation/conditions.ts";
@@ -12,6 +12,7 @@ const is = (migration: Migration | undefined, type: string) =>
 
 export const storageVersionMigration: Rules<Migration> = {
   gate: "StorageVersionMigrator",
+  storageVersion: "v1beta1",
   unconditionalUpdate: false,
   immutable: ["spec"],
   statusKeeps: "metadata",

@@ -1,5 +1,5 @@
 // Which policies a request is held against: by which bindings, and with which parameters.
-import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1beta1.ts";
+import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";

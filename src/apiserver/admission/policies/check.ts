@@ -3,13 +3,15 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type {
   MatchResources,
+  MutatingAdmissionPolicy,
+  MutatingAdmissionPolicyBinding,
+  Mutation,
   ParamKind,
   ParamRef,
   ValidatingAdmissionPolicy,
   ValidatingAdmissionPolicyBinding,
   Validation,
 } from "../../../api/gen/admissionregistration/v1.ts";
-import type { MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, Mutation } from "../../../api/gen/admissionregistration/v1beta1.ts";
 import { dns1035Label, dns1123Subdomain, pathSegment, qualifiedName } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";

@@ -1,6 +1,6 @@
 // Has the policies that are bound to a request change its object, one after the other
 // (k8s.io/apiserver/pkg/admission/plugin/policy/mutating).
-import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1beta1.ts";
+import type { MutatingAdmissionPolicyBinding } from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { forbidden, StatusError } from "../../../api/status.ts";
 import type { AdmissionRequest, Resource } from "../../registry/registry.ts";

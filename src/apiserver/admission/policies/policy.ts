@@ -2,8 +2,12 @@
 import { CelError, CostExceeded, type types, type Value, type Variables } from "../../../api/cel/mod.ts";
 import { dynType } from "../../../api/cel/model/types.ts";
 import type { MapValue } from "../../../api/cel/model/values.ts";
-import type { ValidatingAdmissionPolicy, Validation } from "../../../api/gen/admissionregistration/v1.ts";
-import type { MutatingAdmissionPolicy, Mutation } from "../../../api/gen/admissionregistration/v1beta1.ts";
+import type {
+  MutatingAdmissionPolicy,
+  Mutation,
+  ValidatingAdmissionPolicy,
+  Validation,
+} from "../../../api/gen/admissionregistration/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { type Budget, compile, type Expression, type Scope } from "../model/expressions.ts";
 import { type Criteria, criteriaOf } from "../model/matching.ts";

@@ -1,4 +1,4 @@
-import type { MutatingAdmissionPolicy } from "../../../api/gen/admissionregistration/v1beta1.ts";
+import type { MutatingAdmissionPolicy } from "../../../api/gen/admissionregistration/v1.ts";
 import { checkStaticName } from "../../admission/model/reserved.ts";
 import type { Strategy } from "../../registry/registry.ts";
 

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kubun/api/options.proto.
  */
 export const file_kubun_api_options: GenFile = /*@__PURE__*/
-  fileDesc("ChdrdWJ1bi9hcGkvb3B0aW9ucy5wcm90bxIJa3VidW4uYXBpInYKBEtpbmQSDgoGcGx1cmFsGAEgASgJEh8KBXNjb3BlGAIgASgOMhAua3VidW4uYXBpLlNjb3BlEhMKC3Nob3J0X25hbWVzGAMgAygJEhIKCmNhdGVnb3JpZXMYBCADKAkSFAoMc3VicmVzb3VyY2VzGAUgAygJIrYCCgVGaWVsZBIMCgRqc29uGAEgASgJEg4KBmlubGluZRgCIAEoCBIQCghyZXF1aXJlZBgDIAEoCBISCgpvbWl0X2VtcHR5GAQgASgIEg8KB2RlZmF1bHQYBSABKAkSDgoGdmFsdWVzGAYgASgJEhYKDnBhdGNoX3N0cmF0ZWd5GAcgASgJEhcKD3BhdGNoX21lcmdlX2tleRgIIAEoCRIRCglsaXN0X3R5cGUYCSABKAkSFQoNbGlzdF9tYXBfa2V5cxgKIAMoCRIQCghtYXBfdHlwZRgLIAEoCRITCgtzdHJ1Y3RfdHlwZRgMIAEoCRIUCgxmZWF0dXJlX2dhdGUYDSABKAkSCwoDYW55GA4gASgIEhEKCW9taXRfemVybxgPIAEoCBIQCghudWxsYWJsZRgQIAEoCCI6CgpTdHJpbmdUeXBlEgwKBG5hbWUYASABKAkSDgoGdmFsdWVzGAIgAygJEg4KBmNsb3NlZBgDIAEoCCrPAQoESnNvbhIKCgZPQkpFQ1QQABIICgRUSU1FEAESDgoKTUlDUk9fVElNRRACEgwKCERVUkFUSU9OEAMSDAoIUVVBTlRJVFkQBBIRCg1JTlRfT1JfU1RSSU5HEAUSDAoIUkFXX0pTT04QBhIOCgpSQVdfT0JKRUNUEAcSDwoLU1RSSU5HX0xJU1QQCBITCg9TQ0hFTUFfT1JfQVJSQVkQCRISCg5TQ0hFTUFfT1JfQk9PTBAKEhoKFlNDSEVNQV9PUl9TVFJJTkdfQVJSQVkQCyokCgVTY29wZRIOCgpOQU1FU1BBQ0VEEAASCwoHQ0xVU1RFUhABOjQKBWdyb3VwEhwuZ29vZ2xlLnByb3RvYnVmLkZpbGVPcHRpb25zGNGGAyABKAlSBWdyb3VwOjgKB3ZlcnNpb24SHC5nb29nbGUucHJvdG9idWYuRmlsZU9wdGlvbnMY0oYDIAEoCVIHdmVyc2lvbjpYCgxzdHJpbmdfdHlwZXMSHC5nb29nbGUucHJvdG9idWYuRmlsZU9wdGlvbnMY04YDIAMoCzIVLmt1YnVuLmFwaS5TdHJpbmdUeXBlUgtzdHJpbmdUeXBlczpGCgRraW5kEh8uZ29vZ2xlLnByb3RvYnVmLk1lc3NhZ2VPcHRpb25zGNGGAyABKAsyDy5rdWJ1bi5hcGkuS2luZFIEa2luZDpGCgRqc29uEh8uZ29vZ2xlLnByb3RvYnVmLk1lc3NhZ2VPcHRpb25zGNKGAyABKA4yDy5rdWJ1bi5hcGkuSnNvblIEanNvbjpCCgtzdHJ1Y3RfdHlwZRIfLmdvb2dsZS5wcm90b2J1Zi5NZXNzYWdlT3B0aW9ucxjThgMgASgJUgpzdHJ1Y3RUeXBlOkcKBWZpZWxkEh0uZ29vZ2xlLnByb3RvYnVmLkZpZWxkT3B0aW9ucxjRhgMgASgLMhAua3VidW4uYXBpLkZpZWxkUgVmaWVsZGIGcHJvdG8z", [file_google_protobuf_descriptor]);
+  fileDesc("ChdrdWJ1bi9hcGkvb3B0aW9ucy5wcm90bxIJa3VidW4uYXBpIoUBCgRLaW5kEg4KBnBsdXJhbBgBIAEoCRIfCgVzY29wZRgCIAEoDjIQLmt1YnVuLmFwaS5TY29wZRITCgtzaG9ydF9uYW1lcxgDIAMoCRISCgpjYXRlZ29yaWVzGAQgAygJEhQKDHN1YnJlc291cmNlcxgFIAMoCRINCgVzaW5jZRgGIAEoCSLUAgoFRmllbGQSDAoEanNvbhgBIAEoCRIOCgZpbmxpbmUYAiABKAgSEAoIcmVxdWlyZWQYAyABKAgSEgoKb21pdF9lbXB0eRgEIAEoCBIPCgdkZWZhdWx0GAUgASgJEg4KBnZhbHVlcxgGIAEoCRIWCg5wYXRjaF9zdHJhdGVneRgHIAEoCRIXCg9wYXRjaF9tZXJnZV9rZXkYCCABKAkSEQoJbGlzdF90eXBlGAkgASgJEhUKDWxpc3RfbWFwX2tleXMYCiADKAkSEAoIbWFwX3R5cGUYCyABKAkSEwoLc3RydWN0X3R5cGUYDCABKAkSFAoMZmVhdHVyZV9nYXRlGA0gASgJEgsKA2FueRgOIAEoCBIRCglvbWl0X3plcm8YDyABKAgSEAoIbnVsbGFibGUYECABKAgSDQoFc2luY2UYESABKAkSDQoFdW50aWwYEiABKAkimQEKClN0cmluZ1R5cGUSDAoEbmFtZRgBIAEoCRIOCgZ2YWx1ZXMYAiADKAkSDgoGY2xvc2VkGAMgASgIEi8KBXNpbmNlGAQgAygLMiAua3VidW4uYXBpLlN0cmluZ1R5cGUuU2luY2VFbnRyeRosCgpTaW5jZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEqzwEKBEpzb24SCgoGT0JKRUNUEAASCAoEVElNRRABEg4KCk1JQ1JPX1RJTUUQAhIMCghEVVJBVElPThADEgwKCFFVQU5USVRZEAQSEQoNSU5UX09SX1NUUklORxAFEgwKCFJBV19KU09OEAYSDgoKUkFXX09CSkVDVBAHEg8KC1NUUklOR19MSVNUEAgSEwoPU0NIRU1BX09SX0FSUkFZEAkSEgoOU0NIRU1BX09SX0JPT0wQChIaChZTQ0hFTUFfT1JfU1RSSU5HX0FSUkFZEAsqJAoFU2NvcGUSDgoKTkFNRVNQQUNFRBAAEgsKB0NMVVNURVIQATo0CgVncm91cBIcLmdvb2dsZS5wcm90b2J1Zi5GaWxlT3B0aW9ucxjRhgMgASgJUgVncm91cDo4Cgd2ZXJzaW9uEhwuZ29vZ2xlLnByb3RvYnVmLkZpbGVPcHRpb25zGNKGAyABKAlSB3ZlcnNpb246WAoMc3RyaW5nX3R5cGVzEhwuZ29vZ2xlLnByb3RvYnVmLkZpbGVPcHRpb25zGNOGAyADKAsyFS5rdWJ1bi5hcGkuU3RyaW5nVHlwZVILc3RyaW5nVHlwZXM6RgoEa2luZBIfLmdvb2dsZS5wcm90b2J1Zi5NZXNzYWdlT3B0aW9ucxjRhgMgASgLMg8ua3VidW4uYXBpLktpbmRSBGtpbmQ6RgoEanNvbhIfLmdvb2dsZS5wcm90b2J1Zi5NZXNzYWdlT3B0aW9ucxjShgMgASgOMg8ua3VidW4uYXBpLkpzb25SBGpzb246QgoLc3RydWN0X3R5cGUSHy5nb29nbGUucHJvdG9idWYuTWVzc2FnZU9wdGlvbnMY04YDIAEoCVIKc3RydWN0VHlwZTpHCgVmaWVsZBIdLmdvb2dsZS5wcm90b2J1Zi5GaWVsZE9wdGlvbnMY0YYDIAEoCzIQLmt1YnVuLmFwaS5GaWVsZFIFZmllbGRiBnByb3RvMw", [file_google_protobuf_descriptor]);
 
 /**
  * A message that is an API object of its own, with kind and apiVersion.
@@ -50,6 +50,13 @@ export type Kind = Message<"kubun.api.Kind"> & {
    * @generated from field: repeated string subresources = 5;
    */
   subresources: string[];
+
+  /**
+   * the Kubernetes version that added it, if the oldest supported one lacks it
+   *
+   * @generated from field: string since = 6;
+   */
+  since: string;
 };
 
 /**
@@ -166,6 +173,20 @@ export type Field = Message<"kubun.api.Field"> & {
    * @generated from field: bool nullable = 16;
    */
   nullable: boolean;
+
+  /**
+   * the Kubernetes version that added it, if the oldest supported one lacks it
+   *
+   * @generated from field: string since = 17;
+   */
+  since: string;
+
+  /**
+   * the Kubernetes version that removed it
+   *
+   * @generated from field: string until = 18;
+   */
+  until: string;
 };
 
 /**
@@ -195,6 +216,13 @@ export type StringType = Message<"kubun.api.StringType"> & {
    * @generated from field: bool closed = 3;
    */
   closed: boolean;
+
+  /**
+   * by value, for those that the oldest supported version lacks
+   *
+   * @generated from field: map<string, string> since = 4;
+   */
+  since: { [key: string]: string };
 };
 
 /**

@@ -1,0 +1,1 @@
+export { nodeMetrics as nodeMetricsV1beta1 } from "./node-metrics.ts";

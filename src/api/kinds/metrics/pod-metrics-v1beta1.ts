@@ -1,0 +1,1 @@
+export { podMetrics as podMetricsV1beta1 } from "./pod-metrics.ts";

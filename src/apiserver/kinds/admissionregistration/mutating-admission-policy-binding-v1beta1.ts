@@ -1,0 +1,1 @@
+export { mutatingAdmissionPolicyBinding as mutatingAdmissionPolicyBindingV1beta1 } from "./mutating-admission-policy-binding.ts";

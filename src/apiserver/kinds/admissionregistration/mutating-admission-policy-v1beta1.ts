@@ -1,0 +1,1 @@
+export { mutatingAdmissionPolicy as mutatingAdmissionPolicyV1beta1 } from "./mutating-admission-policy.ts";

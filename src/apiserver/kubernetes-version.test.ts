@@ -1,0 +1,109 @@
+// What the Kubernetes version of an API server changes for its clients.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { encodeProtobuf } from "../api/codec/protobuf.ts";
+import { kindNamed } from "../api/kinds/mod.ts";
+import { type KubernetesVersion, kubernetesVersions, releaseOf } from "../api/version.ts";
+import { MemoryStore } from "../store/memory.ts";
+import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
+
+const servers = new Map<KubernetesVersion, TestApiServer>();
+beforeAll(async () => {
+  for (const kubernetesVersion of kubernetesVersions)
+    servers.set(kubernetesVersion, await startApiServer({ kubernetesVersion, disabledAdmission: ["ServiceAccount"] }));
+});
+afterAll(async () => {
+  for (const s of servers.values()) await s[Symbol.asyncDispose]();
+});
+
+/** The versions in which `holds` is true. */
+async function where(holds: (s: TestApiServer) => Promise<boolean>): Promise<string[]> {
+  const results = await Promise.all([...servers.values()].map(holds));
+  return kubernetesVersions.filter((_, i) => results[i]);
+}
+const from = (first: KubernetesVersion) => kubernetesVersions.slice(kubernetesVersions.indexOf(first));
+
+test("servers of several versions in one process each report their own", async () => {
+  for (const [version, s] of servers) {
+    const { gitVersion, major, minor } = (await s.call("GET", "/version")).body;
+    expect([gitVersion, `${major}.${minor}`]).toEqual([`${releaseOf(version)}+kubun`, version]);
+  }
+});
+
+test.each([
+  ["admissionregistration.k8s.io/v1", "mutatingadmissionpolicies", from("1.36")],
+  ["admissionregistration.k8s.io/v1beta1", "mutatingadmissionpolicies", []],
+  ["certificates.k8s.io/v1", "clustertrustbundles", from("1.37")],
+  ["certificates.k8s.io/v1", "podcertificaterequests", from("1.37")],
+  ["resource.k8s.io/v1", "devicetaintrules", from("1.37")],
+  ["storagemigration.k8s.io/v1", "storageversionmigrations", from("1.37")],
+  ["storagemigration.k8s.io/v1beta1", "storageversionmigrations", []],
+])("%s %s is served and in discovery in %p", async (api, resource, expected) => {
+  expect(await where(async (s) => (await s.call("GET", `/apis/${api}/${resource}`)).code === 200)).toEqual([...expected]);
+  expect(await where(async (s) => JSON.stringify((await s.call("GET", `/apis/${api}`)).body).includes(`"${resource}"`))).toEqual([
+    ...expected,
+  ]);
+});
+
+describe("a field", () => {
+  const PODS = "/api/v1/namespaces/default/pods";
+  // Added in 1.37, behind a gate that is off.
+  const volumeMounts = [{ name: "v", mountPath: "/v", bindMountOptions: ["noexec"] }];
+  const spec = { containers: [{ name: "a", image: "a", volumeMounts }], volumes: [{ name: "v", emptyDir: {} }] };
+  const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "a" }, spec };
+
+  test("is unknown before the version that added it", async () => {
+    const create = (s: TestApiServer) => s.call("POST", `${PODS}?dryRun=All&fieldValidation=Strict`, pod);
+    expect(await where(async (s) => (await create(s)).code === 201)).toEqual(from("1.37"));
+    expect((await create(servers.get("1.36")!)).body.message).toEndWith(
+      'unknown field "spec.containers[0].volumeMounts[0].bindMountOptions"',
+    );
+  });
+
+  test("is dropped while its gate is off", async () => {
+    const { body } = await servers.get("1.37")!.call("POST", `${PODS}?dryRun=All`, pod);
+    expect(body.spec.containers[0].volumeMounts).toEqual([{ name: "v", mountPath: "/v" }]);
+  });
+
+  test("cannot be applied before that version", async () => {
+    const apply = (s: TestApiServer) => s.call("PATCH", `${PODS}/a?dryRun=All&fieldManager=me`, pod, "application/apply-patch+yaml");
+    expect(await where(async (s) => (await apply(s)).code === 201)).toEqual(from("1.37"));
+    expect((await apply(servers.get("1.35")!)).body.message).toContain("bindMountOptions: field not declared in schema");
+  });
+
+  test("of a newer client is skipped without a warning in protobuf", async () => {
+    const { server, ca, admin } = servers.get("1.35")!;
+    const response = await fetch(`${server}${PODS}?dryRun=All&fieldValidation=Strict`, {
+      method: "POST",
+      headers: { "content-type": "application/vnd.kubernetes.protobuf" },
+      body: encodeProtobuf(kindNamed("v1/Pod").schema, pod),
+      tls: { ca, cert: admin.cert, key: admin.key },
+    });
+    expect([response.status, response.headers.get("warning")]).toEqual([201, null]);
+    expect(await response.text()).not.toContain("noexec");
+  });
+
+  test("is in the OpenAPI document of the versions that have it", async () => {
+    const has = (text: string) => where(async (s) => JSON.stringify((await s.call("GET", "/openapi/v3/apis/apps/v1")).body).includes(text));
+    expect(await has('"bindMountOptions"')).toEqual(from("1.37"));
+    expect(await has('"workloadRef"')).toEqual(["1.35"]);
+    expect(await has('["OnDelete","Recreate","RollingUpdate"]')).toEqual(from("1.37"));
+  });
+});
+
+test("an object that was stored in a beta version is served in the stable one after an upgrade", async () => {
+  const store = new MemoryStore();
+  const path = (version: string) => `/apis/admissionregistration.k8s.io/${version}/mutatingadmissionpolicybindings`;
+  const options = { store, featureGates: { MutatingAdmissionPolicy: true } };
+  {
+    await using s = await startApiServer(options);
+    expect((await s.call("POST", path("v1beta1"), { metadata: { name: "old" }, spec: { policyName: "p" } })).code).toBe(201);
+  }
+  await using s = await startApiServer({ ...options, kubernetesVersion: "1.37" });
+  expect((await s.call("POST", path("v1"), { metadata: { name: "new" }, spec: { policyName: "p" } })).code).toBe(201);
+  for (const version of ["v1", "v1beta1"])
+    for (const name of ["old", "new"]) {
+      const labelled = { metadata: { labels: { version } } };
+      const { body } = await s.call("PATCH", `${path(version)}/${name}`, labelled, "application/merge-patch+json");
+      expect(body).toMatchObject({ apiVersion: `admissionregistration.k8s.io/${version}`, ...labelled });
+    }
+});
