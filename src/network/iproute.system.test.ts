@@ -28,6 +28,11 @@ describe.skipIf(lacks("root", "ip"))("iproute2", () => {
     expect(await targets()).toEqual([]);
   });
 
+  test("a value with a line break does not become a second command", async () => {
+    await expect(ip.apply("ip", ["link set lo up\nroute add 10.3.0.0/24 dev lo"])).rejects.toThrow("is not one command");
+    expect(await targets()).toEqual([]);
+  });
+
   test("lists come apart by what was asked, also where one fails", async () => {
     const [none, routes, links] = await ip.list<{ ifname?: string }>("ip", ["link show dev nobody", "route show", "link show"]);
     expect(none).toMatchObject({ rows: [], failed: 'Device "nobody" does not exist.' });

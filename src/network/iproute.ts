@@ -15,6 +15,8 @@ export interface Listing<Row> extends Outcome {
 }
 
 const FAILURE = /^Command failed -:(\d+)$/;
+/** A batch has a command on each line, and `netns exec` runs any program. Callers parse their values; this is the second guard. */
+const NOT_ONE_LINE = /[\r\n\0]|\\$/;
 
 /** What a batch said of each of its lines: the reasons stand before the line's number. */
 function reasons(stderr: string): Map<number, string> {
@@ -68,6 +70,8 @@ export class IpRoute {
   }
 
   async #batch(program: Program, options: readonly string[], commands: readonly string[], force = true) {
+    const unsafe = commands.find((command) => NOT_ONE_LINE.test(command));
+    if (unsafe !== undefined) throw new Error(`${program}: ${JSON.stringify(unsafe)} is not one command`);
     const argv = [...this.#prefix, program, ...options, ...(force ? ["-force"] : []), "-batch", "-"];
     const { code, stdout, stderr } = await run(argv, { input: `${commands.join("\n")}\n` }).catch((cause: unknown) => {
       throw (cause as NodeJS.ErrnoException).code === "ENOENT"

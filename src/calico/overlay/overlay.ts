@@ -7,7 +7,7 @@ import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { carryOut } from "../../network/host.ts";
 import { IpRoute } from "../../network/iproute.ts";
-import { vtepMac } from "../../network/kernel/mac.ts";
+import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
 import { forwardingChanges, type ListedForwarding, type ListedNeighbor, neighborChanges } from "../../network/kernel/neighbors.ts";
 import { type ListedRoute, routeChanges } from "../../network/kernel/routes.ts";
 import { deviceChanges, type ListedDevice } from "../../network/kernel/vxlan.ts";
@@ -186,7 +186,7 @@ export class Overlay {
         const address = annotated(node, names.host);
         if (!address) return [];
         if (name === this.#o.nodeName) self = parseNetwork(node.metadata.annotations![`projectcalico.org/${names.host}`]!);
-        const [end, mac] = [annotated(node, names.address), node.metadata.annotations?.[`projectcalico.org/${names.mac}`]];
+        const [end, mac] = [annotated(node, names.address), parseMac(node.metadata.annotations?.[`projectcalico.org/${names.mac}`])];
         return [{ name, address, ...(end && mac ? { vtep: { address: end, mac } } : {}) }];
       });
     return { self, hosts };
