@@ -385,6 +385,7 @@ export const askedBy = {
   apiserver: [
     "APIServerIdentity",
     "AllowInsecureKubeletCertificateSigningRequests",
+    "AllowParsingUserUIDFromCertAuth",
     "AllowUnsafeMalformedObjectDeletion",
     "ClearingNominatedNodeNameAfterBinding",
     ...zPages,

@@ -40,6 +40,13 @@ describe("authentication", () => {
     const user = await new Authenticator({}).authenticate({ certificate: jane.raw });
     expect(user).toMatchObject({ name: "jane", groups: ["dev", "ops", "system:authenticated"] });
   });
+  test("the subject's UID is the user's, unless its feature gate is off", async () => {
+    const withUids = (...uids: string[]) => ({ certificate: new X509Certificate(issue({ commonName: "jane", uids, ...times }).cert).raw });
+    expect((await new Authenticator({}).authenticate(withUids("42"))).uid).toBe("42");
+    expect((await new Authenticator({ readsCertificateUid: false }).authenticate(withUids("42"))).uid).toBeUndefined();
+    for (const wrong of [withUids("1", "2"), withUids("")])
+      await expect(new Authenticator({}).authenticate(wrong)).rejects.toThrow("Unauthorized");
+  });
   test("a user is told which certificate it came with", async () => {
     const user = await new Authenticator({}).authenticate({ certificate: jane.raw });
     expect(user.extra).toEqual({

@@ -26,6 +26,8 @@ export interface Credentials {
 }
 
 export interface AuthenticatorOptions {
+  /** The feature gate AllowParsingUserUIDFromCertAuth; true. */
+  readsCertificateUid?: boolean;
   tokens?: readonly StaticToken[];
   serviceAccounts?: ServiceAccountTokens;
   /** Asked in this order about tokens that neither a file nor this server has made. */
@@ -48,10 +50,13 @@ function credentialId(certificate: Uint8Array): string {
 }
 
 /** CN is the user and each O a group (x509 request authentication). */
-function certificateUser(certificate: Uint8Array): UserInfo | undefined {
-  const { commonName: name, organizations } = subjectOf(certificate);
+function certificateUser(certificate: Uint8Array, readsUid: boolean): UserInfo | undefined {
+  const { commonName: name, organizations, uids } = subjectOf(certificate);
   if (!name) return undefined;
-  return { name, groups: [...organizations, AUTHENTICATED], extra: { [CREDENTIAL_ID_KEY]: [credentialId(certificate)] } };
+  const user = { name, groups: [...organizations, AUTHENTICATED], extra: { [CREDENTIAL_ID_KEY]: [credentialId(certificate)] } };
+  if (!readsUid || !uids) return user;
+  if (uids.length > 1 || uids[0] === "") throw unauthorized();
+  return { ...user, uid: uids[0]! };
 }
 
 export class Authenticator {
@@ -68,7 +73,7 @@ export class Authenticator {
 
   /** Throws a 401 for credentials that are there and wrong; none at all is the anonymous user. */
   async authenticate({ certificate, certificateError, authorization }: Credentials): Promise<UserInfo> {
-    const user = certificate && certificateUser(certificate);
+    const user = certificate && certificateUser(certificate, this.#options.readsCertificateUid ?? true);
     if (user) return user;
     const nobody = () => {
       if (certificateError !== undefined) throw unauthorized();

@@ -13,6 +13,8 @@ export interface KeyPair {
 export interface CertificateSpec {
   commonName: string;
   organizations?: readonly string[];
+  /** Kubernetes user UIDs. */
+  uids?: readonly string[];
   notBefore: Date;
   notAfter: Date;
   /** May sign other certificates. */
@@ -41,10 +43,10 @@ export const certificatesIn = (bundle: string): string[] =>
 
 /** Makes a key and its certificate, signed by the issuer, or by itself where there is none. */
 export function issue(spec: CertificateSpec, issuer?: KeyPair): KeyPair {
-  const { commonName, organizations = [], authority = false, usages = [], hosts = [], notBefore, notAfter } = spec;
+  const { commonName, organizations = [], uids, authority = false, usages = [], hosts = [], notBefore, notAfter } = spec;
   const keys = newKeys();
   const publicKey = spkiOf(keys.publicKey);
-  const name = encodeSubject({ commonName, organizations });
+  const name = encodeSubject({ commonName, organizations, uids });
   const parent = issuer && authorityOf(issuer.cert);
   const contents = {
     ...{ subject: name, issuer: parent?.name ?? name, notBefore, notAfter, publicKey },

@@ -5,6 +5,8 @@ import { der, type Element, elements, oid, oidOf, parts, partsOf, sequence, Tag 
 
 const ORGANIZATION = "2.5.4.10";
 const COMMON_NAME = "2.5.4.3";
+/** Kubernetes' attribute for a user's UID. */
+const USER_UID = "1.3.6.1.4.1.57683.2";
 const SERIAL_NUMBER = "2.5.4.5";
 /** The attributes of Go's pkix.Name in the order that it writes them: C, ST, L, street, postal code, O, OU, CN, serial number. */
 const standardTypes = ["2.5.4.6", "2.5.4.8", "2.5.4.7", "2.5.4.9", "2.5.4.17", ORGANIZATION, "2.5.4.11", COMMON_NAME, SERIAL_NUMBER];
@@ -14,6 +16,8 @@ export interface Subject {
   commonName: string;
   /** Every O, in order. */
   organizations: readonly string[];
+  /** Every user UID; absent if there is none. */
+  uids?: readonly string[];
 }
 
 interface Attribute {
@@ -68,13 +72,18 @@ const valuesOf = (attributes: readonly Attribute[], type: string): string[] =>
 const rdn = (type: string, value: string): Buffer => der(Tag.set, sequence(oid(type), der(Tag.utf8, Buffer.from(value))));
 
 /** A distinguished name in DER. */
-export const encodeSubject = ({ commonName, organizations }: Subject): Buffer =>
-  sequence(...organizations.map((o) => rdn(ORGANIZATION, o)), rdn(COMMON_NAME, commonName));
+export const encodeSubject = ({ commonName, organizations, uids = [] }: Subject): Buffer =>
+  sequence(...organizations.map((o) => rdn(ORGANIZATION, o)), rdn(COMMON_NAME, commonName), ...uids.map((uid) => rdn(USER_UID, uid)));
 
 /** Parses a distinguished name. Throws if it is malformed. */
 export function readSubject(name: Element): Subject {
   const attributes = attributesOf(name);
-  return { commonName: valuesOf(attributes, COMMON_NAME).at(-1) ?? "", organizations: valuesOf(attributes, ORGANIZATION) };
+  const uids = valuesOf(attributes, USER_UID);
+  return {
+    commonName: valuesOf(attributes, COMMON_NAME).at(-1) ?? "",
+    organizations: valuesOf(attributes, ORGANIZATION),
+    ...(uids.length > 0 ? { uids } : {}),
+  };
 }
 
 /**
