@@ -10,7 +10,6 @@ import { SYSTEM_CLUSTER_CRITICAL, SYSTEM_NODE_CRITICAL } from "../api/rules/well
 import { builtinServices } from "./aggregation/registration.ts";
 import { bootstrapRbac, withdrawn } from "./auth/bootstrap-roles.ts";
 import { keepAdditions, reconciled } from "./auth/reconcile.ts";
-import { migrator } from "./auth/roles/controllers.ts";
 import { fairnessObjects, upToDate } from "./fairness/defaults.ts";
 import type { Fresh } from "./model/object.ts";
 import { loopback } from "./model/request.ts";
@@ -44,7 +43,7 @@ function objects(gates: FeatureGates): KubeObject[] {
       description,
       preemptionPolicy: "PreemptLowerPriority",
     })),
-    ...bootstrapRbac(gates.enabled("StorageVersionMigrator") ? migrator : {}),
+    ...bootstrapRbac(gates),
   ];
 }
 

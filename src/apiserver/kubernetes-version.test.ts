@@ -107,3 +107,40 @@ test("an object that was stored in a beta version is served in the stable one af
       expect(body).toMatchObject({ apiVersion: `admissionregistration.k8s.io/${version}`, ...labelled });
     }
 });
+
+test("bootstrap roles follow the version", async () => {
+  const role = async (s: TestApiServer, name: string) => s.call("GET", `/apis/rbac.authorization.k8s.io/v1/clusterroles/${name}`);
+  const mentions = (name: string, text: string) => where(async (s) => JSON.stringify((await role(s, name)).body).includes(text));
+  expect(await mentions("system:monitoring", "/statusz")).toEqual(from("1.36"));
+  expect(await mentions("system:node", "podcertificaterequests")).toEqual(from("1.37"));
+  expect(await mentions("system:controller:expand-controller", '"services"')).toEqual(["1.35"]);
+  expect(await where(async (s) => (await role(s, "system:controller:device-taint-eviction-controller")).code === 200)).toEqual(
+    from("1.36"),
+  );
+});
+
+test("tables follow the version", async () => {
+  const shows = (path: string, text: string) =>
+    where(async ({ server, ca, admin }) => {
+      const headers = { accept: "application/json;as=Table;v=v1;g=meta.k8s.io" };
+      return (await (await fetch(server + path, { headers, tls: { ca, cert: admin.cert, key: admin.key } })).text()).includes(text);
+    });
+  const [NODES, INGRESS, STORAGE] = [
+    "/api/v1/nodes",
+    "/apis/networking.k8s.io/v1/ingressclasses",
+    "/apis/storage.k8s.io/v1/storageclasses",
+  ];
+  const asDefault = (name: string, kind: string) => ({ name, annotations: { [`${kind}.kubernetes.io/is-default-class`]: "true" } });
+  for (const s of servers.values()) {
+    await s.call("POST", NODES, { metadata: { name: "a" }, status: { nodeInfo: { kernelVersion: "6.1", architecture: "arm64" } } });
+    await s.call("POST", INGRESS, { metadata: asDefault("a", "ingressclass"), spec: { controller: "example.com/a" } });
+    // The newer one counts, and so does the first by name if both have the same age.
+    for (const name of ["b", "a"])
+      await s.call("POST", STORAGE, { metadata: asDefault(name, "storageclass"), provisioner: "example.com/a" });
+  }
+  expect(await shows(NODES, "6.1 (arm64)")).toEqual(from("1.36"));
+  expect(await shows(INGRESS, "a (default)")).toEqual(from("1.36"));
+  expect(await shows(STORAGE, "a (default)")).toEqual(from("1.35"));
+  expect(await shows(STORAGE, "b (default)")).toEqual(["1.35", "1.36"]);
+  expect(await shows("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", '"Scope"')).toEqual(from("1.37"));
+});

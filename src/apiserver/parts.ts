@@ -63,7 +63,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   const resources = new ResourceTable(storages, strategies, gates, options.runtimeConfig);
   const readsAccounts = gates.enabled("KubeletServiceAccountTokenForCredentialProviders");
   const rbac = new RbacAuthorizer(rbacSource(resources));
-  const node = new NodeAuthorizer(nodeSource(resources), nodeRules, readsAccounts);
+  const node = new NodeAuthorizer(nodeSource(resources), nodeRules(gates), readsAccounts);
   const { authorization, authorizationModes } = options;
   const authorizer = new ModesAuthorizer(authorization ? () => authorization.steps : authorizationModes, node, rbac);
   const { issuer, signingKeyPem, publicKeysPem, signer, apiAudiences } = options.serviceAccount;
@@ -111,7 +111,8 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   const lookup = tokenLookup(resources);
   const joining = options.bootstrapTokens ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)] : [];
   const sources = () => [...joining, ...(options.authentication?.sources ?? [])];
-  const authenticator = new Authenticator({ tokens: options.tokens, serviceAccounts, sources });
+  const readsCertificateUid = gates.enabled("AllowParsingUserUIDFromCertAuth");
+  const authenticator = new Authenticator({ tokens: options.tokens, serviceAccounts, sources, readsCertificateUid });
   const api = new Api({
     registry: registry,
     authorizer,

@@ -1,5 +1,7 @@
 // The pieces every table is made of.
+
 import type * as metaV1 from "../gen/meta/v1.ts";
+import { existsIn, type KubernetesVersion } from "../version.ts";
 
 export type Column = metaV1.TableColumnDefinition;
 export type Cell = string | number | boolean | null;
@@ -7,9 +9,17 @@ export type Cell = string | number | boolean | null;
 /** How one kind is shown by `kubectl get`. */
 export interface Printer<T = never> {
   columns: readonly Column[];
-  cells(object: T): Cell[];
+  /** @param listed all objects of the table, if it shows a list */
+  cells(object: T, listed?: readonly T[]): Cell[];
   /** Marks a row as done, for clients that hide those. */
   conditions?(object: T): metaV1.TableRowCondition[] | undefined;
+  /** What takes its place from a Kubernetes version on, oldest first. */
+  readonly later?: readonly (readonly [since: KubernetesVersion, printer: Partial<Printer<T>>])[];
+}
+
+export function printerIn<T>(version: KubernetesVersion, printer: Printer<T>): Printer<T> {
+  const reached = (printer.later ?? []).filter(([since]) => existsIn(version, { since }));
+  return Object.assign({}, printer, ...reached.map(([, changes]) => changes));
 }
 
 const define =

@@ -1,11 +1,14 @@
 // Roles and bindings that every cluster has from the start: those of the tables
 // in roles/ (k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy),
 // and what kubun's own parts need beside them.
+
+import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
 import { AGENT_GROUP, JOIN_GROUP } from "../../api/rules/node-join.ts";
 import { AUTOUPDATE } from "./reconcile.ts";
+import { CONTROLLER, rulesByVersion, TRUST_BUNDLE_READER } from "./roles/by-version.ts";
 import { components } from "./roles/components.ts";
 import { controllers } from "./roles/controllers.ts";
 import { namespaced } from "./roles/namespaced.ts";
@@ -16,7 +19,10 @@ const GROUP = "rbac.authorization.k8s.io";
 const METRICS_READER = "system:aggregate-metrics-to-view";
 
 /** What every node may do. The Node authorizer and NodeRestriction narrow it to what belongs to the node. */
-export const nodeRules = components["system:node"]!;
+export const nodeRules = (gates: FeatureGates): readonly rbac.PolicyRule[] => [
+  ...components["system:node"]!,
+  ...(rulesByVersion(gates)["system:node"] ?? []),
+];
 
 /** Load balancers' addresses are held by objects. */
 const holdsAddresses = [rule("get list watch create delete", "networking.k8s.io", "ipaddresses")];
@@ -93,6 +99,7 @@ const own: Rules = {
     rule("update", "gateway.networking.k8s.io", "gateways/status httproutes/status grpcroutes/status"),
   ],
   "system:kube-controller-manager": ourControllers,
+  [`${CONTROLLER}service-controller`]: holdsAddresses,
   // With metrics-server these come by a role of its own.
   [METRICS_READER]: [rule(READ, "metrics.k8s.io", "nodes pods")],
 };
@@ -137,6 +144,7 @@ const bindings: [role: string, ...subjects: rbac.Subject[]][] = [
   ["system:kubun-gateway", user("system:kubun-gateway")],
   ["system:kubun-agent", group(AGENT_GROUP)],
   ["system:kubun-join", group(JOIN_GROUP)],
+  [TRUST_BUNDLE_READER, group("system:serviceaccounts")],
   ["system:kube-dns", account("kube-dns")],
   ["system:kube-scheduler", user("system:kube-scheduler")],
   ["system:volume-scheduler", user("system:kube-scheduler")],
@@ -156,9 +164,17 @@ const clusterRole = (name: string, rules: readonly rbac.PolicyRule[], labels = l
   rules: [...rules],
 });
 
-function clusterRoles(gated: Rules): rbac.ClusterRole[] {
-  const names = new Set([...Object.keys(components), ...Object.keys(people), ...Object.keys(own)]);
-  const roles = [...names].map((name) => clusterRole(name, [...(components[name] ?? people[name] ?? []), ...(own[name] ?? [])]));
+const ofControllers: Rules = Object.fromEntries(Object.entries(controllers).map(([name, rules]) => [CONTROLLER + name, rules]));
+
+function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
+  const tables = [components, people, ofControllers, rulesByVersion(gates), own];
+  const names = new Set(tables.flatMap(Object.keys));
+  const roles = [...names].map((name) =>
+    clusterRole(
+      name,
+      tables.flatMap((table) => table[name] ?? []),
+    ),
+  );
   for (const [name, partOf] of aggregated) {
     const role = clusterRole(name, [], partOf ? labelFor(partOf) : {});
     role.aggregationRule = { clusterRoleSelectors: [{ matchLabels: labelFor(name) }] };
@@ -166,11 +182,7 @@ function clusterRoles(gated: Rules): rbac.ClusterRole[] {
     role.rules = aggregatedRules(role, roles);
     roles.push(role);
   }
-  const more = (name: string) => (name === "service-controller" ? holdsAddresses : []);
-  const ofControllers = Object.entries({ ...controllers, ...gated }).map(([name, rules]) =>
-    clusterRole(`system:controller:${name}`, [...rules, ...more(name)]),
-  );
-  return [...roles, ...ofControllers];
+  return roles;
 }
 
 const binding = (role: string, subjects: readonly rbac.Subject[]): KubeObject =>
@@ -194,13 +206,14 @@ const ofNamespaces = (): KubeObject[] =>
     } as KubeObject,
   ]);
 
-/**
- * The objects of the tables, ready to be created.
- * @param gated further controllers, whose features are on
- */
-export const bootstrapRbac = (gated: Rules = {}): KubeObject[] => [
-  ...clusterRoles(gated),
-  ...bindings.map(([role, ...subjects]) => binding(role, subjects)),
-  ...Object.keys({ ...controllers, ...gated }).map((name) => binding(`system:controller:${name}`, [account(name)])),
-  ...ofNamespaces(),
-];
+/** The objects of the tables, ready to be created. */
+export function bootstrapRbac(gates: FeatureGates = defaultGates): KubeObject[] {
+  const roles = clusterRoles(gates);
+  const names = roles.map((role) => role.metadata.name!);
+  return [
+    ...roles,
+    ...bindings.filter(([role]) => names.includes(role)).map(([role, ...subjects]) => binding(role, subjects)),
+    ...names.filter((name) => name.startsWith(CONTROLLER)).map((name) => binding(name, [account(name.slice(CONTROLLER.length))])),
+    ...ofNamespaces(),
+  ];
+}

@@ -1,6 +1,8 @@
 // What a kubelet may read and write, by what runs on its node. The answers are
 // those of upstream's authorizer.
+
 import { expect, test } from "bun:test";
+import { defaultGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { fieldRequirements } from "../../api/rules/selectors.ts";
 import type { Attributes } from "../model/request.ts";
@@ -42,7 +44,7 @@ const authorizer = new NodeAuthorizer(
     attachment: () => undefined,
     slice: () => undefined,
   },
-  nodeRules,
+  nodeRules(defaultGates),
 );
 
 /** Asks as node one: "get secrets/mounted in team", "list pods where spec.nodeName=one". */

@@ -1,12 +1,15 @@
 // Objects, lists, tables and events as the client asked for them. What an entry
 // has encoded once is sent as it is.
+
 import { goJson } from "../../api/codec/go-json.ts";
 import type { Format, Negotiated } from "../../api/codec/media.ts";
 import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH } from "../../api/limits.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
+import { type Printer, printerIn } from "../../api/printers/column.ts";
 import { notAcceptableAs } from "../../api/status.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { isLarge } from "../offload/weight.ts";
 import type { ListResult } from "../registry/read.ts";
 import type { WatchItem } from "../registry/watch.ts";
@@ -86,6 +89,8 @@ export interface Form {
   readonly negotiated: Negotiated;
   readonly include: IncludeObject;
   readonly encoder: Encoder;
+  /** Decides the columns of a table. */
+  readonly version: KubernetesVersion;
 }
 
 const META_VERSION = "meta.k8s.io/v1";
@@ -103,21 +108,25 @@ interface Row {
 }
 
 /** All versions of a kind have the columns of the stored one. */
-const printerOf = (info: Kind) => (info.storedAs ?? info).table;
+const printerOf = (info: Kind, { version }: Form) => printerIn(version, (info.storedAs ?? info).table);
 
-function row(info: Kind, entry: Entry, include: IncludeObject): Row {
-  const { object } = entry.stored ?? entry;
-  const printer = printerOf(info);
+const printed = (entry: Entry): KubeObject => (entry.stored ?? entry).object;
+
+function row(printer: Printer<KubeObject>, entry: Entry, include: IncludeObject, listed?: readonly KubeObject[]): Row {
+  const object = printed(entry);
   const conditions = printer.conditions?.(object);
   return {
-    cells: printer.cells(object),
+    cells: printer.cells(object, listed),
     ...(conditions ? { conditions } : {}),
     ...(include === "None" ? {} : { object: include === "Object" ? entry.object : partial(entry.object) }),
   };
 }
 
-function table(info: Kind, metadata: object, rows: Row[], withColumns = true) {
-  return { kind: "Table", apiVersion: META_VERSION, metadata, columnDefinitions: withColumns ? printerOf(info).columns : null, rows };
+function table(info: Kind, form: Form, metadata: object, shown: Entry | readonly Entry[], withColumns = true) {
+  const printer = printerOf(info, form);
+  const listed = Array.isArray(shown) ? shown.map(printed) : undefined;
+  const rows = [shown].flat().map((entry) => row(printer, entry, form.include, listed));
+  return { kind: "Table", apiVersion: META_VERSION, metadata, columnDefinitions: withColumns ? printer.columns : null, rows };
 }
 
 const isTable = (n: Negotiated) => n.as?.kind === "Table";
@@ -136,7 +145,7 @@ export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
   const { negotiated: n, encoder } = form;
   if (isTable(n)) {
     const { resourceVersion } = entry.object.metadata ?? {};
-    return encoder.object(table(info, resourceVersion ? { resourceVersion } : {}, [row(info, entry, form.include)]));
+    return encoder.object(table(info, form, resourceVersion ? { resourceVersion } : {}, entry));
   }
   if (isPartial(n)) return encoder.object(partial(entry.object));
   if (n.pretty || entry.object.kind !== info.kind) return encoder.object(entry.object);
@@ -153,16 +162,7 @@ export function encodeList(info: Kind, list: ListResult, form: Form): Uint8Array
     ...(list.continue ? { continue: list.continue } : {}),
     ...(list.remainingItemCount === undefined ? {} : { remainingItemCount: list.remainingItemCount }),
   };
-  if (isTable(n))
-    return [
-      encoder.object(
-        table(
-          info,
-          metadata,
-          list.entries.map((e) => row(info, e, form.include)),
-        ),
-      ),
-    ];
+  if (isTable(n)) return [encoder.object(table(info, form, metadata, list.entries))];
   if (isPartial(n))
     return [
       encoder.object({
@@ -235,7 +235,7 @@ export class EventEncoder {
     const first = this.#first;
     this.#first = false;
     const { resourceVersion } = item.entry.object.metadata;
-    return encoder.object(table(this.#info, { resourceVersion }, [row(this.#info, item.entry, this.#form.include)], first));
+    return encoder.object(table(this.#info, this.#form, { resourceVersion }, item.entry, first));
   }
 
   #bookmark(resourceVersion: string, initialEventsEnd?: boolean): object {
@@ -243,6 +243,7 @@ export class EventEncoder {
     const mark = bookmark(this.#info.kind, apiVersion(this.#info), resourceVersion, initialEventsEnd);
     if (isPartial(n)) return partial(mark);
     if (!isTable(n)) return mark;
-    return table(this.#info, { resourceVersion }, [{ cells: printerOf(this.#info).columns.map(() => ""), object: partial(mark) }], false);
+    const rows = [{ cells: printerOf(this.#info, this.#form).columns.map(() => ""), object: partial(mark) }];
+    return { ...table(this.#info, this.#form, { resourceVersion }, [], false), rows };
   }
 }

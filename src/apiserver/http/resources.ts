@@ -40,7 +40,7 @@ const hasTable = (kind: Kind | undefined, subresource: string | undefined) =>
   subresource ? subresource === "status" || subresource === "scale" : !kind || kind.verbs.includes("list");
 
 /** How the answer is written: in a format that the kind has, or any where it is turned into a table or the like. */
-async function formOf({ incoming, query, target }: ResourceRequest, kind: Kind | undefined, stream = false): Promise<Form> {
+async function formOf(api: Api, { incoming, query, target }: ResourceRequest, kind: Kind | undefined, stream = false): Promise<Form> {
   const { formats = allFormats } = kind ?? {};
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
   const negotiated = negotiate(incoming.header("accept"), { formats, transformed: allFormats, transforms, stream });
@@ -52,7 +52,8 @@ async function formOf({ incoming, query, target }: ResourceRequest, kind: Kind |
   const include = query.get("includeObject") ?? "";
   if (!["", "None", "Metadata", "Object"].includes(include))
     throw badRequest(`unrecognized includeObject value: ${JSON.stringify(include)}`);
-  return { negotiated, include: (include || "Metadata") as IncludeObject, encoder: await encoderOf(negotiated.format, negotiated.pretty) };
+  const encoder = await encoderOf(negotiated.format, negotiated.pretty);
+  return { negotiated, include: (include || "Metadata") as IncludeObject, encoder, version: api.registry.gates.version };
 }
 
 /** What an answer's body is made of, in any form. */
@@ -100,7 +101,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     case "GET":
     case "HEAD": {
       if (request.oldWatch || (wantsWatch(query) && !target.subresource)) return startWatch(api, request, asking);
-      const form = await formOf(request, kind);
+      const form = await formOf(api, request, kind);
       if (!named) {
         const list = await api.list(asking, target, listOptions(query));
         return answer(request, 200, form, (f) => encodeList(api.listKind(target), list, f), warnings);
@@ -110,7 +111,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       return answer(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
     }
     case "POST": {
-      const form = await formOf(request, kind);
+      const form = await formOf(api, request, kind);
       const { entry } = await api.create(writing("CreateOptions"), target, () => needBody(request, kind));
       return written(
         api,
@@ -123,19 +124,19 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     }
     case "PUT": {
       needName(target, "update");
-      const form = await formOf(request, kind);
+      const form = await formOf(api, request, kind);
       const { entry, created } = await api.update(writing("UpdateOptions"), target as Named, () => needBody(request, kind));
       return written(api, request, entry, created ? 201 : 200, form, warnings);
     }
     case "PATCH": {
       needName(target, "patch");
-      const form = await formOf(request, kind);
+      const form = await formOf(api, request, kind);
       const { type, read } = patchOf(request, kind ? patchTypesOf(kind) : patchMediaTypes, isCustom(kind));
       const { entry, created } = await api.patch(writing("PatchOptions", type), target as Named, type, read);
       return written(api, request, entry, created ? 201 : 200, form, warnings);
     }
     case "DELETE": {
-      const form = await formOf(request, kind);
+      const form = await formOf(api, request, kind);
       let options: DeleteOptions = {};
       const read = async () => {
         const body = await readBody(request);
@@ -203,7 +204,7 @@ function deletion(
 
 async function startWatch(api: Api, request: ResourceRequest, context: RequestContext): Promise<Reply> {
   const { target, query } = request;
-  const form = await formOf(request, api.kind(target), true);
+  const form = await formOf(api, request, api.kind(target), true);
   const options = watchOptions(query);
   const info = api.bodyKind(target);
   let watcher: Watcher | undefined;

@@ -1,6 +1,32 @@
 import type * as apiextensions from "../../gen/apiextensions/v1.ts";
-import { name, nameColumn, text } from "../../printers/column.ts";
+import { name, nameColumn, type Printer, text, wide } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
+
+const detailed: Printer<apiextensions.CustomResourceDefinition> = {
+  columns: [
+    nameColumn,
+    text("Scope"),
+    text("Versions", "The versions that are served."),
+    { ...text("Created At"), type: "date" },
+    wide("Group"),
+    wide("Kind"),
+    wide("ShortNames"),
+    { ...wide("Established"), type: "boolean" },
+  ],
+  cells: ({ metadata, spec, status }) => [
+    metadata.name ?? "",
+    spec.scope,
+    (spec.versions ?? [])
+      .flatMap((v) => (v.served ? [v.storage ? `${v.name}(storage)` : v.name] : []))
+      .sort()
+      .join(),
+    metadata.creationTimestamp ?? "",
+    spec.group,
+    spec.names.kind,
+    (spec.names.shortNames ?? []).join(),
+    status?.conditions?.some((c) => c.type === "Established" && c.status === "True") ?? false,
+  ],
+};
 
 export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinition> = {
   collection: "apiextensions.k8s.io/customresourcedefinitions",
@@ -9,7 +35,11 @@ export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinit
   unconditionalUpdate: false,
   generation: ["spec"],
   statusKeeps: "metadata",
-  table: { columns: [nameColumn, text("Created At")], cells: (d) => [name(d), d.metadata.creationTimestamp ?? ""] },
+  table: {
+    columns: [nameColumn, text("Created At")],
+    cells: (d) => [name(d), d.metadata.creationTimestamp ?? ""],
+    later: [["1.37", detailed]],
+  },
   defaults(definition) {
     const { names } = definition.spec;
     // None is refused further on, where all else is looked at too.

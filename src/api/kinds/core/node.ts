@@ -44,6 +44,19 @@ function taints(list: readonly core.Taint[] | undefined, errors: Errors): void {
   });
 }
 
+const cells = (n: core.Node, architecture?: string) => [
+  name(n),
+  nodeStatus(n),
+  nodeRoles(n),
+  age(n),
+  n.status?.nodeInfo?.kubeletVersion ?? "",
+  address(n, "InternalIP"),
+  address(n, "ExternalIP"),
+  orUnknown(n.status?.nodeInfo?.osImage),
+  orUnknown(n.status?.nodeInfo?.kernelVersion) + (architecture ? ` (${architecture})` : ""),
+  orUnknown(n.status?.nodeInfo?.containerRuntimeVersion),
+];
+
 export const node: Rules<core.Node> = {
   bodies: { proxy: { group: "", version: "v1", kind: "NodeProxyOptions" } },
   collection: "minions",
@@ -89,17 +102,7 @@ export const node: Rules<core.Node> = {
       wide("Kernel-Version"),
       wide("Container-Runtime"),
     ],
-    cells: (n) => [
-      name(n),
-      nodeStatus(n),
-      nodeRoles(n),
-      age(n),
-      n.status?.nodeInfo?.kubeletVersion ?? "",
-      address(n, "InternalIP"),
-      address(n, "ExternalIP"),
-      orUnknown(n.status?.nodeInfo?.osImage),
-      orUnknown(n.status?.nodeInfo?.kernelVersion),
-      orUnknown(n.status?.nodeInfo?.containerRuntimeVersion),
-    ],
+    cells: (n) => cells(n),
+    later: [["1.36", { cells: (n) => cells(n, n.status?.nodeInfo?.architecture) }]],
   },
 };

@@ -18,6 +18,13 @@ function reference(to: networking.IngressClassParametersReference, errors: Error
   } else errors.notSupported(`${at}.scope`, to.scope, ["Cluster", "Namespace"]);
 }
 
+const isDefault = (c: networking.IngressClass) => c.metadata.annotations?.["ingressclass.kubernetes.io/is-default-class"] === "true";
+
+function cells(c: networking.IngressClass): string[] {
+  const p = c.spec.parameters;
+  return [name(c), c.spec.controller ?? "", p ? `${p.kind}${p.apiGroup ? `.${p.apiGroup}` : ""}/${p.name}` : "<none>", age(c)];
+}
+
 export const ingressClass: Rules<networking.IngressClass> = {
   generation: ["spec"],
   immutable: ["spec.controller"],
@@ -35,9 +42,7 @@ export const ingressClass: Rules<networking.IngressClass> = {
   },
   table: {
     columns: [nameColumn, text("Controller"), text("Parameters"), ageColumn],
-    cells(c) {
-      const p = c.spec.parameters;
-      return [name(c), c.spec.controller ?? "", p ? `${p.kind}${p.apiGroup ? `.${p.apiGroup}` : ""}/${p.name}` : "<none>", age(c)];
-    },
+    cells,
+    later: [["1.36", { cells: (c) => cells(c).with(0, `${name(c)}${isDefault(c) ? " (default)" : ""}`) }]],
   },
 };

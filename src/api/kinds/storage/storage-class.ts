@@ -25,6 +25,21 @@ function topology(term: core.TopologySelectorTerm, at: string, errors: Errors): 
   });
 }
 
+const isDefault = (c: storage.StorageClass) => c.metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true";
+
+/** The newest default; among equals the first, since lists are sorted by name. */
+const effectiveDefault = (classes: readonly storage.StorageClass[]) =>
+  classes.filter(isDefault).sort((a, b) => b.metadata.creationTimestamp!.localeCompare(a.metadata.creationTimestamp!))[0];
+
+const cells = (c: storage.StorageClass, isMarked: boolean) => [
+  `${name(c)}${isMarked ? " (default)" : ""}`,
+  c.provisioner,
+  c.reclaimPolicy ?? "Delete",
+  c.volumeBindingMode ?? "<unset>",
+  c.allowVolumeExpansion ?? false,
+  age(c),
+];
+
 export const storageClass: Rules<storage.StorageClass> = {
   returnsDeleted: true,
   immutable: ["volumeBindingMode"],
@@ -60,16 +75,7 @@ export const storageClass: Rules<storage.StorageClass> = {
     ),
   table: {
     columns: [nameColumn, text("Provisioner"), text("ReclaimPolicy"), text("VolumeBindingMode"), text("AllowVolumeExpansion"), ageColumn],
-    cells(c) {
-      const isDefault = c.metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true";
-      return [
-        `${name(c)}${isDefault ? " (default)" : ""}`,
-        c.provisioner,
-        c.reclaimPolicy ?? "Delete",
-        c.volumeBindingMode ?? "<unset>",
-        c.allowVolumeExpansion ?? false,
-        age(c),
-      ];
-    },
+    cells: (c) => cells(c, isDefault(c)),
+    later: [["1.37", { cells: (c, listed = []) => cells(c, c === effectiveDefault(listed)) }]],
   },
 };

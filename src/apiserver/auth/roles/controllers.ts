@@ -94,7 +94,6 @@ export const controllers: Rules = {
     rule("update patch", "core", "persistentvolumeclaims/status"),
     rule(READ, "core", "persistentvolumeclaims"),
     events,
-    rule("get", "core", "services"),
   ],
   "generic-garbage-collector": [rule("get list watch update patch delete", "*", "*"), events],
   "horizontal-pod-autoscaler": [
@@ -140,7 +139,6 @@ export const controllers: Rules = {
     rule("list watch", "core", "nodes"),
     events,
     rule("watch", "core", "events"),
-    rule("get", "core", "services"),
   ],
   "pod-garbage-collector": [rule("list watch delete", "core", "pods"), rule(READ, "core", "nodes"), rule("patch", "core", "pods/status")],
   "pv-protection-controller": [rule("get list watch update", "core", "persistentvolumes"), events],
@@ -215,13 +213,5 @@ export const controllers: Rules = {
     rule(READ, "core", "persistentvolumes"),
     rule("get list watch update", "storage.k8s.io", "volumeattributesclasses"),
     events,
-  ],
-};
-
-/** With the feature gate StorageVersionMigrator. */
-export const migrator: Rules = {
-  "storage-version-migrator-controller": [
-    rule("list create patch", "*", "*"),
-    rule("update", "storagemigration.k8s.io", "storageversionmigrations/status"),
   ],
 };
