@@ -244,3 +244,27 @@ test("a watch that begins with the list is compressed from 1.37, and each event 
   // This verifies the checksum at the end.
   expect(gunzipSync(await (await watch(s, "&timeoutSeconds=1")).bytes()).toString()).toContain('"later"');
 });
+
+test("errors have the texts of each version, from 1.37 those of declarative validation", async () => {
+  const refusals = (method: string, path: string, body: object) =>
+    each(async (s) =>
+      (await s.call(method, path, body, method === "PATCH" ? MERGE : undefined)).body.message.replace(/^.*? is invalid: /, ""),
+    );
+  const classes = "/apis/storage.k8s.io/v1/storageclasses";
+  await each((s) => s.call("POST", classes, { metadata: { name: "a" }, provisioner: "example.com/a" }));
+  expect(await refusals("PATCH", `${classes}/a`, { provisioner: "example.com/b" })).toEqual([
+    "provisioner: Forbidden: updates to provisioner are forbidden.",
+    'provisioner: Invalid value: "example.com/b": field is immutable',
+    "provisioner: Invalid value: null: field is immutable",
+  ]);
+  const detailed = "rules[0].verbs: Required value: verbs must contain at least one value";
+  const role = { metadata: { name: "a" }, rules: [{ apiGroups: [""], resources: ["pods"] }] };
+  expect(await refusals("POST", `${RBAC}/clusterroles`, role)).toEqual([detailed, detailed, "rules[0].verbs: Required value"]);
+  const unindexed = 'metadata.ownerReferences.uid: Invalid value: "": must not be empty';
+  const owned = { metadata: { name: "a", ownerReferences: [{ apiVersion: "v1", kind: "Pod", name: "a" }] } };
+  expect(await refusals("POST", `${CORE}/configmaps`, owned)).toEqual([
+    unindexed,
+    unindexed,
+    "metadata.ownerReferences[0].uid: Required value: must not be empty",
+  ]);
+});

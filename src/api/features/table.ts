@@ -390,6 +390,7 @@ export const askedBy = {
     "ClearingNominatedNodeNameAfterBinding",
     ...zPages,
     "ConstrainedImpersonation",
+    "DeclarativeValidationBeta",
     "ExcludeAdmissionWebhookVirtualResources",
     "HPAScaleToZero",
     "KubeletServiceAccountTokenForCredentialProviders",

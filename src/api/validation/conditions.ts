@@ -12,12 +12,15 @@ const LONGEST_MESSAGE = 32 * 1024;
 
 export function conditions(list: readonly metaV1.Condition[] | undefined, field: string, errors: Errors): void {
   const types = new Set<string>();
+  const isDeclarative = errors.gates.atLeast("1.37");
   list?.forEach(({ type, status, observedGeneration, lastTransitionTime, reason, message = "" }, i) => {
     const at = `${field}[${i}]`;
-    if (types.has(type)) errors.duplicate(`${at}.type`, type);
+    if (types.has(type)) errors.duplicate(isDeclarative ? at : `${at}.type`, type);
     types.add(type);
-    errors.names(`${at}.type`, type, qualifiedName(type));
-    if (!conditionStatuses.includes(status)) errors.notSupported(`${at}.status`, status, conditionStatuses);
+    if (!type && isDeclarative) errors.required(`${at}.type`, "is required");
+    else errors.names(`${at}.type`, type, qualifiedName(type));
+    if (!status && isDeclarative) errors.required(`${at}.status`);
+    else if (!conditionStatuses.includes(status)) errors.notSupported(`${at}.status`, status, conditionStatuses);
     if (observedGeneration! < 0) errors.invalid(`${at}.observedGeneration`, observedGeneration, "must be greater than or equal to zero");
     if (!lastTransitionTime) errors.required(`${at}.lastTransitionTime`);
     if (!reason) errors.required(`${at}.reason`);

@@ -122,7 +122,7 @@ function limited(l: flowcontrol.LimitedPriorityLevelConfiguration, errors: Error
   const queues = `${at}.limitResponse.queuing`;
   if (response?.type === "Reject") {
     if (response.queuing) errors.forbidden(queues, "must be nil if limited.limitResponse.type is not Limited");
-  } else if (response?.type !== "Queue") errors.notSupported(`${at}.limitResponse.type`, response?.type ?? "", ["Queue", "Reject"]);
+  } else if (response?.type !== "Queue") unknownType(response?.type, `${at}.limitResponse.type`, ["Queue", "Reject"], errors);
   else if (response.queuing) queuing(response.queuing, queues, errors);
   else errors.required(queues, "must not be empty if limited.limitResponse.type is Limited");
   part(l.lendablePercent, `${at}.lendablePercent`, errors);
@@ -142,5 +142,10 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
     if (exempt) errors.forbidden("spec.exempt", "must be nil if the type is Limited");
     if (spec.limited) limited(spec.limited, errors);
     else errors.required("spec.limited", "must not be empty when type is Limited");
-  } else errors.notSupported("spec.type", type, ["Exempt", "Limited"]);
+  } else unknownType(type, "spec.type", ["Exempt", "Limited"], errors);
+}
+
+function unknownType(type: string | undefined, field: string, supported: readonly string[], errors: Errors): void {
+  if (!type && errors.gates.atLeast("1.36")) errors.required(field);
+  else errors.notSupported(field, type ?? "", supported);
 }

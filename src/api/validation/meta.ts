@@ -26,15 +26,23 @@ const hasVersion = (apiVersion = ""): boolean => /^([^/]*\/)?[^/]+$/.test(apiVer
 
 function ownerReferences(refs: readonly metaV1.OwnerReference[] | undefined, errors: Errors): void {
   const controllers = (refs ?? []).filter((r) => r.controller);
-  // Upstream names the list and not the element.
   const at = "metadata.ownerReferences";
-  (refs ?? []).forEach((r) => {
-    if (!hasVersion(r.apiVersion)) errors.invalid(`${at}.apiVersion`, r.apiVersion ?? "", "version must not be empty");
-    if (!r.kind) errors.invalid(`${at}.kind`, r.kind ?? "", "must not be empty");
-    if (!r.name) errors.invalid(`${at}.name`, r.name ?? "", "must not be empty");
-    if (!r.uid) errors.invalid(`${at}.uid`, r.uid ?? "", "must not be empty");
+  // Before 1.37, upstream names the list and not the element.
+  const isIndexed = errors.gates.atLeast("1.37");
+  (refs ?? []).forEach((r, i) => {
+    const own = isIndexed ? `${at}[${i}]` : at;
+    const empty = (key: string) =>
+      isIndexed ? errors.required(`${own}.${key}`, "must not be empty") : errors.invalid(`${own}.${key}`, "", "must not be empty");
+    if (isIndexed && !r.apiVersion) empty("apiVersion");
+    else if (!hasVersion(r.apiVersion))
+      errors.invalid(
+        `${own}.apiVersion`,
+        r.apiVersion ?? "",
+        isIndexed ? "must be <group>/<version> or <version>" : "version must not be empty",
+      );
+    for (const key of ["kind", "name", "uid"] as const) if (!r[key]) empty(key);
     // Events go after an hour, and would take with them what they own.
-    if (r.apiVersion === "v1" && r.kind === "Event") errors.invalid(at, r, "/v1, Kind=Event is disallowed from being an owner");
+    if (r.apiVersion === "v1" && r.kind === "Event") errors.invalid(own, r, "/v1, Kind=Event is disallowed from being an owner");
   });
   if (controllers.length > 1) {
     errors.invalid(

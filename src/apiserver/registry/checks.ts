@@ -1,7 +1,9 @@
 // The validation of a write, and its warnings. Both depend on nothing but their arguments.
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { type FieldError, invalid } from "../../api/status.ts";
+import { declarative } from "../../api/validation/declarative.ts";
 import { Errors, TooManyErrors } from "../../api/validation/errors.ts";
 import { validate } from "../../api/validation/mod.ts";
 import { warningsOf } from "../../api/warnings/mod.ts";
@@ -28,7 +30,12 @@ export function check(checker: Checker, checked: Checked): Promise<void> | void 
   const { info, context, gates } = checker;
   const { object, old, subresource } = checked;
   const conclude = (errors: readonly FieldError[]) => {
-    if (errors.length) throw invalid({ group: info.group, kind: info.kind }, object.metadata.name ?? "", errors);
+    if (errors.length)
+      throw invalid(
+        { group: info.group, kind: info.kind },
+        object.metadata.name ?? "",
+        info.definition ? errors : declarative(info.kind, errors, gates),
+      );
     if (!subresource && context.warn) for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(text);
   };
   let found: ReturnType<typeof problems> | readonly FieldError[];

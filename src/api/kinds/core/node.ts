@@ -81,8 +81,11 @@ export const node: Rules<core.Node> = {
     nodeResources(n.status?.allocatable, "status.allocatable", errors);
     if (old?.spec.podCIDR && n.spec.podCIDR !== old.spec.podCIDR)
       errors.forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid');
-    if (old?.spec.providerID && n.spec.providerID !== old.spec.providerID)
-      errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid');
+    if (old?.spec.providerID && n.spec.providerID !== old.spec.providerID) {
+      if (errors.gates.atLeast("1.37"))
+        errors.invalid("spec.providerID", null, `field cannot be ${n.spec.providerID ? "modified" : "cleared"} once set`);
+      else errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid');
+    }
   },
   warnings: ({ spec }) => [
     ...(spec?.configSource ? ["spec.configSource: the feature is removed"] : []),

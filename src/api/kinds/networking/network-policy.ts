@@ -48,7 +48,8 @@ function port({ protocol, port, endPort }: networking.NetworkPolicyPort, field: 
   intOrPort(port, `${field}.port`, errors);
   if (endPort === undefined) return;
   if (typeof port === "string") return errors.invalid(`${field}.endPort`, endPort, "may not be specified when `port` is non-numeric");
-  if (endPort < port) errors.invalid(`${field}.endPort`, port, "must be greater than or equal to `port`");
+  if (endPort < port)
+    errors.invalid(`${field}.endPort`, errors.gates.atLeast("1.37") ? endPort : port, "must be greater than or equal to `port`");
   errors.port(`${field}.endPort`, endPort);
 }
 

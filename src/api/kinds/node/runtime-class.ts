@@ -12,7 +12,8 @@ export const runtimeClass: Rules<node.RuntimeClass> = {
   createOnUpdate: true,
   unconditionalUpdate: false,
   validate(r, errors, old) {
-    errors.names("handler", r.handler, dns1123Label(r.handler));
+    if (!r.handler && errors.gates.atLeast("1.36")) errors.required("handler");
+    else errors.names("handler", r.handler, dns1123Label(r.handler));
     const { nodeSelector, tolerations: taken } = r.scheduling ?? {};
     labels(nodeSelector, "scheduling.nodeSelector", errors);
     tolerations(taken, "scheduling.tolerations", errors);

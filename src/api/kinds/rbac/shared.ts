@@ -4,7 +4,7 @@ import { deepEqual } from "../../equal.ts";
 import type * as rbac from "../../gen/rbac/v1.ts";
 import { dns1123Subdomain, pathSegment } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, type Printer, text, wide } from "../../printers/column.ts";
-import type { Errors, Validator } from "../../validation/errors.ts";
+import { type Errors, IMMUTABLE, type Validator } from "../../validation/errors.ts";
 
 const RBAC = "rbac.authorization.k8s.io";
 
@@ -53,7 +53,8 @@ export const binding =
     else errors.names("roleRef.name", b.roleRef.name, pathSegment(b.roleRef.name));
     if (b.roleRef && b.roleRef.apiGroup !== RBAC) errors.notSupported("roleRef.apiGroup", b.roleRef.apiGroup, [RBAC]);
     if (b.roleRef && !kinds.includes(b.roleRef.kind)) errors.notSupported("roleRef.kind", b.roleRef.kind, kinds);
-    if (old && !deepEqual(b.roleRef, old.roleRef)) errors.invalid("roleRef", b.roleRef, "cannot change roleRef");
+    if (old && !deepEqual(b.roleRef, old.roleRef))
+      errors.invalid("roleRef", b.roleRef, errors.gates.atLeast("1.37") ? IMMUTABLE : "cannot change roleRef");
     (b.subjects ?? []).forEach((s, i) => {
       subject(s, `subjects[${i}]`, errors, namespaced);
     });

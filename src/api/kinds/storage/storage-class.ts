@@ -3,7 +3,7 @@ import type * as core from "../../gen/core/v1.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { qualifiedName } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import type { Errors } from "../../validation/errors.ts";
+import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { deprecatedLabel } from "../../warnings/node-labels.ts";
 import type { Rules } from "../model/kind.ts";
 import { parameters, provisioner } from "./shared.ts";
@@ -63,7 +63,9 @@ export const storageClass: Rules<storage.StorageClass> = {
     });
     if (!old) return;
     for (const key of ["parameters", "provisioner", "reclaimPolicy"] as const) {
-      if (!deepEqual(c[key], old[key])) errors.forbidden(key, `updates to ${key} are forbidden.`);
+      if (deepEqual(c[key], old[key])) continue;
+      if (errors.gates.atLeast("1.36")) errors.invalid(key, c[key], IMMUTABLE);
+      else errors.forbidden(key, `updates to ${key} are forbidden.`);
     }
   },
   warnings: ({ allowedTopologies = [] }) =>
