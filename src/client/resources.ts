@@ -59,6 +59,8 @@ export const endpointSlices = builtin("discovery.k8s.io/v1/EndpointSlice");
 export const clusterRoles = builtin("rbac.authorization.k8s.io/v1/ClusterRole");
 export const certificateSigningRequests = builtin("certificates.k8s.io/v1/CertificateSigningRequest");
 export const storageVersionMigrations = builtin("storagemigration.k8s.io/v1beta1/StorageVersionMigration");
+/** From Kubernetes 1.37 on. */
+export const storageVersionMigrationsV1 = builtin("storagemigration.k8s.io/v1/StorageVersionMigration");
 export const leases = builtin("coordination.k8s.io/v1/Lease");
 export const events = builtin("events.k8s.io/v1/Event");
 export const serviceCidrs = builtin("networking.k8s.io/v1/ServiceCIDR");

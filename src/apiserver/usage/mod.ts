@@ -3,7 +3,7 @@
 // go there and never come here.
 import { formatDuration, formatTime } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
-import type * as metrics from "../../api/gen/metrics/v1beta1.ts";
+import type * as metrics from "../../api/gen/metrics/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { formatQuantity, fromValue } from "../../api/quantity.ts";
@@ -24,7 +24,10 @@ import { type Points, podUsages, type Usage, usageOf } from "./history.ts";
 import { Looks } from "./looks.ts";
 
 const log = logger("kube-apiserver");
-const API_VERSION = "metrics.k8s.io/v1beta1";
+/** They have the same fields. */
+const apiVersions = ["metrics.k8s.io/v1", "metrics.k8s.io/v1beta1"] as const;
+type ApiVersion = (typeof apiVersions)[number];
+type InAnyVersion<T> = Omit<T, "apiVersion"> & { apiVersion: ApiVersion };
 /** Milliseconds that a kubelet has to answer: who asks about all nodes waits for the slowest. */
 const PATIENCE = 5000;
 /** What the cache has is new enough for averages. */
@@ -82,14 +85,14 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
     return (await list(resources.need("", "v1", plural), namespace, { labelSelector, fieldSelector, resourceVersion: CACHED })).entries;
   };
 
-  const ofNodes = async (entries: readonly Entry[]): Promise<Entry[]> => {
+  const ofNodes = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
     const found = await Promise.all(
       entries.map(async ({ key, object }) => {
         const own = (await looks().of(key))?.get("");
         const used = own && usageOf(own);
         if (!used) return [];
-        const node: metrics.NodeMetrics = {
-          apiVersion: API_VERSION,
+        const node: InAnyVersion<metrics.NodeMetrics> = {
+          apiVersion,
           kind: "NodeMetrics",
           metadata: header(object),
           ...spanOf(used),
@@ -101,7 +104,7 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
     return found.flat();
   };
 
-  const ofPods = async (entries: readonly Entry[]): Promise<Entry[]> => {
+  const ofPods = async (entries: readonly Entry[], apiVersion: ApiVersion): Promise<Entry[]> => {
     const nodeOf = (e: Entry) => (e.object as core.Pod).spec.nodeName;
     const nodes = [...new Set(entries.map(nodeOf))].filter((name) => name !== undefined && name !== "") as string[];
     const known = new Map(await Promise.all(nodes.map(async (n) => [n, podUsages((await looks().of(n)) ?? new Map())] as const)));
@@ -109,8 +112,8 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
       const containers = [...(known.get(nodeOf(entry) ?? "")?.get(entry.key) ?? [])];
       if (containers.length === 0) return [];
       const earliest = containers.map(([, u]) => u).reduce((a, b) => (b.time < a.time ? b : a));
-      const pod: metrics.PodMetrics = {
-        apiVersion: API_VERSION,
+      const pod: InAnyVersion<metrics.PodMetrics> = {
+        apiVersion,
         kind: "PodMetrics",
         metadata: header(entry.object),
         ...spanOf(earliest),
@@ -120,14 +123,17 @@ export function usage(resources: Resources, tls: TlsClientOptions): VirtualResou
     });
   };
 
-  const resource = (name: "NodeMetrics" | "PodMetrics", plural: string, of: typeof ofNodes): VirtualResource => ({
-    info: kindNamed(`${API_VERSION}/${name}`),
-    list: async (options, { namespace }) => ({ entries: await of(await listed(plural, options, namespace)), resourceVersion: "" }),
+  const resource = (apiVersion: ApiVersion, name: "NodeMetrics" | "PodMetrics", plural: string, of: typeof ofNodes): VirtualResource => ({
+    info: kindNamed(`${apiVersion}/${name}`),
+    list: async (options, { namespace }) => ({
+      entries: await of(await listed(plural, options, namespace), apiVersion),
+      resourceVersion: "",
+    }),
     async get({ namespace, name: wanted }: Target & { name: string }) {
-      const [found] = await of([await get(resources.need("", "v1", plural), namespace, wanted, CACHED)]);
+      const [found] = await of([await get(resources.need("", "v1", plural), namespace, wanted, CACHED)], apiVersion);
       if (!found) throw notFound({ group: "metrics.k8s.io", resource: name.toLowerCase() }, objectKey(namespace, wanted));
       return found;
     },
   });
-  return [resource("NodeMetrics", "nodes", ofNodes), resource("PodMetrics", "pods", ofPods)];
+  return apiVersions.flatMap((v) => [resource(v, "NodeMetrics", "nodes", ofNodes), resource(v, "PodMetrics", "pods", ofPods)]);
 }

@@ -1,10 +1,10 @@
 // Has every object of a resource written once more, so that the store holds it
 // in the present version of its kind and under the present key of encryption.
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
-import type { StorageVersionMigration } from "../../api/gen/storagemigration/v1beta1.ts";
+import type { StorageVersionMigration } from "../../api/gen/storagemigration/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
-import { keyOf, storageVersionMigrations } from "../../client/resources.ts";
+import { keyOf, storageVersionMigrations, storageVersionMigrationsV1 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, queueOptions } from "../framework/context.ts";
 import { type Discovered, discover } from "../framework/discovery.ts";
@@ -24,15 +24,13 @@ class Refused extends Error {}
 
 export function storageVersionMigrator(ctx: ControllerContext, workers: number): Controller {
   const { transport, clock, gates } = ctx;
-  const all = ctx.informers.for(storageVersionMigrations);
+  // The two versions have the same fields.
+  const migrations = (gates.atLeast("1.37") ? storageVersionMigrationsV1 : storageVersionMigrations) as typeof storageVersionMigrationsV1;
+  const all = ctx.informers.for(migrations);
   let stopped = false;
 
   const tell = (migration: StorageVersionMigration) =>
-    transport.update<StorageVersionMigration>(
-      { ...storageVersionMigrations, name: migration.metadata.name!, subresource: "status" },
-      migration,
-      as,
-    );
+    transport.update<StorageVersionMigration>({ ...migrations, name: migration.metadata.name!, subresource: "status" }, migration, as);
 
   /** Records a state in the resource's CRD, if it has one. This precedes the migration's own status, since it can be repeated. */
   async function markDefinition(migration: StorageVersionMigration, state: "Running" | "Succeeded" | "Failed"): Promise<void> {

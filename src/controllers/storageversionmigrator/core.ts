@@ -1,7 +1,7 @@
 // What a StorageVersionMigration says of itself as it goes on (KEP-4192). Pure.
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { CustomResourceDefinition, CustomResourceDefinitionStatus } from "../../api/gen/apiextensions/v1.ts";
-import type { StorageVersionMigration } from "../../api/gen/storagemigration/v1beta1.ts";
+import type { StorageVersionMigration } from "../../api/gen/storagemigration/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 
 const reasons = {
