@@ -145,3 +145,24 @@ test("a change has its sync as soon as any, though the machine's clock was set b
     clock.set(-3_600_000);
   }
 });
+
+test.each([
+  [{}, true],
+  [{ kubernetesVersion: "1.36" }, true],
+  [{ kubernetesVersion: "1.36", featureGates: { AllowServiceExternalIPs: false } }, false],
+] as const)("with %j, externalIPs have rules: %p", async (features, hasRules) => {
+  await proxy.stop();
+  const spec = { clusterIP: "10.96.0.7", externalIPs: ["192.0.2.7"], ports: [{ port: 80 }] };
+  await api.create({ ...services, ...inDefault }, service("outer", spec));
+  proxy = new KubeProxy({
+    transport: api,
+    nodeName: "n1",
+    tableName: "t",
+    podCidrs: ["10.0.0.0/8"],
+    commandPrefix: [join(dir, "nft")],
+    clock,
+    ...features,
+  });
+  await proxy.start();
+  expect([table().includes("10.96.0.7"), table().includes("192.0.2.7")]).toEqual([true, hasRules]);
+});

@@ -48,4 +48,5 @@ function textOf(option: Option<unknown>, value: unknown): string {
   return Array.from(value instanceof Map ? value : Object.entries(value), ([key, each]) => `${key}=${plain(each)}`).join();
 }
 
-const plain = (value: unknown): string => (typeof value === "object" ? JSON.stringify(value) : String(value));
+const plain = (value: unknown): string =>
+  typeof value === "object" ? JSON.stringify(value, (_, v) => (typeof v === "bigint" ? String(v) : v)) : String(value);
