@@ -114,6 +114,8 @@ export interface FieldError {
     | "FieldValueDuplicate"
     | "FieldValueForbidden"
     | "FieldValueTooLong"
+    | "FieldValueTooShort"
+    | "FieldValueTooFew"
     | "FieldValueTooMany"
     | "FieldValueTypeInvalid"
     | "FieldValueNotFound"

@@ -268,3 +268,84 @@ test("errors have the texts of each version, from 1.37 those of declarative vali
     "metadata.ownerReferences[0].uid: Required value: must not be empty",
   ]);
 });
+
+test("the examples of a CRD are published from 1.36", async () => {
+  const published = await each(async (s) => {
+    await define(s, "samples", { properties: { size: { type: "string", example: "extra-large" } } });
+    await s.call("GET", "/apis/example.com/v1/samples");
+    return (await (await get(s, "/openapi/v3/apis/example.com/v1")).text()).includes("extra-large");
+  });
+  expect(published).toEqual([false, true, true]);
+});
+
+test("1.38 has includes() in CEL, and its own errors for values that are too short", async () => {
+  await using s = await startApiServer({ kubernetesVersion: "1.38" });
+  const list = {
+    type: "array",
+    minItems: 2,
+    maxItems: 9,
+    items: { type: "integer" },
+    "x-kubernetes-validations": [{ rule: "self.includes(7)" }],
+  };
+  const schema = { properties: { list, text: { type: "string", minLength: 2 } } };
+  expect((await define(servers[2]!, "lists", schema)).body.message).toContain("undeclared reference to 'includes'");
+  await define(s, "lists", schema);
+  const create = (fields: object) =>
+    s.call("POST", "/apis/example.com/v1/lists", { apiVersion: "example.com/v1", kind: "LISTS", metadata: { name: "a" }, ...fields });
+  expect((await create({ list: [1], text: "a" })).body.details.causes.map(({ message }: { message: string }) => message)).toEqual([
+    "Too few: 1: must have at least 2 items",
+    "Too short: must be at least 2 characters",
+    has("failed rule: self.includes(7)"),
+  ]);
+  expect((await create({ list: [1, 7] })).code).toBe(201);
+});
+
+test("from 1.38 a list or a watch can ask for a shard", async () => {
+  await using s = await startApiServer({ kubernetesVersion: "1.38" });
+  // FNV-1a of "a" is 0xaf63dc4c8601ec8c.
+  const selector = "shardRange(object.metadata.namespace, '0xaf63dc4c8601ec8c', '0xaf63dc4c8601ec8d')";
+  const path = (text: string) => `/api/v1/secrets?shardSelector=${encodeURIComponent(text)}`;
+  for (const name of ["b", "a"]) {
+    await s.call("POST", "/api/v1/namespaces", { metadata: { name } });
+    await s.call("POST", `/api/v1/namespaces/${name}/secrets`, { metadata: { name } });
+  }
+  const { body } = await s.call("GET", path(selector.replaceAll("'", '"')));
+  expect(body).toMatchObject({ metadata: { shardInfo: { selector } }, items: [{ metadata: { name: "a" } }] });
+  const others = "shardRange(object.metadata.namespace, '0xaf63dc4c8601ec8d', '0x10000000000000000')";
+  expect((await s.call("GET", path(`${selector} || ${others}`))).body.items).toHaveLength(2);
+  const events = (await get(s, `${path(others)}&watch=1`)).body!.getReader();
+  expect(JSON.parse(Buffer.from((await events.read()).value!).toString()).object.metadata.name).toBe("b");
+  await events.cancel();
+  for (const wrong of [
+    "true",
+    selector.replace("namespace", "name"),
+    selector.replace("8d", "8c"),
+    `${selector} || ${others.replace("namespace", "uid")}`,
+  ])
+    expect((await s.call("GET", path(wrong))).body.message).toStartWith("invalid shard selector: ");
+  expect((await servers[2]!.call("GET", path("true"))).code).toBe(200);
+});
+
+test("MutatingAdmissionPolicies apply without a gate from 1.36", async () => {
+  const replicas = await each(async (s) => {
+    const resourceRules = [{ operations: ["CREATE"], apiGroups: ["apps"], apiVersions: ["v1"], resources: ["deployments"] }];
+    const mutations = [
+      { patchType: "ApplyConfiguration", applyConfiguration: { expression: "Object{spec: Object.spec{replicas: 1337}}" } },
+    ];
+    const metadata = { name: "p" };
+    await s.call("POST", `${ADMISSION}/mutatingadmissionpolicies`, {
+      metadata,
+      spec: { matchConstraints: { resourceRules }, mutations, reinvocationPolicy: "Never" },
+    });
+    await s.call("POST", `${ADMISSION}/mutatingadmissionpolicybindings`, { metadata, spec: { policyName: "p" } });
+    const spec = { selector: { matchLabels: { app: "a" } }, template: pod("a") };
+    return (await s.call("POST", "/apis/apps/v1/namespaces/default/deployments", { metadata, spec })).body.spec.replicas;
+  });
+  expect(replicas).toEqual([1, 1337, 1337]);
+});
+
+test("metrics.k8s.io has the version v1 from 1.37", async () => {
+  const served = (version: string) => each(async (s) => (await s.call("GET", `/apis/metrics.k8s.io/${version}/nodes`)).body.kind);
+  expect(await served("v1")).toEqual(["Status", "Status", "NodeMetricsList"]);
+  expect(await served("v1beta1")).toEqual(versions.map(() => "NodeMetricsList"));
+});

@@ -1,6 +1,7 @@
 // The entry of the worker thread for large requests (offload/thread.ts).
+
 import { parseExact } from "../api/codec/exact.ts";
-import { gatesOf } from "../api/features/gates.ts";
+import { defaultGates, gatesOf } from "../api/features/gates.ts";
 import { kindOf } from "../api/kinds/mod.ts";
 import { fieldCount, jsonSize, MAX_OBJECT_BYTES, MAX_OBJECT_FIELDS } from "../api/limits.ts";
 import { nameOfKind } from "../api/object.ts";
@@ -29,7 +30,8 @@ async function rulesOf({ kind, definition }: TaskMessage): Promise<Rules> {
   }
   if (lastDefined?.definition !== definition) {
     const { kindsOf } = await import("./customresources/kind/kind.ts");
-    const host = { isTerminating: () => false, ask: () => Promise.reject(new Error("tasks do not convert objects")) };
+    // Its gates matter only for OpenAPI, which no task builds.
+    const host = { gates: defaultGates, isTerminating: () => false, ask: () => Promise.reject(new Error("tasks do not convert objects")) };
     lastDefined = { definition, kinds: kindsOf(JSON.parse(definition), host) };
   }
   return lastDefined.kinds.find(({ info }) => info.version === kind.version)!;

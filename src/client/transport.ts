@@ -16,6 +16,8 @@ export interface Target extends GroupVersionResource {
 export interface ListOptions {
   labelSelector?: string;
   fieldSelector?: string;
+  /** Ignored before Kubernetes 1.38. */
+  shardSelector?: string;
   resourceVersion?: string;
   resourceVersionMatch?: "Exact" | "NotOlderThan";
   limit?: number;
@@ -25,6 +27,7 @@ export interface ListOptions {
 export interface WatchOptions {
   labelSelector?: string;
   fieldSelector?: string;
+  shardSelector?: string;
   resourceVersion?: string;
   allowWatchBookmarks?: boolean;
   sendInitialEvents?: boolean;

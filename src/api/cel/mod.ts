@@ -4,10 +4,11 @@
 // No library for JavaScript has what Kubernetes relies on: a checker that
 // refuses an expression before it is stored, costs that do, optional fields.
 
+import type { FeatureGates } from "../features/gates.ts";
 import { type Expr, formatIssues } from "./ast.ts";
 import { type Checked, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
-import { collections } from "./library/collections.ts";
+import { collections, includes } from "./library/collections.ts";
 import { kubernetes } from "./library/kubernetes.ts";
 import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
@@ -47,7 +48,8 @@ export const CALL_LIMIT = 1_000_000;
 /** What the rules of one object may spend together. */
 export const OBJECT_LIMIT = 10_000_000;
 
-const functions: Functions = merge(operators, standard, time, strings, collections, kubernetes);
+const older: Functions = merge(operators, standard, time, strings, collections, kubernetes);
+const newest: Functions = merge(older, includes);
 
 export interface Compiled {
   readonly program: Program;
@@ -67,6 +69,8 @@ export interface Environment {
   readonly hasBind?: boolean;
   /** It is about to be stored. One that an earlier release has taken with a misspelt duration, time or pattern fails only where it comes to that. */
   readonly isNew?: boolean;
+  /** Limits the functions to those that new expressions can call in this version. Stored expressions have all. */
+  readonly gates?: FeatureGates | undefined;
 }
 
 /** Types that expressions compare with: type(x) == string. */
@@ -92,6 +96,7 @@ const names: Readonly<Record<string, Type>> = Object.fromEntries(
 export function compileExpression(source: string, environment: Environment): Compiled | { error: string } {
   const parsed = parse(source, environment.hasBind);
   if ("issues" in parsed) return { error: formatIssues(source, parsed.issues) };
+  const functions = environment.gates?.atLeast("1.38") === false ? older : newest;
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
     types: (name) => (Object.hasOwn(names, name) ? names[name] : environment.types?.(name)),

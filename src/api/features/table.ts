@@ -400,6 +400,7 @@ export const askedBy = {
     "MutatingAdmissionPolicy",
     "ProcMountType",
     "ServiceAccountNodeAudienceRestriction",
+    "ShardedListAndWatch",
     "StorageVersionMigrator",
     "TaintTolerationComparisonOperators",
     "UserNamespacesHostNetworkSupport",

@@ -66,6 +66,12 @@ export class Errors {
   tooLong(field: string, bytes: number): void {
     this.#add("FieldValueTooLong", field, `Too long: may not be more than ${bytes} ${bytes === 1 ? "byte" : "bytes"}`);
   }
+  tooShort(field: string, least: number): void {
+    this.#add("FieldValueTooShort", field, `Too short: must be at least ${least} ${least === 1 ? "character" : "characters"}`);
+  }
+  tooFew(field: string, actual: number, least: number): void {
+    this.#add("FieldValueTooFew", field, `Too few: ${actual}: must have at least ${least} ${least === 1 ? "item" : "items"}`);
+  }
   tooMany(field: string, actual: number, most: number): void {
     this.#add("FieldValueTooMany", field, `Too many: ${actual}: must have at most ${most} ${most === 1 ? "item" : "items"}`);
   }

@@ -9,7 +9,16 @@ import { Errors } from "../../api/validation/errors.ts";
 import { ReviewClient } from "../auth/webhooks/review-client.ts";
 import { type ConfigKind, readConfig, readFields } from "../model/config-file.ts";
 import type { ManifestKind } from "./manifests.ts";
-import type { EventLimit, ImagePolicy, LimitedResource, PluginConfigurations, PodSecurityDefaults } from "./model/configuration.ts";
+import {
+  type EventLimit,
+  type ImagePolicy,
+  type LimitedResource,
+  type Manifests,
+  type PluginConfigurations,
+  type PodSecurityDefaults,
+  type StaticOrder,
+  staticOrders,
+} from "./model/configuration.ts";
 import { policyOf, PREFIX as SECURITY_LABEL } from "./pod-security/standards.ts";
 
 const CONFIG_GROUP = "apiserver.config.k8s.io";
@@ -140,15 +149,29 @@ type Reader = (text: string, folder: string, gates: FeatureGates) => unknown;
 const manifests =
   (kind: string, ...kinds: ManifestKind[]): Reader =>
   async (text, _folder, gates) => {
-    const fields: Fields = { staticManifestsDir: "string", ...(kind === WEBHOOKS && { kubeConfigFile: "string" }) };
-    type Given = { staticManifestsDir?: string; kubeConfigFile?: string };
-    const { staticManifestsDir: dir, kubeConfigFile } = readConfig<Given>(text, { kind, group: CONFIG_GROUP, versions: ["v1"], fields });
+    const fields: Fields = {
+      staticManifestsDir: "string",
+      ...(kind === WEBHOOKS && { kubeConfigFile: "string" }),
+      ...(kind === WEBHOOKS && gates.atLeast("1.38") && { staticOrder: "string" }),
+    };
+    type Given = { staticManifestsDir?: string; kubeConfigFile?: string; staticOrder?: StaticOrder };
+    const {
+      staticManifestsDir: dir,
+      kubeConfigFile,
+      staticOrder: order,
+    } = readConfig<Given>(text, { kind, group: CONFIG_GROUP, versions: ["v1"], fields });
     if (kubeConfigFile) throw new Error("kubeConfigFile is not supported: the API server presents no credentials to webhooks");
+    const errors = new Errors();
+    const orders = kinds[0] === "MutatingWebhookConfiguration" ? staticOrders : ["StaticFirst"];
+    if (order && !orders.some((known) => known === order)) errors.notSupported("staticOrder", order, orders);
+    else if (order && !dir) errors.invalid("staticOrder", order, "may only be set when staticManifestsDir is set");
+    check(errors);
     if (!dir) return undefined;
     if (!gates.enabled("ManifestBasedAdmissionControlConfig"))
       throw new Error("staticManifestsDir needs the feature gate ManifestBasedAdmissionControlConfig, which is on from Kubernetes 1.37");
     if (!isAbsolute(dir)) throw new Error(`staticManifestsDir: Invalid value: ${JSON.stringify(dir)}: must be an absolute file path`);
-    return new (await import("./manifests.ts")).ManifestDirectory(dir, kinds, gates);
+    const directory = new (await import("./manifests.ts")).ManifestDirectory(dir, kinds, gates);
+    return { of: (name) => directory.of(name), order } satisfies Manifests;
   };
 
 const WEBHOOKS = "WebhookAdmissionConfiguration";

@@ -113,3 +113,19 @@ test("changed files are loaded, and wrong ones leave the previous manifests in f
   expect(namesAfter(policy("wrong"))).toEqual(["q.static.k8s.io"]);
   expect(namesAfter()).toEqual([]);
 });
+
+test.each([
+  ["StaticFirst", "w.example.com"],
+  ["StaticLast", "a.example.com"],
+  ["ByName", "a.example.com"],
+] as const)("with staticOrder %s, the first mutating webhook is %s", async (order, first) => {
+  await using peer = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response() });
+  const own = { ...webhooks({ url: `https://127.0.0.1:${peer.port}` }), kind: "MutatingWebhookConfiguration" };
+  const files = new ManifestDirectory(directory(own), ["MutatingWebhookConfiguration"], gates);
+  const configuredAdmission = { MutatingAdmissionWebhook: { of: (kind: string) => files.of(kind), order } };
+  await using s = await startApiServer({ kubernetesVersion: "1.38", configuredAdmission });
+  const stored = { metadata: { name: "a" }, webhooks: [{ ...own.webhooks[0], name: "a.example.com" }] };
+  await s.call("POST", `/apis/${API_VERSION}/mutatingwebhookconfigurations`, stored);
+  const secret = await s.call("POST", "/api/v1/namespaces/default/secrets", { metadata: { name: "a" } });
+  expect(secret.body.message).toContain(`failed calling webhook "${first}"`);
+});

@@ -25,7 +25,8 @@ const GROUP = "admissionregistration.k8s.io";
 /** The files are read again by the first request after this many milliseconds. */
 const RELOAD_INTERVAL = 1000;
 
-const webhookErrors = ({ webhooks }: admission.MutatingWebhookConfiguration) => checkWebhooks(webhooks, undefined);
+const webhookErrors = ({ webhooks }: admission.MutatingWebhookConfiguration, old: undefined, gates: FeatureGates) =>
+  checkWebhooks(webhooks, old, gates);
 
 const checks = {
   MutatingAdmissionPolicy: checkMutatingPolicy,
@@ -34,7 +35,7 @@ const checks = {
   ValidatingAdmissionPolicy: checkPolicy,
   ValidatingAdmissionPolicyBinding: checkBinding,
   ValidatingWebhookConfiguration: webhookErrors,
-} satisfies Record<string, (object: never) => readonly FieldError[]>;
+} satisfies Record<string, (object: never, old: undefined, gates: FeatureGates) => readonly FieldError[]>;
 
 export type ManifestKind = keyof typeof checks;
 
@@ -130,7 +131,7 @@ function manifestOf(value: unknown, kinds: readonly ManifestKind[], gates: Featu
   const { name = "" } = object.metadata;
   const refuse = (why: string) => new Error(`${kind} ${JSON.stringify(name)}: ${why}`);
   if (!name.endsWith(STATIC_SUFFIX)) throw refuse(`must have a name ending with "${STATIC_SUFFIX}"`);
-  const errors = [...validate(info, object, undefined, "", gates), ...checks[kind](object as never)];
+  const errors = [...validate(info, object, undefined, "", gates), ...checks[kind](object as never, undefined, gates)];
   if (errors.length > 0) throw invalid(info, name, errors);
   // These would make it depend on objects in the API.
   for (const field of ["paramKind", "paramRef"] as const)

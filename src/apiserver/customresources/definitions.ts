@@ -172,7 +172,7 @@ export class Definitions {
       return now !== undefined && isTrue(now, "Terminating");
     };
     const ask: Ask = ({ clientConfig }, review) => askWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
-    const kinds = kindsOf(definition, { isTerminating, ask }).filter(({ info }) => {
+    const kinds = kindsOf(definition, { isTerminating, ask, gates: this.#registry.gates }).filter(({ info }) => {
       const there = resources.find(info.group, info.version, info.plural);
       // What kubun brings itself is not to be replaced.
       return !there || (before?.kinds.some((k) => k.info === there.info) ?? false);

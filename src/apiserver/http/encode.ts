@@ -161,6 +161,7 @@ export function encodeList(info: Kind, list: ListResult, form: Form): Uint8Array
     resourceVersion: list.resourceVersion,
     ...(list.continue ? { continue: list.continue } : {}),
     ...(list.remainingItemCount === undefined ? {} : { remainingItemCount: list.remainingItemCount }),
+    ...(list.shardInfo && { shardInfo: list.shardInfo }),
   };
   if (isTable(n)) return [encoder.object(table(info, form, metadata, list.entries))];
   if (isPartial(n))

@@ -35,10 +35,11 @@ const NOT_OLDER = "NotOlderThan";
 const MATCH_FIELD = "resourceVersionMatch";
 
 /** What a list and a watch are asked alike. */
-function selection(q: URLSearchParams): Pick<ListOptions, "labelSelector" | "fieldSelector" | "resourceVersion"> {
+function selection(q: URLSearchParams): Pick<ListOptions, "labelSelector" | "fieldSelector" | "shardSelector" | "resourceVersion"> {
   return {
     ...optional("labelSelector", q.get("labelSelector")),
     ...optional("fieldSelector", q.get("fieldSelector")),
+    ...optional("shardSelector", q.get("shardSelector")),
     ...optional("resourceVersion", q.get("resourceVersion")),
   };
 }

@@ -15,6 +15,7 @@ import type { Change } from "../storage/storage.ts";
 import { Ending } from "./ending.ts";
 import { list, named } from "./read.ts";
 import { type AdmissionRequest, hookOf, type Registry, type Resource } from "./registry.ts";
+import type { Shard } from "./shards.ts";
 import { viewed } from "./view.ts";
 import { seenBy, toStore } from "./write.ts";
 
@@ -195,9 +196,10 @@ export async function removeCollection(
   namespace: string | undefined,
   options: DeleteOptions,
   selection: ListOptions,
+  shard?: Shard,
 ): Promise<{ entries: Entry[]; resourceVersion: string }> {
   checkDeleteOptions(options);
-  const found = await list(resource, namespace, selection);
+  const found = await list(resource, namespace, selection, undefined, shard);
   const queue = [...found.entries];
   const worker = async () => {
     for (let e = queue.shift(); e; e = queue.shift()) {

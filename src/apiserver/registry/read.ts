@@ -1,5 +1,6 @@
 // GET and LIST, with upstream's meaning of resourceVersion, resourceVersionMatch,
 // limit and continue (https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-versions).
+
 import { badRequest, gone, notFound, StatusError } from "../../api/status.ts";
 import { StoreError } from "../../client/etcd.ts";
 import type { ListOptions } from "../../client/transport.ts";
@@ -7,7 +8,8 @@ import { type Part, spanOf } from "../storage/bucket.ts";
 import type { Entry } from "../storage/entry.ts";
 import { objectKey } from "../storage/keys.ts";
 import type { Resource } from "./registry.ts";
-import { candidates, partOf, type Selection, scopeOf, select, selects } from "./select.ts";
+import { candidates, inShard, partOf, type Selection, scopeOf, select, selects } from "./select.ts";
+import type { Shard } from "./shards.ts";
 import { reading, view, viewed } from "./view.ts";
 
 export interface ListResult {
@@ -15,6 +17,7 @@ export interface ListResult {
   resourceVersion: string;
   continue?: string;
   remainingItemCount?: number;
+  shardInfo?: { selector: string };
 }
 
 export const named = (resource: Resource) => ({ group: resource.info.group, resource: resource.info.plural });
@@ -86,8 +89,14 @@ export function unreadableWarning({ bucket }: Resource, namespace: string | unde
 }
 
 /** A collection, or a page of it. */
-export async function list(resource: Resource, namespace: string | undefined, options: ListOptions, name?: string): Promise<ListResult> {
-  const selection = select(resource, namespace, options.labelSelector, options.fieldSelector, name);
+export async function list(
+  resource: Resource,
+  namespace: string | undefined,
+  options: ListOptions,
+  name?: string,
+  shard?: Shard,
+): Promise<ListResult> {
+  const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
   if (!resource.strategy.versions?.ask) return listed(resource, selection, options);
   const { limit } = options;
   // Where objects are converted elsewhere, those of a page are all asked for at once.

@@ -16,6 +16,7 @@ import { objectKey } from "../storage/keys.ts";
 import type { Trait } from "../storage/lookups.ts";
 import type { Scope } from "../storage/storage.ts";
 import type { Resource } from "./registry.ts";
+import type { Shard } from "./shards.ts";
 import { view } from "./view.ts";
 
 export interface Selection {
@@ -123,6 +124,12 @@ function traitsOf(
   });
   const declared = (t: Trait) => resource.stored.indexes.includes(t.name);
   return [...traits, ...fields.filter(declared), ...labels, ...fields.filter((t) => !declared(t))];
+}
+
+/** The part of a selection that is in a shard; all of it without one. */
+export function inShard(selection: Selection, shard: Shard | undefined): Selection {
+  const { matches } = selection;
+  return shard ? { ...selection, matches: (entry) => (matches?.(entry) ?? true) && shard.has(entry.object) } : selection;
 }
 
 /** Whether an entry is in the namespace and matches. */

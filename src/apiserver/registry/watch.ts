@@ -1,11 +1,13 @@
 // WATCH: what happens to a selection from a resource version on.
+
 import { badRequest, internalError, invalid, type Status, type StatusError } from "../../api/status.ts";
 import type { WatchOptions } from "../../client/transport.ts";
 import type { Change, Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
 import { parseVersion, tooOld } from "./read.ts";
 import type { Resource } from "./registry.ts";
-import { candidates, find, type Selection, scopeOf, select, selects } from "./select.ts";
+import { candidates, find, inShard, type Selection, scopeOf, select, selects } from "./select.ts";
+import type { Shard } from "./shards.ts";
 import { reading, view } from "./view.ts";
 
 export type WatchItem =
@@ -154,8 +156,14 @@ const bookmarks = new WeakMap<Storage, Bookmarks>();
  * Starts a watch. Throws 410 where the version is too old, 400 on options that
  * do not go together. The caller closes the watcher.
  */
-export async function watch(resource: Resource, namespace: string | undefined, options: WatchOptions, name?: string): Promise<Watcher> {
-  const selection = select(resource, namespace, options.labelSelector, options.fieldSelector, name);
+export async function watch(
+  resource: Resource,
+  namespace: string | undefined,
+  options: WatchOptions,
+  name?: string,
+  shard?: Shard,
+): Promise<Watcher> {
+  const selection = inShard(select(resource, namespace, options.labelSelector, options.fieldSelector, name), shard);
   const { storage } = resource;
   const wanted = parseVersion(options.resourceVersion);
   checkOptions(options);

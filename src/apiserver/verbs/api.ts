@@ -17,6 +17,7 @@ import type { Body, Scope } from "../registry/body.ts";
 import { type Deleted, type DeleteOptions, remove, removeCollection } from "../registry/delete.ts";
 import { get, type ListResult, list, unreadableWarning } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
+import { parseShard, type Shard } from "../registry/shards.ts";
 import { checkNamespace, nameMismatch } from "../registry/steps.ts";
 import { decode, patch } from "../registry/tasks.ts";
 import { isUnsafe, misused, removeUnreadable } from "../registry/unsafe-delete.ts";
@@ -189,13 +190,19 @@ export class Api {
     const resource = this.resource(target);
     const warning = unreadableWarning(resource, target.namespace);
     if (warning) context.warn?.(warning);
-    return list(resource, target.namespace, options, target.name);
+    const shard = this.#shardOf(options);
+    const found = list(resource, target.namespace, options, target.name, shard);
+    return shard ? { ...(await found), shardInfo: { selector: shard.selector } } : found;
+  }
+
+  #shardOf({ shardSelector }: ListOptions | WatchOptions): Shard | undefined {
+    return shardSelector && this.registry.gates.enabled("ShardedListAndWatch") ? parseShard(shardSelector) : undefined;
   }
 
   async watch(context: RequestContext, target: Target, options: WatchOptions): Promise<Watcher> {
     const wait = this.#permit(context, "watch", target, selected(target, options));
     if (wait) await wait;
-    return watch(this.resource(target), target.namespace, options, target.name);
+    return watch(this.resource(target), target.namespace, options, target.name, this.#shardOf(options));
   }
 
   async create(context: RequestContext, target: Target, sent: Sent<Body>): Promise<Written> {
@@ -309,7 +316,7 @@ export class Api {
     if (!resource.info.deleteCollection) throw methodNotAllowed({ group: target.group, resource: target.resource }, "deletecollection");
     if (isUnsafe(options, this.registry.gates))
       throw misused(["is not allowed with DELETECOLLECTION, try again after removing the option"]);
-    return removeCollection(this.registry, resource, context, target.namespace, options, selection);
+    return removeCollection(this.registry, resource, context, target.namespace, options, selection, this.#shardOf(selection));
   }
 
   #scope(info: Kind, context: RequestContext): Scope {

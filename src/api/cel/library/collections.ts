@@ -20,6 +20,7 @@ import {
   bytesType,
   doubleType,
   durationType,
+  dynType,
   intType,
   list,
   optional,
@@ -63,6 +64,19 @@ const walks = (text: boolean): Cost =>
     (s) => ({ cost: multiply(s.of(0), text ? add(exactly(1), scale(s.elements(0), CHARACTER)) : exactly(1)) }),
     ([all]) => traversal(all!),
   );
+
+/** New expressions can call it from 1.38 on. A value that is no list includes only itself. */
+export const includes: Functions = {
+  includes: [
+    method(
+      "list_includes_dyn_dyn",
+      [dynType, dynType],
+      boolType,
+      (target: Value, v: Value) => (target instanceof List ? target.items : [target]).some((item) => equal(item, v)),
+      walks(false),
+    ),
+  ],
+};
 
 const isText = (t: Type) => t === stringType || t === bytesType;
 const comparable: readonly Type[] = [intType, uintType, doubleType, boolType, durationType, timestampType, stringType, bytesType];

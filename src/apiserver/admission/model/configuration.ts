@@ -41,10 +41,15 @@ export interface LimitedResource {
   readonly matchScopes?: readonly core.ScopedResourceSelectorRequirement[];
 }
 
+export const staticOrders = ["ByName", "StaticFirst", "StaticLast"] as const;
+export type StaticOrder = (typeof staticOrders)[number];
+
 /** Webhook configurations, or policies and their bindings, that come from files. */
 export interface Manifests {
   /** The current objects of a kind, sorted by name. An object stays the same until the files change. */
   of(kind: string): readonly KubeObject[];
+  /** Where mutating webhooks run among those of the API; first by default. */
+  readonly order?: StaticOrder | undefined;
 }
 
 export interface PluginConfigurations {

@@ -16,6 +16,7 @@ import {
   type Value,
   type Variables,
 } from "../../../api/cel/mod.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
@@ -104,6 +105,8 @@ export interface Scope {
   readonly params?: types.Type;
   /** It is about to be stored. */
   readonly isNew?: boolean;
+  /** Of the cluster that it is about to be stored in. */
+  readonly gates?: FeatureGates;
 }
 
 export interface Expression {
@@ -128,6 +131,7 @@ export function compile(
     variables,
     functions: authorizerFunctions,
     isNew: scope.isNew,
+    gates: scope.gates,
     ...(scope.hasPatchTypes && patching),
   });
   if ("error" in compiled) return { source, compiled: { error: `compilation failed: ${compiled.error}` } };

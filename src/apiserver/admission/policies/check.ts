@@ -1,6 +1,8 @@
 // What is wrong with a policy or a binding, in upstream's words
 // (k8s.io/kubernetes/pkg/apis/admissionregistration/validation).
+
 import { deepEqual } from "../../../api/equal.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type {
   MatchResources,
   MutatingAdmissionPolicy,
@@ -39,7 +41,7 @@ function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Erro
   }
   const isKept = old && deepEqual(old.paramKind, paramKind) && deepEqual(old.matchConditions, spec.matchConditions);
   if (!isKept) checkConditions(matchConditions, errors, "spec.matchConditions", paramKind !== undefined);
-  const { scope, variables } = composed(spec);
+  const { scope, variables } = composed(spec, { gates: errors.gates });
   for (const [i, { name, expression }] of (spec.variables ?? []).entries()) {
     const at = `spec.variables[${i}]`;
     if (!name?.trim()) errors.required(`${at}.name`, "name is not specified");
@@ -52,8 +54,12 @@ function checkCommon(spec: PolicySpec, old: PolicySpec | undefined, errors: Erro
   return scope;
 }
 
-export function checkPolicy({ metadata, spec }: ValidatingAdmissionPolicy, old?: ValidatingAdmissionPolicy): readonly FieldError[] {
-  const errors = new Errors();
+export function checkPolicy(
+  { metadata, spec }: ValidatingAdmissionPolicy,
+  old?: ValidatingAdmissionPolicy,
+  gates?: FeatureGates,
+): readonly FieldError[] {
+  const errors = new Errors(gates);
   const { validations = [], auditAnnotations = [] } = spec;
   const scope = checkCommon(spec, old?.spec, errors);
   if (validations.length === 0 && auditAnnotations.length === 0)
@@ -78,8 +84,12 @@ export function checkPolicy({ metadata, spec }: ValidatingAdmissionPolicy, old?:
   return errors.list;
 }
 
-export function checkMutatingPolicy({ spec }: MutatingAdmissionPolicy, old?: MutatingAdmissionPolicy): readonly FieldError[] {
-  const errors = new Errors();
+export function checkMutatingPolicy(
+  { spec }: MutatingAdmissionPolicy,
+  old?: MutatingAdmissionPolicy,
+  gates?: FeatureGates,
+): readonly FieldError[] {
+  const errors = new Errors(gates);
   const { mutations = [], reinvocationPolicy: again } = spec;
   const scope = checkCommon(spec, old?.spec, errors, true);
   if (mutations.length === 0) errors.required("spec.mutations", "mutations must contain at least one item");

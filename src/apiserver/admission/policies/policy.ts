@@ -41,7 +41,7 @@ export function policyOf(policy: PolicyObject): Policy {
 /** Compiles variables in their order: each sees those before it. */
 export function composed(
   spec: PolicySpec,
-  known: Pick<Scope, "object" | "params"> = {},
+  known: Pick<Scope, "object" | "params" | "gates"> = {},
 ): {
   scope: Scope;
   variables: readonly Expression[];

@@ -1,6 +1,8 @@
 // What is wrong with the webhooks of a configuration, in upstream's words
 // (k8s.io/kubernetes/pkg/apis/admissionregistration/validation).
+
 import { deepEqual } from "../../../api/equal.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type { MatchCondition, MutatingWebhook, RuleWithOperations, ValidatingWebhook } from "../../../api/gen/admissionregistration/v1.ts";
 import { dns1035Label, dns1123Subdomain, qualifiedName } from "../../../api/names.ts";
 import type { FieldError } from "../../../api/status.ts";
@@ -41,8 +43,8 @@ function askedOf(webhooks: readonly Webhook[], old: readonly Webhook[] | undefin
   };
 }
 
-export function checkWebhooks(webhooks: readonly Webhook[] = [], old?: readonly Webhook[]): readonly FieldError[] {
-  const errors = new Errors();
+export function checkWebhooks(webhooks: readonly Webhook[] = [], old?: readonly Webhook[], gates?: FeatureGates): readonly FieldError[] {
+  const errors = new Errors(gates);
   const asked = askedOf(webhooks, old);
   const names = new Set<string>();
   for (const [i, webhook] of webhooks.entries()) {
@@ -150,7 +152,7 @@ export function checkConditions(conditions: readonly MatchCondition[], errors: E
   const names = new Set<string>();
   for (const [i, { name, expression = "" }] of conditions.entries()) {
     const source = expression.trim();
-    const compiled = source && compile(source, "bool", { hasParams, isNew: true }).compiled;
+    const compiled = source && compile(source, "bool", { hasParams, isNew: true, gates: errors.gates }).compiled;
     if (!compiled) errors.required(`${at}[${i}].expression`);
     else if ("error" in compiled) errors.invalid(`${at}[${i}].expression`, source, compiled.error);
     if (!name) errors.required(`${at}[${i}].name`);

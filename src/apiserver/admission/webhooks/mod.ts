@@ -7,13 +7,18 @@ import type { Manifests } from "../model/configuration.ts";
 
 const GROUP = "admissionregistration.k8s.io";
 
+const byName = (a: KubeObject, b: KubeObject) => (a.metadata.name! < b.metadata.name! ? -1 : 1);
+
 /**
- * The configurations that a request may be for, in the order in which they are called: those from files, then by name.
- * Only the former apply to admission configurations, or a wrong one could not be deleted.
+ * The configurations that a request may be for, in the order in which they are called.
+ * Only those from files apply to admission configurations, or a wrong one could not be deleted.
  */
 function configurations(request: AdmissionRequest, source: AdmissionSource, kind: string, manifests: Manifests | undefined): KubeObject[] {
   const stored = request.kind.group === GROUP ? [] : [...source.list(GROUP, `${kind.toLowerCase()}s`)];
-  return [...(manifests?.of(kind) ?? []), ...stored.sort((a, b) => (a.metadata.name! < b.metadata.name! ? -1 : 1))];
+  stored.sort(byName);
+  if (!manifests) return stored;
+  const all = manifests.order === "StaticLast" ? [...stored, ...manifests.of(kind)] : [...manifests.of(kind), ...stored];
+  return manifests.order === "ByName" ? all.sort(byName) : all;
 }
 
 export const mutatingAdmissionWebhook: MakePlugin = (source, _settings, configured) => ({

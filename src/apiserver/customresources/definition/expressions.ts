@@ -145,7 +145,7 @@ export class Scope {
     lenient: boolean,
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
-    const holds = compileExpression(rule.rule, { variables, isNew: true });
+    const holds = compileExpression(rule.rule, { variables, isNew: true, gates: this.#gates });
     let error = "error" in holds ? `compilation failed: ${holds.error}` : undefined;
     if (!("error" in holds) && holds.type.kind !== "bool") error = "cel expression must evaluate to a bool";
     const charge = (name: string, what: string, cost: number) => {
@@ -155,7 +155,7 @@ export class Scope {
     charge("rule", "rule", "error" in holds || error ? 0 : Math.min(holds.mostCost * occurs, UNCOUNTABLE));
     if (error) errors.invalid(`${at}.rule`, asGo(rule), error);
     else if (rule.messageExpression) {
-      const message = compileExpression(rule.messageExpression, { variables, isNew: true });
+      const message = compileExpression(rule.messageExpression, { variables, isNew: true, gates: this.#gates });
       if ("error" in message)
         errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression compilation failed: ${message.error}`);
       else if (message.type.kind !== "string")

@@ -56,6 +56,8 @@ const said = [
   "minProperties",
   "required",
   "default",
+  "externalDocs",
+  "example",
   "x-kubernetes-preserve-unknown-fields",
   "x-kubernetes-embedded-resource",
   "x-kubernetes-int-or-string",

@@ -1,15 +1,20 @@
 // A CustomResourceDefinition as kinds: one for each version that it serves.
+
 import { compareVersions } from "../../../api/discovery/discovery.ts";
+import { copy } from "../../../api/equal.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type {
   CustomResourceDefinition,
   CustomResourceDefinitionSpec,
   CustomResourceDefinitionVersion,
+  JSONSchemaProps,
 } from "../../../api/gen/apiextensions/v1.ts";
 import { definedKind, type Kind } from "../../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import { forbidden } from "../../../api/status.ts";
 import { isQualified } from "../../../api/validation/meta.ts";
 import type { Strategy } from "../../registry/registry.ts";
+import { someSchema } from "../definition/walk.ts";
 import { fillDefaults, type Json } from "../schema/fields.ts";
 import { compileRules, type Rules } from "../schema/rules.ts";
 import { tableOf } from "./columns.ts";
@@ -31,6 +36,7 @@ export interface Host {
   /** The definition is being deleted. */
   isTerminating(): boolean;
   readonly ask: Ask;
+  readonly gates: FeatureGates;
 }
 
 /** The kinds of a definition whose names are accepted. */
@@ -73,7 +79,11 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
       categories,
       storageVersion: spec.versions.find((v) => v.storage)?.name,
       subresources: (["scale", "status"] as const).filter((name) => subresources[name]),
-      schema: shapeOf(`${group.split(".").reverse().join(".")}.${version.name}.${kind}`, schema, selectable),
+      schema: shapeOf(
+        `${group.split(".").reverse().join(".")}.${version.name}.${kind}`,
+        host.gates.atLeast("1.36") ? schema : withoutExamples(schema),
+        selectable,
+      ),
     },
     {
       statusKeeps: "metadata",
@@ -99,6 +109,18 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
     ...(subresources.scale ? { subresources: { scale: scaleOf(subresources.scale) as never } } : {}),
   };
   return { info, strategy };
+}
+
+/** Before 1.36, OpenAPI has neither the examples nor the external documentation of a schema. */
+function withoutExamples(schema: JSONSchemaProps | undefined): JSONSchemaProps | undefined {
+  if (!schema || !someSchema(schema, (s) => "example" in s || "externalDocs" in s)) return schema;
+  const own = copy(schema);
+  someSchema(own, (s) => {
+    delete s.example;
+    delete s.externalDocs;
+    return false;
+  });
+  return own;
 }
 
 const unqualified = (finalizer: string) =>

@@ -136,8 +136,11 @@ class Checker {
     const length = runeCount(value);
     if (maxLength !== undefined && length > maxLength)
       result.add(path, `${path} in body should be at most ${maxLength} chars long`, (errors, at) => errors.tooLong(at, maxLength));
-    else if (minLength !== undefined && length < minLength) invalid(`${path} in body should be at least ${minLength} chars long`);
-    else if (pattern && !regex(pattern).matcher(value).find()) invalid(`${path} in body should match '${pattern}'`);
+    else if (minLength !== undefined && length < minLength) {
+      const message = `${path} in body should be at least ${minLength} chars long`;
+      if (this.#gates.atLeast("1.38")) result.add(path, message, (errors, at) => errors.tooShort(at, minLength));
+      else invalid(message);
+    } else if (pattern && !regex(pattern).matcher(value).find()) invalid(`${path} in body should match '${pattern}'`);
     const format = checkedFormat(schema, this.#gates);
     if (!format || schema.type === "integer" || schema.type === "number") return;
     result.matches++;
@@ -170,15 +173,19 @@ class Checker {
       invalid(`${path} in body should be less than ${exclusiveMaximum ? "" : "or equal to "}${maximum}`);
   }
 
+  #tooFew(size: number, least: number, what: "items" | "properties", path: string, result: Result): void {
+    const message = `${path} in body should have at least ${least} ${what}`;
+    result.add(path, message, (errors, at) =>
+      this.#gates.atLeast("1.38") ? errors.tooFew(at, size, least) : errors.invalid(at, size, message.replace(/^\./, "")),
+    );
+  }
+
   #list(value: Json[], schema: JSONSchemaProps, path: string, result: Result, before?: Before): void {
     const { minItems, maxItems, uniqueItems } = schema;
     const items = itemsOf(schema);
     const found = before && earlierItems(schema, before.value);
     if (items) for (const [i, item] of value.entries()) result.merge(this.check(item, items, `${path}[${i}]`, found?.(item)));
-    if (minItems !== undefined && value.length < minItems) {
-      const message = `${path} in body should have at least ${minItems} items`;
-      result.add(path, message, (errors, at) => errors.invalid(at, value.length, message.replace(/^\./, "")));
-    }
+    if (minItems !== undefined && value.length < minItems) this.#tooFew(value.length, minItems, "items", path, result);
     if (maxItems !== undefined && value.length > maxItems)
       result.add(path, `${path} in body should have at most ${maxItems} items`, (errors, at) => errors.tooMany(at, value.length, maxItems));
     if (uniqueItems && value.some((v, i) => value.slice(0, i).some((w) => deepEqual(v, w))))
@@ -189,10 +196,7 @@ class Checker {
   #object(value: Object, schema: JSONSchemaProps, path: string, result: Result, before?: Before): void {
     const { minProperties, maxProperties, properties = {}, additionalProperties, required = [] } = schema;
     const size = Object.keys(value).length;
-    if (minProperties !== undefined && size < minProperties) {
-      const message = `${path} in body should have at least ${minProperties} properties`;
-      result.add(path, message, (errors, at) => errors.invalid(at, size, message.replace(/^\./, "")));
-    }
+    if (minProperties !== undefined && size < minProperties) this.#tooFew(size, minProperties, "properties", path, result);
     if (maxProperties !== undefined && size > maxProperties)
       result.add(path, `${path} in body should have at most ${maxProperties} properties`, (errors, at) =>
         errors.tooMany(at, size, maxProperties),

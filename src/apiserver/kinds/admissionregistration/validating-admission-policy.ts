@@ -7,6 +7,6 @@ export const validatingAdmissionPolicy: Strategy<ValidatingAdmissionPolicy> = {
   async validate(policy, old, door, context, gates) {
     if (door === "status") return [];
     const { checkPolicy } = await import("../../admission/policies/check.ts");
-    return [...checkPolicy(policy, old), ...checkStaticName(policy, old, context, gates)];
+    return [...checkPolicy(policy, old, gates), ...checkStaticName(policy, old, context, gates)];
   },
 };

@@ -7,6 +7,6 @@ export const validatingWebhookConfiguration: Strategy<ValidatingWebhookConfigura
   async validate(configuration, old, _door, context, gates) {
     const { checkWebhooks } = await import("../../admission/webhooks/check.ts");
     warnOfReviews(configuration.webhooks, context, gates);
-    return [...checkWebhooks(configuration.webhooks, old?.webhooks), ...checkStaticName(configuration, old, context, gates)];
+    return [...checkWebhooks(configuration.webhooks, old?.webhooks, gates), ...checkStaticName(configuration, old, context, gates)];
   },
 };
