@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
 import { bridgeName } from "../network/bridge.ts";
+import { isLinux } from "../platform/system.ts";
 import { reservedBy } from "./catalog/catalog.ts";
 import { readMembership } from "./control-plane/machines/membership.ts";
 import { stateProblems } from "./health/data-dir.ts";
@@ -12,7 +13,7 @@ import { checkNetworks, chooseNetworks } from "./machine/choose-networks.ts";
 import { choosePort } from "./machine/choose-port.ts";
 import { type Claim, claimsOfNeighbours, machineClaims } from "./machine/claims.ts";
 import { clockBehind, clockProblem, ownAge, validitiesOf } from "./machine/clock-check.ts";
-import { holderOf, listeners, processOf } from "./machine/listeners.ts";
+import { canListen, holderOf, listeners, processOf } from "./machine/listeners.ts";
 import { alone, type Neighbour, neighbours, tellNeighbours } from "./machine/neighbours.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
@@ -37,9 +38,10 @@ function portHolder(
   return (port) => {
     const holder = holderOf(port, all, everywhere);
     const cluster = clusters.find((c) => c.port === port);
-    if (!holder && (asked || !cluster)) return undefined;
+    const isTaken = isLinux ? holder !== undefined : !canListen(port);
+    if (!isTaken && (asked || !cluster)) return undefined;
     if (cluster?.dataDir) return `the kubun cluster in ${cluster.dataDir}`;
-    return (holder && processOf(holder)) ?? "another user's program";
+    return (holder && processOf(holder)) ?? (isLinux ? "another user's program" : "another program");
   };
 }
 

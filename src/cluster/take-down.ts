@@ -6,6 +6,7 @@ import { UsageError } from "../api/options/usage-error.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { removeTree } from "../platform/remove-tree.ts";
+import { isLinux } from "../platform/system.ts";
 import { removeBridge } from "./machine/bridge.ts";
 import { restoreMachine } from "./machine/machine.ts";
 import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
@@ -55,7 +56,7 @@ export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boole
   }
   if (process.getuid?.() === 0) unmountRuntimeFs(dir);
   await removeShutdownUnit(cluster);
-  detachAllUnder(cluster.runDir);
+  if (isLinux) detachAllUnder(cluster.runDir);
   await removeTree(cluster.runDir);
   if (process.getuid?.() === 0) restoreMachine();
   const { pid: _, startTime: __, ...rest } = cluster;

@@ -1,6 +1,5 @@
 // `kubun console`: opens the web console, signed in with the permissions of a kubeconfig.
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { HttpTransport, type RestConfig } from "../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../client/kubeconfig.ts";
@@ -10,7 +9,9 @@ import { sudoUser } from "../cluster/model/owner.ts";
 import { browserCommand } from "../console/local/browser.ts";
 import { type LocalConsole, startLocalConsole } from "../console/local/server.ts";
 import { CODE_LIFETIME } from "../console/local/sessions.ts";
+import { isForeground } from "../platform/process-table.ts";
 import { which } from "../platform/runtime/which.ts";
+import { isLinux } from "../platform/system.ts";
 import { type ClusterChoice, chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
 import { bool, command, integer, text, UsageError } from "./model/flags.ts";
 
@@ -49,6 +50,8 @@ async function checkConnection(config: RestConfig): Promise<void> {
 
 /** Returns whether there is a browser to open. */
 function openBrowser(local: LocalConsole): boolean {
+  // Other users can read a link on a command line, and only Linux shows which user a connection comes from.
+  if (!isLinux) return false;
   const sudoUid = sudoUser()?.uid;
   const [program, ...args] = browserCommand(process.env, (name) => which(name) !== undefined, sudoUid) ?? [];
   if (!program) return false;
@@ -59,12 +62,6 @@ function openBrowser(local: LocalConsole): boolean {
     .on("exit", (code) => code && failed(`${program} exited with code ${code}`))
     .unref();
   return true;
-}
-
-/** Whether this process's group is the one that its terminal sends input to (proc_pid_stat(5)). */
-function isForeground(): boolean {
-  const [, , group, , , foreground] = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1)!.split(" ");
-  return group === foreground;
 }
 
 export default command({

@@ -1,12 +1,15 @@
 // `kubun doctor`: what this machine has and lacks for a cluster, and what to do.
+
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import { type DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, preventsStart, problem } from "../cluster/model/problems.ts";
+import { isLinux } from "../platform/system.ts";
 import { judge } from "./doctor/checks.ts";
 import { gather } from "./doctor/facts.ts";
 import { type Check, canStart, renderChecks } from "./doctor/finding.ts";
 import { chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
 import { command, optionalText } from "./model/flags.ts";
+import { GET_LINUX } from "./model/needs-linux.ts";
 import { output } from "./model/shared-flags.ts";
 
 const render = (checks: readonly Check[]): string =>
@@ -27,6 +30,8 @@ const asCheck = (found: Problem): Check => ({
   fix: found.remedy,
 });
 
+const notLinux: Check = { name: "system", state: "missing", message: "a node needs Linux; the control plane does not", fix: GET_LINUX };
+
 export default command({
   name: "doctor",
   summary: "Checks whether this machine can run a cluster, and shows how to fix problems",
@@ -42,7 +47,7 @@ export default command({
   async run(values) {
     // The machine can be checked even if it is unclear which cluster is meant.
     const { dir } = await locateCluster(values).catch(() => chosenCluster(values));
-    const checks = [...judge(await gather(dir)), ...(await clusterProblems(dir)).map(asCheck)];
+    const checks = [...(isLinux ? judge(await gather(dir)) : [notLinux]), ...(await clusterProblems(dir)).map(asCheck)];
     const ready = canStart(checks);
     process.stdout.write(values.output === "json" ? `${JSON.stringify({ ready, checks }, null, 2)}\n` : render(checks));
     return ready ? 0 : 1;

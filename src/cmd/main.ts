@@ -1,4 +1,5 @@
 // Runs one command from its words to its exit code.
+
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
@@ -7,6 +8,7 @@ import { displayName } from "./model/component-names.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
 import { commandLines, helpText, section } from "./model/help.ts";
+import { checkSystem } from "./model/needs-linux.ts";
 import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { endWithStarter } from "./starter.ts";
@@ -81,6 +83,7 @@ async function run(words: readonly string[]): Promise<number> {
     process.stdout.write(helpText(found, commands));
     return 0;
   }
+  checkSystem(row.name);
   if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
   if (row.isLarge) shrinkWhenIdle();
   const work = () => found.run(parsed.values, parsed.args, parsed.given);

@@ -1,8 +1,9 @@
 // How a command ends with whoever started it. `npm run up` and `npx kubun up` put
 // npm and a shell in front of it, each of which may be ended alone, and its
 // terminal may be closed.
-import { readFileSync } from "node:fs";
+
 import { alive, identify, type ProcessId } from "../platform/process.ts";
+import { ignoresHangup, parentOf, variableOf } from "../platform/process-table.ts";
 
 type Ending = "SIGINT" | "SIGTERM" | "SIGHUP";
 
@@ -11,13 +12,8 @@ const INTERVAL = 250;
 /** Milliseconds within which a signal is the same one again: npm passes on a Ctrl-C that the terminal has sent to all. */
 const REPEAT = 1000;
 
-/** A line of /proc/PID/status. */
-const statusOf = (pid: number | "self", name: string): string =>
-  new RegExp(`^${name}:\\s*(\\S+)`, "m").exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? "";
-
 /** The name of the script that a package manager runs it for, which the package manager itself has not. */
-const scriptOf = (pid: number): string | undefined =>
-  /(?:^|\0)npm_lifecycle_event=([^\0]*)/.exec(readFileSync(`/proc/${pid}/environ`, "latin1"))?.[1];
+const scriptOf = (pid: number): string | undefined => variableOf(pid, "npm_lifecycle_event");
 
 /**
  * The processes from this one's parent up to the package manager that runs a
@@ -30,7 +26,7 @@ function inFront(): ProcessId[] {
   const script = process.env.npm_lifecycle_event;
   if (self !== process.pid || parent === undefined || script === undefined) return [];
   const found: ProcessId[] = [];
-  for (let pid = parent; ; pid = Number(statusOf(pid, "PPid"))) {
+  for (let pid = parent; ; pid = parentOf(pid) ?? 0) {
     // The package manager is outside this PID namespace, where its end can't be seen.
     if (pid === 0) return [];
     const id = identify(pid) ?? { pid, start: "ended" };
@@ -43,9 +39,6 @@ function inFront(): ProcessId[] {
     }
   }
 }
-
-/** Whether the process was started to live on without its terminal, as by nohup. */
-const ignoresHangup = (): boolean => (BigInt(`0x${statusOf("self", "SigIgn")}`) & 1n) === 1n;
 
 /** Ends this process as the signal does where nobody handles it. */
 function endBy(signal: Ending): void {

@@ -19,6 +19,7 @@ import { checkEncryption } from "../cluster/spec/encryption.ts";
 import { settingRows } from "../cluster/spec/table.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
+import { isLinux } from "../platform/system.ts";
 import type { NodeFacts } from "./doctor/node-facts.ts";
 import { connectKubectl } from "./model/connect-kubectl.ts";
 import { consoleLine } from "./model/console-line.ts";
@@ -34,6 +35,7 @@ import {
   runAsDetachedChild,
   runInForeground,
 } from "./model/main-process.ts";
+import { checkLinux } from "./model/needs-linux.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
 import { checked, flags } from "./up/flags.ts";
 import { checkSettings, settingsToStore } from "./up/settings.ts";
@@ -49,6 +51,9 @@ async function hint(kubeconfig: string, dataDir: string): Promise<string> {
 }
 
 function checkRuntimeAndUser(options: UpOptions): void {
+  if (!options.controlPlaneOnly) checkLinux("a node");
+  if (options.controlPlanes > 1) checkLinux("--control-planes");
+  if (!isLinux && isRoot()) throw new UsageError("on macOS, run the control plane as your own user, without sudo");
   if (isDeno && !options.controlPlaneOnly)
     throw new UsageError("a node needs Bun, and this is Deno: run with --control-plane-only, or 'npm run up'");
   if (isRoot()) return;

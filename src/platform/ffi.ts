@@ -1,11 +1,10 @@
 // The few calls of libc that Bun has no API for, bound on first use.
 import { closeSync } from "node:fs";
-import type { Ffi } from "./runtime/apis.ts";
-import { denoFfi } from "./runtime/deno-ffi.ts";
-import { isDeno } from "./runtime/runtime.ts";
+import { emulatedErrno, linuxCalls } from "./darwin/linux-calls.ts";
+import { ffi } from "./runtime/ffi.ts";
+import { isLinux } from "./system.ts";
 
-// Deno knows no module of this name, so it is not imported.
-const { dlopen, ptr, read, FFIType: T } = isDeno ? denoFfi : (process.getBuiltinModule("bun:ffi") as Ffi);
+const { dlopen, ptr, read, FFIType: T } = ffi();
 
 export { ptr };
 
@@ -58,8 +57,9 @@ const signatures = {
 type Libc = ReturnType<typeof dlopen<typeof signatures>>["symbols"];
 let loaded: Libc | undefined;
 
-/** The bound functions; throws where no libc can be loaded. */
+/** The bound functions; throws where no libc can be loaded. On macOS, most of them fail with ENOSYS. */
 export function libc(): Libc {
+  if (!isLinux) loaded ??= linuxCalls(Object.keys(signatures)) as Libc;
   if (loaded) return loaded;
   const names = ["libc.so.6", `libc.musl-${process.arch === "arm64" ? "aarch64" : "x86_64"}.so.1`];
   let cause: unknown;
@@ -116,6 +116,7 @@ export class SystemError extends Error {
 
 /** errno of the calling thread's last failed call. */
 export function errno(): number {
+  if (!isLinux) return emulatedErrno();
   const at = libc().__errno_location();
   return at === null ? 0 : read.i32(at, 0);
 }

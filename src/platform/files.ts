@@ -1,11 +1,21 @@
 // Small files that have to be whole or absent, whenever the process or the machine ends.
 
-import { closeSync, fchmodSync, fdatasyncSync, fsyncSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { closeSync, fchmodSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { readdir } from "node:fs/promises";
 import { dirname } from "node:path";
+import { fdatasyncSync, fsyncSync } from "./durable.ts";
+import { isLinux } from "./system.ts";
 
 /** open(2)'s flag for a descriptor that only stands for a place: enough to name it and what is inside, whatever the permissions. */
 export const O_PATH = 0o10000000;
+/** O_PATH where there is one. On macOS the file is opened for reading. */
+export const pathOnly = isLinux ? O_PATH : 0;
+
+/**
+ * A path that stands for an open file, whatever becomes of its name. macOS has none for directories,
+ * so there it is the path that the file was opened by: no containers run there that could replace it.
+ */
+export const pathOfOpen = <P extends string | Buffer>(fd: number, openedBy: P): P | string => (isLinux ? `/proc/self/fd/${fd}` : openedBy);
 
 let counter = 0;
 

@@ -1,30 +1,25 @@
 // Processes that may outlive us, told apart from later ones with the same pid.
 
 import { readFileSync } from "node:fs";
+import { processInfo } from "./darwin/processes.ts";
+import { procStat } from "./process-table.ts";
 import { runtime } from "./runtime/runtime.ts";
+import { isLinux } from "./system.ts";
 
 /** A process by pid and start time, which together are unique until the machine boots again. */
 export interface ProcessId {
   pid: number;
-  /** Clock ticks since boot (proc(5), /proc/pid/stat field 22). */
+  /** Clock ticks since boot (proc(5), /proc/pid/stat field 22); on macOS, microseconds since the epoch. */
   start: string;
-}
-
-function stat(pid: number): string[] | undefined {
-  try {
-    const text = readFileSync(`/proc/${pid}/stat`, "latin1");
-    // The command stands in parentheses and may hold anything, so fields count from the last one.
-    return text.slice(text.lastIndexOf(")") + 2).split(" ");
-  } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code;
-    if (code === "ENOENT" || code === "ESRCH") return undefined;
-    throw error;
-  }
 }
 
 /** The process that has this pid now, if any that has not ended, whether or not its parent has heard of it. */
 export function identify(pid: number): ProcessId | undefined {
-  const fields = stat(pid);
+  if (!isLinux) {
+    const start = processInfo(pid)?.start;
+    return start === undefined ? undefined : { pid, start };
+  }
+  const fields = procStat(pid);
   return fields === undefined || hasEnded(fields) ? undefined : { pid, start: fields[19] ?? "" };
 }
 
@@ -38,7 +33,7 @@ export function alive(id: ProcessId): boolean {
 
 /** Whether its main thread is running, or waiting for a CPU or a disk, as opposed to idle, stopped or gone. */
 export function isBusy(id: ProcessId): boolean {
-  const fields = stat(id.pid);
+  const fields = procStat(id.pid);
   return fields?.[19] === id.start && (fields[0] === "R" || fields[0] === "D");
 }
 

@@ -1,12 +1,13 @@
 // The recursive delete for folders that can hold mounts, or that others write
 // to while they are deleted.
-import { closeSync, constants, openSync, readFileSync, rmdirSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, readFileSync, rmdirSync } from "node:fs";
 import { readdir, rmdir, unlink } from "node:fs/promises";
 import { basename, dirname, resolve } from "node:path";
-import { O_PATH } from "./files.ts";
+import { pathOfOpen, pathOnly } from "./files.ts";
+import { isLinux } from "./system.ts";
 
 /** O_PATH sends no request to the server of a mount, which may never answer. */
-const FOLDER = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+const folderFlags = pathOnly | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** Files of a folder that are deleted side by side. */
 const BATCH = 64;
 
@@ -16,19 +17,23 @@ interface OpenFolder {
   path: string;
   /** proc(5)'s mnt_id. A device would not do: a bind mount of the same disk has the same one. */
   mount: string;
+  /** Stands for it in paths. */
+  handle: Buffer;
 }
 
 function open(at: string | Buffer, path: string): OpenFolder {
-  const fd = openSync(at, FOLDER);
+  const fd = openSync(at, folderFlags);
   try {
-    return { fd, path, mount: /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))![1]! };
+    // macOS has no bind mounts.
+    const mount = isLinux ? /^mnt_id:\s*(\d+)$/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))![1]! : String(fstatSync(fd).dev);
+    return { fd, path, mount, handle: Buffer.from(pathOfOpen(fd, at)) };
   } catch (error) {
     closeSync(fd);
     throw error;
   }
 }
 
-const entry = (folder: OpenFolder, name: Buffer) => Buffer.concat([Buffer.from(`/proc/self/fd/${folder.fd}/`), name]);
+const entry = (folder: OpenFolder, name: Buffer) => Buffer.concat([folder.handle, Buffer.from("/"), name]);
 
 const code = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
@@ -52,6 +57,8 @@ class Remover {
     } catch (error) {
       // Deno tries to remove folders, too.
       if (code(error) === "EISDIR" || code(error) === "ENOTEMPTY") return true;
+      // What macOS says for a directory. For a protected file, opening it as a directory fails next.
+      if (!isLinux && code(error) === "EPERM") return true;
       if (code(error) !== "ENOENT") this.refusals.push(refusal(`${folder.path}/${name}`, error));
     }
     return false;
@@ -75,7 +82,7 @@ class Remover {
       try {
         if (folder.mount !== parent.mount) throw Object.assign(new Error("a mount"), { code: "EBUSY" });
         // Names are bytes: a container's need not be UTF-8.
-        await this.entries(folder, (await readdir(`/proc/self/fd/${folder.fd}`, { encoding: "buffer" })) as unknown as Buffer[]);
+        await this.entries(folder, (await readdir(folder.handle, { encoding: "buffer" })) as unknown as Buffer[]);
       } finally {
         closeSync(folder.fd);
       }

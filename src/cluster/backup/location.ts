@@ -5,6 +5,7 @@ import { open } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { parseEnv } from "node:util";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { fsync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { Bucket, type S3Settings } from "../../platform/runtime/s3.ts";
@@ -38,7 +39,7 @@ function directory(dir: string): Location {
         const user = sudoUser();
         if (user && statSync(dirname(path)).uid === user.uid) await file.chown(user.uid, user.gid);
         for await (const piece of content) await file.writeFile(piece);
-        await file.sync();
+        await fsync(file);
         renameSync(partial, path);
         syncDirectory(dirname(path));
       } finally {

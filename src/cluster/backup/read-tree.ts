@@ -1,6 +1,7 @@
 // Reads files as parts. Pods may change a volume meanwhile, so it is walked by descriptors and no link in it is followed.
 import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync, readdirSync, readlinkSync, statSync } from "node:fs";
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
+import { pathOfOpen } from "../../platform/files.ts";
 import { readAt } from "../../store/wal/files.ts";
 import { type Data, type Entry, type EntryContent, isInVolume } from "./state.ts";
 
@@ -80,7 +81,7 @@ export class TreeReader {
       if (content.kind === "file" && stats.nlink > 1n) this.#linked.set(`${stats.dev}:${stats.ino}`, path);
       if (content.kind === "file") yield* readData(fd!, content.size);
       if (content.kind !== "directory") return;
-      const dir = `/proc/self/fd/${fd}`;
+      const dir = pathOfOpen(fd!, place);
       for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) yield* this.read(below(dir, name), below(path, name));
     } catch (error) {
       if (!isGone(error as NodeJS.ErrnoException)) throw error;

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
+import { isLinux } from "../../platform/system.ts";
 import { type Neighbour, neighbours } from "./neighbours.ts";
 
 export interface Claim {
@@ -62,7 +63,7 @@ export function claimsOfNeighbours(clusters: readonly Neighbour[]): Claim[] {
 
 /** Routes of every table; of the main one where there is no `ip` of iproute2, which only a node needs. */
 export function readRoutes(): Route[] {
-  if (which("ip")) {
+  if (isLinux && which("ip")) {
     const { code, stdout } = runSync(["ip", "-4", "-json", "route", "show", "table", "all"]);
     if (code === 0) return JSON.parse(stdout || "[]") as Route[];
   }

@@ -1,5 +1,6 @@
 // Who listens on this machine's TCP ports, as proc_net(5) tells.
 import { existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
+import { isBun, runtime } from "../../platform/runtime/runtime.ts";
 
 export interface Listener {
   /** Whether it listens on every address; `local` on loopback's alone. */
@@ -31,6 +32,17 @@ export const listeners = (): Listener[] =>
 /** Who keeps others from listening at this port, on all addresses or on loopback's. */
 export const holderOf = (port: number, all: readonly Listener[], everywhere: boolean): Listener | undefined =>
   all.find((l) => l.port === port && (everywhere || l.scope !== "other"));
+
+/** For systems without /proc. BSD lets a socket on 127.0.0.1 share its port with one on all addresses, so both are tried. */
+export function canListen(port: number): boolean {
+  try {
+    // Deno reports the failure only when the API server starts.
+    if (isBun) for (const hostname of ["127.0.0.1", "0.0.0.0"]) runtime.listen({ hostname, port, socket: { data() {} } }).stop(true);
+    return true;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code !== "EADDRINUSE";
+  }
+}
 
 /** "name, process 123"; undefined for a process that this user may not see. */
 export function processOf({ inode }: Listener): string | undefined {

@@ -22,6 +22,7 @@ import { openWithoutLinks } from "../../platform/linux/inside.ts";
 import { identify } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { isLinux } from "../../platform/system.ts";
 import type { ClusterConfig, ClusterFile, RunState } from "./cluster-file.ts";
 import { rangesOf } from "./dual-stack.ts";
 import { nodeName } from "./node-layout.ts";
@@ -276,12 +277,12 @@ export function runDirOf(id: string): string {
 }
 
 /** Bytes that "/kubun-ID/kubun.sock" leaves of a socket's path. */
-const SOCKET_FOLDER = 107 - 27;
+const maxSocketDirBytes = (isLinux ? 107 : 103) - 27;
 
 /** The first folder that sockets can be made below. */
 export function socketFolder(choices: readonly string[]): string {
   const found = choices.find((dir) => {
-    if (dir === "" || Buffer.byteLength(resolve(dir)) > SOCKET_FOLDER) return false;
+    if (dir === "" || Buffer.byteLength(resolve(dir)) > maxSocketDirBytes) return false;
     try {
       accessSync(dir, constants.W_OK | constants.X_OK);
       return true;
@@ -292,7 +293,7 @@ export function socketFolder(choices: readonly string[]): string {
   });
   if (found === undefined)
     throw new UsageError(
-      `no directory for sockets: set XDG_RUNTIME_DIR to one that you can write to, with a path of at most ${SOCKET_FOLDER} bytes`,
+      `no directory for sockets: set XDG_RUNTIME_DIR to one that you can write to, with a path of at most ${maxSocketDirBytes} bytes`,
     );
   return resolve(found);
 }

@@ -1,8 +1,8 @@
 // Finds a cluster's processes by their command lines, whoever started them, and stops them.
-import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { logger } from "../../platform/log.ts";
 import { alive, identify, type ProcessId, signal } from "../../platform/process.ts";
+import { allPids, argumentsOf } from "../../platform/process-table.ts";
 
 const log = logger("kubun");
 
@@ -11,17 +11,11 @@ const KILL_TIMEOUT = 30_000;
 
 /** Every process for whose arguments `match` returns something. */
 export function findProcesses<T extends object>(match: (args: readonly string[]) => T | undefined): (T & { process: ProcessId })[] {
-  return readdirSync("/proc").flatMap((pid) => {
-    if (!/^\d+$/.test(pid)) return [];
-    try {
-      const found = match(readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0"));
-      const process = found && identify(Number(pid));
-      return found && process ? [{ ...found, process }] : [];
-    } catch (e) {
-      // It exited meanwhile.
-      if (["ENOENT", "ESRCH"].includes((e as NodeJS.ErrnoException).code ?? "")) return [];
-      throw e;
-    }
+  return allPids().flatMap((pid) => {
+    const args = argumentsOf(pid);
+    const found = args && match(args);
+    const process = found && identify(pid);
+    return found && process ? [{ ...found, process }] : [];
   });
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import { identify, type ProcessId, signal } from "../../platform/process.ts";
+import { parentOf } from "../../platform/process-table.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isRunning } from "../model/data-dir.ts";
 import { type Problem, problem } from "../model/problems.ts";
@@ -55,7 +56,7 @@ export function isRestarting(cluster: ClusterFile): boolean {
   if (cluster.pid === undefined) return false;
   const supervisors = supervisorsOf(cluster);
   if (!isRunning(cluster)) return supervisors.length > 0;
-  const parent = Number(/^PPid:\s*(\d+)/m.exec(readText(`/proc/${cluster.pid}/status`) ?? "")?.[1]);
+  const parent = parentOf(cluster.pid);
   return supervisors.some(({ pid }) => pid === parent);
 }
 

@@ -1,7 +1,9 @@
 // Turns a hang into a crash, after which the process is restarted.
+
 import { killTimer } from "../../platform/linux/kill-timer.ts";
 import { logger } from "../../platform/log.ts";
 import { isBun } from "../../platform/runtime/runtime.ts";
+import { isLinux } from "../../platform/system.ts";
 
 /** Seconds. Well above the node monitor's grace period, so that a test can make a node NotReady with SIGSTOP. */
 const TIMEOUT = 120;
@@ -10,7 +12,7 @@ const INTERVAL = 5000;
 
 /** Has the kernel kill this process if its event loop stands still for two minutes. Logs a failure. */
 export function armWatchdog(): void {
-  if (!isBun) return;
+  if (!isBun || !isLinux) return;
   try {
     const set = killTimer();
     set(TIMEOUT);

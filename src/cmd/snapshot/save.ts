@@ -5,6 +5,7 @@ import { createHash } from "node:crypto";
 import { readFileSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { fdatasync } from "../../platform/durable.ts";
 import { bool, command, duration, optionalText, text, UsageError } from "../model/flags.ts";
 import { onlyFile } from "./arguments.ts";
 
@@ -62,7 +63,7 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<v
     }
     if (size % 512 !== HASH_BYTES) throw new Error(`sha256 checksum not found [bytes: ${size}]`);
     if (!hash.digest().equals(held)) throw new Error("the snapshot does not match the checksum that the server sent");
-    await file.datasync();
+    await fdatasync(file.fd);
     renameSync(part, path);
     syncDirectory(dirname(resolve(path)));
     process.stdout.write(`Snapshot saved at ${path}\n`);

@@ -3,7 +3,7 @@
 // folder, also one that is put there meanwhile.
 import { closeSync, constants, fchmodSync, fstatSync, mkdirSync, openSync, realpathSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { O_PATH } from "../files.ts";
+import { pathOfOpen, pathOnly } from "../files.ts";
 
 const { O_DIRECTORY, O_NOFOLLOW } = constants;
 
@@ -11,19 +11,17 @@ const code = (error: unknown) => (error as NodeJS.ErrnoException).code;
 
 /** An open file or folder, whatever becomes of its name. */
 export class Place implements Disposable {
+  /** Stands for it as long as it is open. */
+  readonly path: string;
   readonly #fd: number;
 
   /** Follows no link at the end of the path. */
   constructor(path: string) {
-    this.#fd = openSync(path, O_PATH | O_NOFOLLOW);
+    this.#fd = openSync(path, pathOnly | O_NOFOLLOW);
+    this.path = pathOfOpen(this.#fd, path);
     if (!fstatSync(this.#fd).isSymbolicLink()) return;
     closeSync(this.#fd);
     throw new Error(`unexpected symlink found ${path}`);
-  }
-
-  /** Stands for it as long as it is open. */
-  get path(): string {
-    return `/proc/self/fd/${this.#fd}`;
   }
 
   /** What has this name in it. Throws for a link. */

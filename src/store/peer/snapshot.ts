@@ -2,6 +2,7 @@
 // what it stands for in front. The receiver writes it aside; it is used only
 // once it is there in full and Raft asks for it.
 import { closeSync, openSync, readSync, renameSync, rmSync, writeSync } from "node:fs";
+import { fdatasync } from "../../platform/durable.ts";
 import type { Histogram } from "../../platform/metrics.ts";
 import { type Raft, type SnapshotChunk, SnapshotMetaSchema } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import { fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
@@ -11,7 +12,6 @@ import type { InstallSnapshot } from "../raft/messages.ts";
 import { decodeMeta, encodeMeta } from "../raft/wire.ts";
 import { partPath, receivedPath } from "../snapshot/file.ts";
 import { crc32c } from "../wal/crc32c.ts";
-import { dataSync } from "../wal/files.ts";
 import type { Identity } from "../wal/format.ts";
 
 const CHUNK = 256 * 1024;
@@ -85,7 +85,7 @@ export async function receiveSnapshot(
     if (!whole || !message) throw bad("it is truncated");
     const start = performance.now();
     // Megabytes may have to reach the disk; the event loop does not wait for them.
-    await dataSync(fd);
+    await fdatasync(fd);
     synced.observe((performance.now() - start) / 1000);
   } catch (error) {
     rmSync(temporary, { force: true });

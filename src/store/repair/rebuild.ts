@@ -1,6 +1,7 @@
 // Replaces a member's damaged files by what was salvaged.
-import { closeSync, copyFileSync, existsSync, fsyncSync, mkdirSync, mkdtempSync, openSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { closeSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, openSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { clusterOfOne, currentVersions, REVISION_BUMP, stateOf, writeEmptyLog, writeStateSnapshot } from "../backup/create.ts";
 import { removeOlder, snapshotIdOf } from "../snapshot/file.ts";

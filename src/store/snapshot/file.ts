@@ -4,10 +4,11 @@
 import { closeSync, fstatSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { fdatasync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import type { Histogram } from "../../platform/metrics.ts";
 import { crc32c } from "../wal/crc32c.ts";
-import { dataSync, readAt } from "../wal/files.ts";
+import { readAt } from "../wal/files.ts";
 import { CorruptFile, refuseNewer } from "../wal/format.ts";
 
 const magic = new TextEncoder().encode("kubunsnp");
@@ -112,7 +113,7 @@ export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterabl
     times?.snapMarshalling.observe(encoding / 1000);
     // Megabytes may have to reach the disk; the event loop does not wait for them.
     since = performance.now();
-    await dataSync(fd);
+    await fdatasync(fd);
     times?.snapFsync.observe((performance.now() - since) / 1000);
   } catch (error) {
     rmSync(temporary, { force: true });

@@ -1,13 +1,6 @@
 // The file operations that durability and reading back rest on.
-import { fdatasync, readFileSync, readSync } from "node:fs";
+import { readFileSync, readSync } from "node:fs";
 import { libc } from "../../platform/ffi.ts";
-
-/** fdatasync on Bun's thread pool, for files that are written aside: the event loop does not wait for megabytes. */
-export function dataSync(fd: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    fdatasync(fd, (error) => (error ? reject(error) : resolve()));
-  });
-}
 
 /** Bytes of a file from a position on; fewer than asked for only where the file ends. */
 export function readAt(fd: number, position: number, length: number): Uint8Array {

@@ -1,6 +1,7 @@
 // The segments of a log as files: which there are, and what their names say.
-import { closeSync, fsyncSync, openSync, readdirSync } from "node:fs";
+import { closeSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { fsyncSync } from "../../platform/durable.ts";
 import { dropCached } from "./files.ts";
 
 export interface Segment {

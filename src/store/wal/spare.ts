@@ -4,8 +4,9 @@
 // room which was only reserved is in use now.
 import { closeSync, openSync, rmSync, statfsSync, write } from "node:fs";
 import { join } from "node:path";
+import { fdatasync } from "../../platform/durable.ts";
 import { logger } from "../../platform/log.ts";
-import { dataSync, reserve } from "./files.ts";
+import { reserve } from "./files.ts";
 
 /** Written at once: more would stand in the way of the log's own writes. */
 const SLICE = 512 * 1024;
@@ -81,7 +82,7 @@ export class Spare {
       const zeros = new Uint8Array(Math.min(SLICE, this.#bytes));
       for (let at = 0; at < this.#bytes; ) {
         at += await written(fd, zeros, Math.min(zeros.length, this.#bytes - at), at);
-        await dataSync(fd);
+        await fdatasync(fd);
         if (this.#path !== path) return false;
       }
       return true;

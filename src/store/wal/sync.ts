@@ -2,7 +2,7 @@
 // and handing it to a thread and hearing back from it costs as much CPU time
 // again: 64 clients get 56 000 puts/s with it on the event loop, and 25 000 with
 // it on the thread pool. A disk that takes its time must not hold the loop up.
-import { fdatasync, fdatasyncSync } from "node:fs";
+import { fdatasync, fdatasyncSync } from "../../platform/durable.ts";
 
 /** Milliseconds that an fdatasync on the event loop may take, on average. */
 const QUICK = 1;
@@ -23,10 +23,7 @@ export interface SyncWays {
 const usualWays: SyncWays = {
   now: () => performance.now(),
   here: fdatasyncSync,
-  aside: (fd) =>
-    new Promise((resolve, reject) => {
-      fdatasync(fd, (error) => (error ? reject(error) : resolve()));
-    }),
+  aside: fdatasync,
 };
 
 export class DataSync {

@@ -1,6 +1,7 @@
 // The write-ahead log: a directory of segments, one writer.
-import { closeSync, existsSync, fsyncSync, ftruncateSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
+import { closeSync, existsSync, ftruncateSync, mkdirSync, openSync, readdirSync, renameSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { fsyncSync } from "../../platform/durable.ts";
 import { syncDirectory } from "../../platform/files.ts";
 import { isNoSpace, readWhole, reserve } from "./files.ts";
 import {

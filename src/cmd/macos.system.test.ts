@@ -1,0 +1,66 @@
+// The control plane with everything made to fail that only Linux has: see src/testing/as-macos.ts.
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client } from "../client/client.ts";
+import { builtin } from "../client/resources.ts";
+import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { findProcesses } from "../cluster/processes/find.ts";
+import { mustRun, run } from "../platform/process.ts";
+import { until } from "../testing/until.ts";
+
+const root = join(import.meta.dirname, "../..");
+const home = realpathSync(mkdtempSync(join(tmpdir(), "kubun-macos-")));
+const data = new DataDir(join(home, "new/data"));
+const syncs = join(home, "syncs");
+const env = {
+  PATH: process.env.PATH,
+  HOME: home,
+  TMPDIR: home,
+  BUN_OPTIONS: `--preload=${join(root, "src/testing/as-macos.ts")}`,
+  KUBUN_TEST_SYNCS: syncs,
+};
+const program = join(root, "bin/kubun");
+const kubun = (...args: string[]) => mustRun([program, ...args, `--data-dir=${data.path}`], { env });
+const processes = () => findProcesses((args) => (args.some((arg) => arg.includes(home)) ? {} : undefined)).map(({ process }) => process);
+
+afterAll(() => {
+  for (const name of ["SIGSTOP", "SIGKILL"]) for (const { pid } of processes()) process.kill(pid, name);
+  rmSync(home, { recursive: true, force: true });
+});
+
+test("the library starts a cluster where /proc and glibc are missing", async () => {
+  const script = `import { existsSync } from "node:fs"; import { Cluster } from "kubun";
+    await using cluster = await Cluster.start({ nodes: 1, simulated: true });
+    await cluster.kubeconfig();
+    const metrics = await cluster.client.transport.raw("/metrics");
+    console.log(process.platform, existsSync("/proc/self"), metrics.includes("process_cpu_seconds_total"));`;
+  expect(await mustRun([process.execPath, "-e", script], { env, cwd: root })).toBe("darwin false true\n");
+});
+
+test("a control plane starts, survives kill -9, flushes the drive after each sync, and is removed", async () => {
+  await kubun("up", "--control-plane-only", "--simulated-nodes=1", "--detach", "--port=0");
+  using client = await Client.connect("test", { kubeconfig: data.file("admin.kubeconfig") });
+  const configMaps = client.in(builtin("v1/ConfigMap"), "default");
+  await configMaps.create({ metadata: { name: "kept" } });
+  expect(await kubun("status")).toContain("kube-apiserver");
+
+  process.kill(data.read()!.pid!, "SIGKILL");
+  await until("the supervisor to restart it", () => configMaps.get("kept").catch(() => undefined), 60_000);
+  await kubun("down", "--purge");
+  expect([processes(), existsSync(data.path), isRunning(data.read())]).toEqual([[], false, false]);
+
+  const calls = readFileSync(syncs, "utf8").split("\n");
+  const filesOf = (call: string) => new Set(calls.filter((line) => line.startsWith(call)).map((line) => line.slice(call.length)));
+  expect([...filesOf("F_FULLFSYNC ")]).toContainEqual(expect.stringMatching(/\.wal$/));
+  expect(filesOf("F_FULLFSYNC ")).toEqual(filesOf("fsync "));
+});
+
+test("what needs a node says how to get one", async () => {
+  for (const args of [["up", `--data-dir=${join(home, "node")}`], ["kubelet"]]) {
+    const { code, stderr } = await run([program, ...args], { env });
+    expect([code, stderr]).toEqual([2, expect.stringMatching(/needs Linux\. .*virtual machine.*--control-plane-only/)]);
+  }
+  expect(existsSync(join(home, "node"))).toBe(false);
+});

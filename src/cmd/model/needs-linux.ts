@@ -1,0 +1,20 @@
+// What the commands do on macOS, where only the control plane runs.
+import { isLinux } from "../../platform/system.ts";
+import { UsageError } from "./flags.ts";
+
+/** The commands that work with containers, kernel networking or init systems, by their first words. */
+const linuxOnly =
+  /^(join|leave|install|uninstall|hosts|image|node|addon|balancer|control-plane|kubelet|cri|proxy|flannel|dns|calico (?!crds))\b/;
+
+export const GET_LINUX =
+  "Run kubun in a Linux virtual machine or a privileged container (docs/macos-and-windows.md), or simulate nodes with 'kubun up --control-plane-only --simulated-nodes 1'";
+
+/** Throws UsageError on another system. @param what such as "a node" */
+export function checkLinux(what: string): void {
+  if (!isLinux) throw new UsageError(`${what} needs Linux. ${GET_LINUX}`);
+}
+
+/** Throws UsageError for a command that cannot run on this system. */
+export function checkSystem(command: string): void {
+  if (linuxOnly.test(command)) checkLinux(`'${command}'`);
+}

@@ -1,0 +1,33 @@
+// The functions of macOS's C library that the control plane uses, bound on first use.
+import { ffi } from "../runtime/ffi.ts";
+
+function bind() {
+  const { dlopen, FFIType: T } = ffi();
+  return dlopen("/usr/lib/libSystem.B.dylib", {
+    clock_gettime: { args: [T.i32, T.ptr], returns: T.i32 },
+    // Variadic, and arm64 passes such arguments on the stack: only for commands that take none.
+    fcntl: { args: [T.i32, T.i32], returns: T.i32 },
+    flock: { args: [T.i32, T.i32], returns: T.i32 },
+    proc_listallpids: { args: [T.ptr, T.i32], returns: T.i32 },
+    proc_pidinfo: { args: [T.i32, T.i32, T.u64, T.ptr, T.i32], returns: T.i32 },
+    sigaction: { args: [T.i32, T.ptr, T.ptr], returns: T.i32 },
+    // It returns nothing.
+    sync: { args: [], returns: T.i32 },
+    sysctl: { args: [T.ptr, T.u32, T.ptr, T.ptr, T.ptr, T.u64], returns: T.i32 },
+    utimensat: { args: [T.i32, T.ptr, T.ptr, T.i32], returns: T.i32 },
+    __error: { args: [], returns: T.ptr },
+  }).symbols;
+}
+
+let loaded: ReturnType<typeof bind> | undefined;
+
+export function libSystem(): ReturnType<typeof bind> {
+  loaded ??= bind();
+  return loaded;
+}
+
+/** errno numbers of macOS (sys/errno.h), those that callers tell apart. */
+export const DarwinErrno = { EINVAL: 22, ENOTTY: 25, EAGAIN: 35, ENOTSUP: 45, ENOSYS: 78, EOPNOTSUPP: 102 } as const;
+
+/** errno of the calling thread's last failed call. */
+export const darwinErrno = (): number => ffi().read.i32(libSystem().__error()!, 0);

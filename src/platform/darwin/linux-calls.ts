@@ -1,0 +1,59 @@
+// Linux's C library on macOS, as far as the control plane uses it. Constants and errno are Linux's.
+import type { Pointer } from "bun:ffi";
+import { flushDrive } from "./flush.ts";
+import { DarwinErrno, darwinErrno, libSystem } from "./lib-system.ts";
+
+const ENOSYS = 38;
+const ENOTSUP = 95;
+/** The numbers up to 34 are the same on both systems, except EAGAIN. */
+const linuxErrnos = new Map<number, number>([
+  [DarwinErrno.EAGAIN, 11],
+  [DarwinErrno.ENOTSUP, ENOTSUP],
+  [DarwinErrno.EOPNOTSUPP, ENOTSUP],
+  [DarwinErrno.ENOSYS, ENOSYS],
+]);
+
+/** Unlike Linux's, it goes on while the machine sleeps (clock_gettime(3)). */
+const CLOCK_MONOTONIC = 6;
+const AT_FDCWD = -2;
+const AT_SYMLINK_NOFOLLOW = 0x20;
+
+let lastErrno = 0;
+
+/** errno of the last of these calls that failed. */
+export const emulatedErrno = (): number => lastErrno;
+
+function fail(errno: number): number {
+  lastErrno = errno;
+  return -1;
+}
+
+function translated(result: number): number {
+  if (result !== -1) return result;
+  const errno = darwinErrno();
+  return fail(linuxErrnos.get(errno) ?? errno);
+}
+
+const calls = {
+  flock: (fd: number, operation: number) => translated(libSystem().flock(fd, operation)),
+  // Only for CLOCK_BOOTTIME.
+  clock_gettime: (_clock: number, time: Pointer) => translated(libSystem().clock_gettime(CLOCK_MONOTONIC, time)),
+  // Only relative to the working directory, and without following a link.
+  utimensat: (_dir: number, path: Pointer, times: Pointer) => translated(libSystem().utimensat(AT_FDCWD, path, times, AT_SYMLINK_NOFOLLOW)),
+  syncfs(fd: number) {
+    libSystem().sync();
+    flushDrive(fd);
+    return 0;
+  },
+  // Only the files of containers have attributes that matter.
+  llistxattr: () => fail(ENOTSUP),
+  // These two return their errno.
+  posix_fadvise: () => ENOSYS,
+  posix_fallocate: () => ENOSYS,
+};
+
+/** A function for each name. Those that macOS lacks fail with ENOSYS, as on a kernel without them. */
+export const linuxCalls = (names: readonly string[]): object => ({
+  ...Object.fromEntries(names.map((name) => [name, () => fail(ENOSYS)])),
+  ...calls,
+});

@@ -1,0 +1,32 @@
+// fsync and fdatasync after which the data survives a power cut. Use these instead of those of node:fs:
+// on macOS, Bun calls the system calls of these names, which leave the data in the drive's cache.
+import { fdatasync as nodeFdatasync, fdatasyncSync as nodeFdatasyncSync, fsyncSync as nodeFsyncSync } from "node:fs";
+import type { FileHandle } from "node:fs/promises";
+import { flushDrive } from "./darwin/flush.ts";
+import { isLinux } from "./system.ts";
+
+function flush(fd: number): void {
+  if (!isLinux) flushDrive(fd);
+}
+
+export function fsyncSync(fd: number): void {
+  nodeFsyncSync(fd);
+  flush(fd);
+}
+
+export function fdatasyncSync(fd: number): void {
+  nodeFdatasyncSync(fd);
+  flush(fd);
+}
+
+/** On the thread pool, so that the event loop does not wait for megabytes. On macOS it still waits for the drive's cache. */
+export async function fdatasync(fd: number): Promise<void> {
+  await new Promise<void>((resolve, reject) => nodeFdatasync(fd, (error) => (error ? reject(error) : resolve())));
+  flush(fd);
+}
+
+/** As `fdatasync`, with the file's metadata. */
+export async function fsync(file: FileHandle): Promise<void> {
+  await file.sync();
+  flush(file.fd);
+}

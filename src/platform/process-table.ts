@@ -1,0 +1,59 @@
+// What the system knows about processes, on Linux and on macOS.
+import { readdirSync, readFileSync } from "node:fs";
+import * as darwin from "./darwin/processes.ts";
+import { isLinux } from "./system.ts";
+
+/** A file of /proc/PID; undefined for a process that is gone. */
+export function procFile(pid: number | "self", name: string): string | undefined {
+  try {
+    return readFileSync(`/proc/${pid}/${name}`, "utf8");
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ESRCH") return undefined;
+    throw error;
+  }
+}
+
+/** The fields of /proc/PID/stat from the state on (proc_pid_stat(5)). */
+export function procStat(pid: number | "self"): string[] | undefined {
+  const text = procFile(pid, "stat");
+  // The command stands in parentheses and may hold anything, so fields count from the last one.
+  return text?.slice(text.lastIndexOf(")") + 2).split(" ");
+}
+
+export const allPids = (): number[] => (isLinux ? readdirSync("/proc").map(Number).filter(Number.isInteger) : darwin.allPids());
+
+/** Undefined for a process that is gone, and 0 if its parent is outside this PID namespace. */
+export function parentOf(pid: number): number | undefined {
+  const parent = isLinux ? procStat(pid)?.[1] : darwin.processInfo(pid)?.parent;
+  return parent === undefined ? undefined : Number(parent);
+}
+
+/** Undefined for a process that is gone. */
+export const argumentsOf = (pid: number): string[] | undefined =>
+  isLinux ? procFile(pid, "cmdline")?.split("\0") : darwin.startOf(pid)?.args;
+
+/** The value that a variable had when a process started. On Linux, throws EACCES for another user's. */
+export function variableOf(pid: number, name: string): string | undefined {
+  const env = isLinux ? procFile(pid, "environ")?.split("\0") : darwin.startOf(pid)?.env;
+  return env?.find((entry) => entry.startsWith(`${name}=`))?.slice(name.length + 1);
+}
+
+const SIGHUP = 1;
+
+/** Whether this process was started to live on without its terminal, as by nohup. */
+export function ignoresHangup(): boolean {
+  if (!isLinux) return darwin.ignores(SIGHUP);
+  const mask = /^SigIgn:\s*(\S+)/m.exec(procFile("self", "status") ?? "")?.[1] ?? "0";
+  return (BigInt(`0x${mask}`) & 1n) === 1n;
+}
+
+/** Whether this process's group is the one that its terminal sends input to. */
+export function isForeground(): boolean {
+  if (isLinux) {
+    const [, , group, , , foreground] = procStat("self")!;
+    return group === foreground;
+  }
+  const { group, foregroundGroup } = darwin.processInfo(process.pid)!;
+  return group === foregroundGroup;
+}

@@ -1,0 +1,2 @@
+/** The other supported system is macOS, where only the control plane runs. */
+export const isLinux = process.platform === "linux";
