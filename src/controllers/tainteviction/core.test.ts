@@ -63,6 +63,13 @@ describe("a look at a pod", () => {
       { due: undefined, writes: [{ message: "Cancelling deletion of Pod ns/p" }] },
     ],
     [
+      "has completed",
+      undefined,
+      { ...pod({}, 0), status: { phase: "Succeeded" } },
+      node,
+      { writes: [{ op: "event" }, { op: "patch" }, { op: "delete" }] },
+    ],
+    [
       "has had its time",
       due(1000),
       pod(),

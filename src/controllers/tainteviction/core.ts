@@ -1,7 +1,7 @@
 // When a pod has to leave a node for its NoExecute taints, and how it is told
 // (k8s.io/kubernetes/pkg/controller/tainteviction).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { disruptionTarget, isTerminal } from "../../api/rules/pods.ts";
+import { disruptionTarget } from "../../api/rules/pods.ts";
 import { tolerates } from "../../api/rules/taints.ts";
 import { keyOf, pods } from "../../client/resources.ts";
 import { event, type Plan, patch, remove } from "../framework/write.ts";
@@ -52,7 +52,7 @@ export interface Seen {
 
 /** One look at a pod: what is remembered of it from now on, and what to do. `due` is what the last look remembered. */
 export function step(due: Eviction | undefined, { pod, node, elapsed, now }: Seen): Plan & { due: Eviction | undefined } {
-  if (!pod || !node || pod.metadata.deletionTimestamp || isTerminal(pod)) return { due: undefined, writes: [] };
+  if (!pod || !node || pod.metadata.deletionTimestamp) return { due: undefined, writes: [] };
   const tell = (message: string) => event(pods, pod, "Normal", "TaintManagerEviction", `${message} Pod ${keyOf(pod)}`);
   const eviction = nextEviction(due, pod, node.spec?.taints ?? [], elapsed);
   if (!eviction) return { due: undefined, writes: due ? [tell("Cancelling deletion of")] : [] };
