@@ -84,7 +84,7 @@ class StatefulSetController implements Controller {
     const current = before ? { name: before.metadata.name ?? "", template: templateOf(before) } : updated;
     const owned = await this.#control.claim(set, (pod) => ordinalOf(set, pod) !== undefined);
     const now = this.#ctx.clock.now();
-    const plan = reconcileStatefulSet({ set, pods: owned, current, update: updated, now });
+    const plan = reconcileStatefulSet({ set, pods: owned, current, update: updated, now, gates: this.#ctx.gates });
     let failure: unknown;
     try {
       if (!set.metadata.deletionTimestamp) await this.#carryOut(set, plan, owned);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { FeatureGates } from "../../api/features/gates.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { reconcileStatefulSet } from "./core.ts";
@@ -30,7 +31,7 @@ function pod(text: string): coreV1.Pod {
   };
 }
 
-function look(s: appsV1.StatefulSet, pods: string, [current, update] = ["v1", "v2"]) {
+function look(s: appsV1.StatefulSet, pods: string, gates = new FeatureGates(), [current, update] = ["v1", "v2"]) {
   const revision = (name: string) => ({ name, template: { spec: { containers: [{ name: "c", image: name }] } } });
   const plan = reconcileStatefulSet({
     set: s,
@@ -38,6 +39,7 @@ function look(s: appsV1.StatefulSet, pods: string, [current, update] = ["v1", "v
     current: revision(current!),
     update: revision(update!),
     now: Date.parse("2026-01-01T00:00:00Z"),
+    gates,
   });
   const made = plan.create.map(({ pod: p }) => `+${p.metadata.name!.slice(3)}:${p.spec.containers[0]!.image}`);
   return { todo: [...made, ...plan.remove.map((p) => `-${p.metadata.name!.slice(3)}`)].join(" "), status: plan.status };
@@ -74,7 +76,7 @@ describe("a StatefulSet", () => {
       "counts those that are not well among them",
       { replicas: 4, ...missing("50%"), podManagementPolicy: "Parallel" },
       "0:v1 1:v1! 2:v1 3:v1",
-      "-3",
+      "-1 -3",
     ],
     ["replaces none by itself with OnDelete", { replicas: 2, updateStrategy: { type: "OnDelete" } }, "0:v1 1:v1", ""],
     ["scales down from the top", { replicas: 1 }, "0:v2 1:v2 2:v2", "-2"],
@@ -84,7 +86,32 @@ describe("a StatefulSet", () => {
     ["scales down when its first ordinal moves up", { replicas: 2, ...from(2) }, "0:v2 1:v2 2:v2 3:v2", "-1"],
     ["scales down all at once where they are parallel", { replicas: 0, podManagementPolicy: "Parallel" }, "0:v2! 1:v2 2:v2-", "-1 -0"],
   ];
-  for (const [name, spec, pods, todo] of cases) test(name, () => expect(look(set(spec), pods).todo).toBe(todo));
+  for (const [name, spec, pods, todo] of cases) {
+    const gates = new FeatureGates({ MaxUnavailableStatefulSet: spec.updateStrategy?.rollingUpdate?.maxUnavailable !== undefined });
+    test(name, () => expect(look(set(spec), pods, gates).todo).toBe(todo));
+  }
+
+  const parallel = { replicas: 4, podManagementPolicy: "Parallel" } as const;
+  const recreate = { replicas: 2, updateStrategy: { type: "Recreate" } } as const;
+  test.each<[name: string, version: "1.35" | "1.37" | "1.38", Partial<appsV1.StatefulSetSpec>, pods: string, todo: string]>([
+    ["ignores maxUnavailable", "1.35", { replicas: 4, ...missing(2) }, "0:v1 1:v1 2:v1 3:v1", "-3"],
+    ["replaces all its broken parallel pods at once", "1.37", parallel, "0:v1! 1:v1 2:v1! 3:v2!", "-2 -0"],
+    ["keeps broken pods below the partition", "1.37", { ...parallel, ...from(0, 2) }, "0:v1! 1:v1 2:v1 3:v1", ""],
+    ["deletes a failed old pod once", "1.37", parallel, "0:v1 1:v1 2:v1 3:v1x", "-3"],
+    ["deletes all old pods for Recreate", "1.38", recreate, "0:v1 1:v1! 2:v1", "-0 -1 -2"],
+    ["creates none for Recreate while an old one terminates", "1.38", recreate, "1:v1-", ""],
+    ["then creates new ones", "1.38", recreate, "", "+0:v2"],
+  ])("%s in %s", (_, version, spec, pods, todo) => expect(look(set(spec), pods, new FeatureGates({}, version)).todo).toBe(todo));
+
+  test("with OnDelete or Recreate has a new current revision since 1.37", () => {
+    const gates = new FeatureGates({ StatefulSetRecreateStrategy: true }, "1.37");
+    expect(look(set({ replicas: 1, updateStrategy: { type: "OnDelete" } }), "0:v2", gates).status.currentRevision).toBe("v2");
+    expect(look(set(recreate), "0:v2", gates).status.conditions).toMatchObject([{ status: "True", reason: "RecreateInProgress" }]);
+    expect(look(set(recreate), "0:v2 1:v2", gates).status).toMatchObject({
+      currentRevision: "v2",
+      conditions: [{ type: "Progressing", status: "False", reason: "RecreateCompleted" }],
+    });
+  });
 
   test("has a new current revision only when all the pods that it wants are of it", () => {
     const revision = (spec: Partial<appsV1.StatefulSetSpec>, pods: string) => look(set(spec), pods).status.currentRevision;

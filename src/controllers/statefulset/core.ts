@@ -1,9 +1,11 @@
 // What a StatefulSet should do about its pods
 // (k8s.io/kubernetes/pkg/controller/statefulset, stateful_set_control.go).
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isReady } from "../../api/rules/conditions.ts";
+import { condition, isReady } from "../../api/rules/conditions.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
+import { timestamp } from "../../api/rules/time.ts";
 import { statefulSets } from "../../client/resources.ts";
 import { REVISION_LABEL } from "../framework/history.ts";
 import { controllerReference } from "../framework/owners.ts";
@@ -20,6 +22,7 @@ export interface StatefulInput {
   current: { name: string; template: coreV1.PodTemplateSpec };
   update: { name: string; template: coreV1.PodTemplateSpec };
   now: number;
+  gates: FeatureGates;
 }
 
 export interface StatefulPlan {
@@ -57,9 +60,9 @@ export function reconcileStatefulSet(input: StatefulInput): StatefulPlan {
   condemned.sort((a, b) => ordinalOf(set, b)! - ordinalOf(set, a)!);
   const plan: StatefulPlan = { create: [], remove: [], status: statusOf(input, replicas, condemned) };
   // Each step waits for the one before it.
-  if (!set.metadata.deletionTimestamp && fill(input, replicas, plan) && scaleDown(input, condemned, plan))
+  if (!set.metadata.deletionTimestamp && recreate(input, plan) && fill(input, replicas, plan) && scaleDown(input, condemned, plan))
     replaceOld(input, replicas, plan);
-  finishUpdate(set, input.update.name, plan.status);
+  finishUpdate(input, plan.status);
   return plan;
 }
 
@@ -78,6 +81,7 @@ export function isWanted(set: StatefulSet, pod: coreV1.Pod): boolean {
 const startOf = (set: StatefulSet) => set.spec.ordinals?.start ?? 0;
 const replicasOf = (set: StatefulSet) => set.spec.replicas ?? 1;
 const isOrdered = (set: StatefulSet) => set.spec.podManagementPolicy !== "Parallel";
+const isRolling = (set: StatefulSet) => (set.spec.updateStrategy?.type ?? "RollingUpdate") === "RollingUpdate";
 const isHealthy = ({ set, now }: StatefulInput, pod: coreV1.Pod) =>
   isRunning(pod) && !pod.metadata.deletionTimestamp && isAvailable(pod, set.spec.minReadySeconds ?? 0, now);
 
@@ -110,31 +114,55 @@ function scaleDown(input: StatefulInput, condemned: readonly coreV1.Pod[], plan:
   return false;
 }
 
+const isOld = ({ update }: StatefulInput, pod: coreV1.Pod): boolean => pod.metadata.labels?.[REVISION_LABEL] !== update.name;
+
 /** Takes away pods of another revision from the top, as many as may be missing at a time. */
 function replaceOld(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): void {
-  const { updateStrategy } = input.set.spec;
-  const wanted = replicasOf(input.set);
-  if (updateStrategy?.type === "OnDelete") return;
+  const { set, gates } = input;
+  const wanted = replicasOf(set);
+  if (!isRolling(set)) return;
   // The partition counts from the first pod, whatever its ordinal.
-  const { partition = 0, maxUnavailable = 1 } = updateStrategy?.rollingUpdate ?? {};
+  const { partition = 0, maxUnavailable = 1 } = set.spec.updateStrategy?.rollingUpdate ?? {};
   const highestFirst = [...replicas].sort(([a], [b]) => b - a).filter(([index]) => index >= partition);
-  const isOld = (pod: coreV1.Pod): boolean =>
-    !pod.metadata.deletionTimestamp && pod.metadata.labels?.[REVISION_LABEL] !== input.update.name;
-  if (maxUnavailable === 1) {
+  const isDue = (pod: coreV1.Pod): boolean => !pod.metadata.deletionTimestamp && !isTerminal(pod) && isOld(input, pod);
+  if (!gates.enabled("MaxUnavailableStatefulSet")) {
     // One at a time, and only pods above it have to be healthy: so a new template replaces a pod that a bad one broke.
-    const next = highestFirst.find(([, pod]) => isOld(pod) || !isHealthy(input, pod));
+    const next = highestFirst.find(([, pod]) => isDue(pod) || !isHealthy(input, pod));
     const above = highestFirst.filter(([index]) => next !== undefined && index > next[0]);
-    if (next && isOld(next[1]) && above.length === wanted - 1 - next[0]) plan.remove.push(next[1]);
+    if (next && isDue(next[1]) && above.length === wanted - 1 - next[0]) plan.remove.push(next[1]);
     return;
   }
   const healthy = [...replicas.values()].filter((pod) => isHealthy(input, pod)).length;
   const room = Math.max(1, scaled(maxUnavailable, wanted, false)) - (wanted - healthy);
+  const due = highestFirst.map(([, pod]) => pod).filter(isDue);
+  // Replacing an unavailable pod costs no availability. An ordered set gets here only while it has none.
   plan.remove.push(
-    ...highestFirst
-      .map(([, pod]) => pod)
-      .filter(isOld)
-      .slice(0, Math.max(0, room)),
+    ...due.filter((pod) => !isHealthy(input, pod)),
+    ...due.filter((pod) => isHealthy(input, pod)).slice(0, Math.max(0, room)),
   );
+}
+
+/** With the strategy Recreate, all old pods go before a new one comes. Returns whether none is left. */
+function recreate(input: StatefulInput, plan: StatefulPlan): boolean {
+  if (input.set.spec.updateStrategy?.type !== "Recreate") return true;
+  const old = input.pods.filter((pod) => isOld(input, pod));
+  plan.remove.push(...old.filter((pod) => !pod.metadata.deletionTimestamp));
+  const message = old.length > 0 ? "Deleting old revision pods" : "Waiting for new-revision pods to be created";
+  if (old.length > 0 || input.current.name !== input.update.name) setProgressing(input, plan.status, "True", "RecreateInProgress", message);
+  return old.length === 0;
+}
+
+function setProgressing(
+  { set, now }: StatefulInput,
+  into: appsV1.StatefulSetStatus,
+  status: "True" | "False",
+  reason: string,
+  message: string,
+): void {
+  const before = condition(set, "Progressing");
+  const lastTransitionTime = before?.status === status ? before.lastTransitionTime : timestamp(now);
+  const others = (into.conditions ?? []).filter(({ type }) => type !== "Progressing");
+  into.conditions = [...others, { type: "Progressing", status, lastTransitionTime, reason, message }];
 }
 
 const isRunning = (pod: coreV1.Pod) => pod.status?.phase === "Running";
@@ -168,20 +196,23 @@ function statusOf(input: StatefulInput, replicas: Replicas, condemned: readonly 
 }
 
 /** Once all the pods that are wanted are of the new revision and ready, it is the current one. */
-function finishUpdate(set: StatefulSet, update: string, status: appsV1.StatefulSetStatus): void {
-  if (set.spec.updateStrategy?.type === "OnDelete") return;
+function finishUpdate(input: StatefulInput, status: appsV1.StatefulSetStatus): void {
+  const { set, gates } = input;
+  if (!isRolling(set) && !gates.atLeast("1.37")) return;
   const wanted = replicasOf(set);
   const { replicas, updatedReplicas = 0, readyReplicas = 0 } = status;
   if (replicas !== wanted || updatedReplicas !== wanted || readyReplicas !== wanted) return;
   if (updatedReplicas > 0) status.currentReplicas = updatedReplicas;
-  status.currentRevision = update;
+  status.currentRevision = input.update.name;
+  if (set.spec.updateStrategy?.type === "Recreate" && condition({ status }, "Progressing"))
+    setProgressing(input, status, "False", "RecreateCompleted", "All pods recreated successfully");
 }
 
 function newPod(input: StatefulInput, ordinal: number): { pod: coreV1.Pod; claims: coreV1.PersistentVolumeClaim[] } {
   const { set } = input;
   const rolling = set.spec.updateStrategy?.rollingUpdate;
   const kept = startOf(set) + (rolling ? (rolling.partition ?? 0) : (set.status?.currentReplicas ?? 0));
-  const old = set.spec.updateStrategy?.type !== "OnDelete" && ordinal < kept;
+  const old = isRolling(set) && ordinal < kept;
   const revision = old ? input.current : input.update;
   const name = `${set.metadata.name}-${ordinal}`;
   const bare = podFromTemplate(statefulSets, set, revision.template);

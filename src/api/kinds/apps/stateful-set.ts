@@ -6,7 +6,7 @@ import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { claimSpec } from "../../validation/claim.ts";
 import { collisions, counts, replicas } from "../../validation/counts.ts";
-import { type Errors, internal } from "../../validation/errors.ts";
+import { type Errors, IMMUTABLE, internal } from "../../validation/errors.ts";
 import { numberOf, part } from "../../validation/shares.ts";
 import { shared } from "../../validation/workload.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
@@ -41,16 +41,19 @@ function withClaims({ template, volumeClaimTemplates = [] }: apps.StatefulSetSpe
 const claimKind = { apiVersion: "v1", kind: "PersistentVolumeClaim" };
 
 /** What an update has to leave as it is. */
-const fixed = (spec: apps.StatefulSetSpec): object => ({
+const fixed = (spec: apps.StatefulSetSpec): Partial<apps.StatefulSetSpec> => ({
   ...Object.fromEntries(Object.entries(spec).filter(([k]) => !mutable.includes(k))),
   // Earlier versions stored them without their kind.
   volumeClaimTemplates: spec.volumeClaimTemplates?.map((claim) => ({ ...claim, ...claimKind })),
 });
 
-function own({ updateStrategy, ordinals, persistentVolumeClaimRetentionPolicy: retention }: apps.StatefulSetSpec, errors: Errors): void {
-  if (updateStrategy && !["RollingUpdate", "OnDelete"].includes(updateStrategy.type ?? ""))
-    errors.invalid("spec.updateStrategy", internal(updateStrategy, ["type", "rollingUpdate"]), "must be 'RollingUpdate' or 'OnDelete'");
-  if (updateStrategy?.type === "OnDelete" && updateStrategy.rollingUpdate)
+function own(spec: apps.StatefulSetSpec, old: apps.StatefulSetSpec | undefined, errors: Errors): void {
+  const { updateStrategy, ordinals, persistentVolumeClaimRetentionPolicy: retention } = spec;
+  const mayRecreate = errors.gates.enabled("StatefulSetRecreateStrategy") || old?.updateStrategy?.type === "Recreate";
+  if (updateStrategy && !["RollingUpdate", "OnDelete", ...(mayRecreate ? ["Recreate"] : [])].includes(updateStrategy.type ?? "")) {
+    const allowed = mayRecreate ? "'RollingUpdate', 'OnDelete', or 'Recreate'" : "'RollingUpdate' or 'OnDelete'";
+    errors.invalid("spec.updateStrategy", internal(updateStrategy, ["type", "rollingUpdate"]), `must be ${allowed}`);
+  } else if (updateStrategy?.rollingUpdate && updateStrategy.type !== "RollingUpdate")
     errors.invalid("spec.updateStrategy.rollingUpdate", updateStrategy.rollingUpdate, "only allowed for updateStrategy 'RollingUpdate'");
   errors.nonNegative("spec.ordinals.start", ordinals?.start);
   for (const key of ["whenDeleted", "whenScaled"] as const) {
@@ -105,9 +108,13 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     part(maxUnavailable, `${at}.maxUnavailable`, errors);
     if (maxUnavailable !== undefined && (numberOf(maxUnavailable) ?? 0) === 0)
       errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "cannot be 0");
-    own(s.spec, errors);
+    own(s.spec, old?.spec, errors);
     if (!old) return fresh(s.spec, errors);
-    if (!deepEqual(fixed(s.spec), fixed(old.spec))) {
+    const [next, before] = [fixed(s.spec), fixed(old.spec)];
+    if (errors.gates.atLeast("1.37")) {
+      for (const key of ["selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"] as const)
+        if (!deepEqual(next[key], before[key])) errors.invalid(`spec.${key}`, s.spec[key], IMMUTABLE);
+    } else if (!deepEqual(next, before)) {
       errors.forbidden(
         "spec",
         "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and 'minReadySeconds' are forbidden",
