@@ -113,7 +113,7 @@ class JobController implements Controller {
     const owned = (await this.#control.claim(job)).map((pod) => this.#writes.latest(key, pod));
     if (!settled) return { requeueAfter: RECHECK_INTERVAL };
     const backoff = this.#backoffs.get(key);
-    const plan = reconcileJob({ job, pods: owned, now: this.#ctx.clock.now(), ...(backoff ? { backoff } : {}) });
+    const plan = reconcileJob({ job, pods: owned, now: this.#ctx.clock.now(), gates: this.#ctx.gates, ...(backoff ? { backoff } : {}) });
     const withdrawn = new Set(plan.withdraw);
     const letGo = async (pod: coreV1.Pod) => {
       const left = isTracked(pod) ? await this.#letGo(pod) : undefined;

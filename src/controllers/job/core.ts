@@ -1,4 +1,5 @@
 // What a Job should do about its pods (k8s.io/kubernetes/pkg/controller/job).
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
@@ -18,6 +19,7 @@ export interface JobInput {
   job: Job;
   pods: readonly coreV1.Pod[];
   now: number;
+  gates?: FeatureGates;
   backoff?: Backoff;
 }
 
@@ -46,7 +48,7 @@ const holding = (conditions: readonly Condition[] | undefined, ...types: string[
 export const finishedCondition = (job: Job): Condition | undefined => holding(job.status?.conditions, "Complete", "Failed");
 
 /** For a Job that is not finished. */
-export function reconcileJob({ job, pods, now, backoff = noBackoff }: JobInput): JobPlan {
+export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: JobInput): JobPlan {
   const { status: present = {}, spec } = job;
   const active = pods.filter(isActive);
   let conditions = present.conditions ?? [];
@@ -85,6 +87,8 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff }: JobInput):
     if (spec.suspend) {
       plan.withdraw = active;
       if (!was) plan.suspended = true;
+      // Without a start time, the scheduling directives of its template can be changed again.
+      if (!was && gates?.enabled("MutableSchedulingDirectivesForSuspendedJobs")) startTime = undefined;
       conditions = withCondition(conditions, condition("Suspended", "JobSuspended", "Job suspended", now));
     } else {
       if (was) {

@@ -1,8 +1,10 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as batch from "../../gen/batch/v1.ts";
+import type { PodSpec } from "../../gen/core/v1.ts";
 import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, containers, humanDuration, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { condition } from "../../rules/conditions.ts";
 import { formatLabelSelector, labelSelectorAsSelector } from "../../rules/selectors.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { jobSpec } from "../../validation/job.ts";
@@ -56,6 +58,23 @@ const withoutScheduling = ({ metadata, spec }: batch.JobSpec["template"] = {}): 
   spec: spec && { ...withoutPlace(spec), tolerations: undefined, schedulingGates: undefined },
 });
 
+const withoutResources = (spec: PodSpec | undefined): object | undefined => {
+  const strip = (containers: PodSpec["containers"] | undefined) => containers?.map((container) => ({ ...container, resources: undefined }));
+  return spec && { ...spec, containers: strip(spec.containers), initContainers: strip(spec.initContainers) };
+};
+
+/** The template can change only while the Job is suspended and has no pods. */
+function templateUpdate(template: batch.JobSpec["template"], old: batch.Job, errors: Errors): void {
+  const { startTime, active } = old.status ?? {};
+  const isIdle = old.spec.suspend && (!startTime || condition(old, "Suspended")?.status === "True") && !active;
+  const mayMove = errors.gates.enabled("MutableSchedulingDirectivesForSuspendedJobs") ? isIdle : old.spec.suspend && !startTime;
+  const [next, before] = [template, old.spec.template].map((t) => (mayMove ? withoutScheduling(t) : t));
+  if (isIdle && errors.gates.enabled("MutablePodResourcesForSuspendedJobs")) {
+    if (!deepEqual(withoutResources(next?.spec), withoutResources(before?.spec)))
+      errors.invalid("spec.template.spec", template?.spec, IMMUTABLE);
+  } else if (!deepEqual(next, before)) errors.invalid("spec.template", template, IMMUTABLE);
+}
+
 function jobStatus(j: batch.Job): string {
   const is = (type: string) => j.status?.conditions?.some((c) => c.type === type && c.status === "True");
   if (is("Complete")) return "Complete";
@@ -108,8 +127,7 @@ export const job: Rules<batch.Job> = {
     }
     for (const key of ["selector", "completionMode", "podFailurePolicy", "backoffLimitPerIndex", "managedBy", "successPolicy"] as const)
       if (!deepEqual(spec[key], old.spec[key])) errors.invalid(`spec.${key}`, spec[key], IMMUTABLE);
-    const fixed = old.spec.suspend && !old.status?.startTime ? withoutScheduling : (t: batch.JobSpec["template"]) => t;
-    if (!deepEqual(fixed(spec.template), fixed(old.spec.template))) errors.invalid("spec.template", spec.template, IMMUTABLE);
+    templateUpdate(spec.template, old, errors);
   },
   warnings: (object, old) => (old ? [] : nameWarnings(object)),
   table: {
