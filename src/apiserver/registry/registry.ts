@@ -99,7 +99,7 @@ export interface Strategy<T = ApiObject> {
   /** Says by the object whether the user may, where verb and resource do not tell. Throws a StatusError to refuse. */
   guard?(write: GuardedWrite<T>, parts: Parts): Promise<void> | void;
   /** The same for the subresource status. */
-  guardStatus?(write: GuardedWrite<T>, parts: Parts): void;
+  guardStatus?(write: GuardedWrite<T> & { verb: "update" | "patch"; gates: FeatureGates }, parts: Parts): Promise<void> | void;
   hook?(parts: Parts): Hook<T>;
   /** Besides status and scale, which are the same for all kinds. */
   readonly subresources?: Readonly<Record<string, Subresource>>;

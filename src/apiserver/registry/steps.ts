@@ -141,10 +141,11 @@ export function fieldManagers(write: Write): Promise<void> | void {
   if (!write.options.tracked && !write.options.prepare) return track(write);
 }
 
-export function guard({ registry, resource, subresource, object, old, name, context }: Write): Promise<void> | void {
+export function guard({ registry, resource, subresource, object, old, name, context, options }: Write): Promise<void> | void {
   const { strategy } = resource;
   const asked = { object, context, ...(old && { old }), ...(name && { name }) };
-  if (subresource === "status") return strategy.guardStatus?.(asked, registry.parts);
+  if (subresource === "status")
+    return strategy.guardStatus?.({ ...asked, verb: options.isPatch ? "patch" : "update", gates: registry.gates }, registry.parts);
   if (!subresource) return strategy.guard?.(asked, registry.parts);
 }
 
@@ -171,14 +172,15 @@ export function featureGates({ registry, resource, object, old }: Write): void {
 /** Doors through which what generation counts can change; "" is the object's own. */
 const changesSpec = new Set(["", "scale", "ephemeralcontainers", "resize"]);
 
-export function generation({ kind, subresource, object, old }: Write): void {
+export function generation({ registry, kind, subresource, object, old }: Write): void {
   const { metadata } = object;
+  const isCounted = kind.generation && (!kind.generationGate || registry.gates.enabled(kind.generationGate));
   if (!old) {
-    if (kind.generation && kind.countsFromCreation) metadata.generation = 1;
+    if (isCounted && kind.countsFromCreation) metadata.generation = 1;
     return;
   }
   const before = old.metadata.generation;
-  const next = kind.generation && changesSpec.has(subresource) && counts(kind, object, old) ? (before ?? 0) + 1 : before;
+  const next = isCounted && changesSpec.has(subresource) && counts(kind, object, old) ? (before ?? 0) + 1 : before;
   if (next === undefined) delete metadata.generation;
   else metadata.generation = next;
 }

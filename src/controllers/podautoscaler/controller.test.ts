@@ -4,9 +4,11 @@ import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeList } from "../../api/object.ts";
 import { conflict } from "../../api/status.ts";
+import { SimulatedClock } from "../../client/clock.ts";
 import { deployments, horizontalPodAutoscalers, pods, resource } from "../../client/resources.ts";
 import type { Target } from "../../client/transport.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
+import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
 
 /** The API in memory, with scales of Deployments and metrics of pods. */
@@ -153,4 +155,40 @@ test("the metric that asks for most decides", async () => {
 test("a target that changes meanwhile is scaled in the same look", async () => {
   const { status } = await cluster(2, ["90m", "110m"], {}, 2);
   expect(conditions(status).AbleToScale).toBe("True SucceededRescale");
+});
+
+test("since 1.37 it scales to zero and back, but leaves a target alone that a user scaled to zero", async () => {
+  const [api, clock] = [new ScalingApi(), new SimulatedClock()];
+  api.resources.push({ group: "apps", version: "v1", resource: "deployments", kind: "Deployment", namespaced: true });
+  const queued = (value: string) =>
+    api.custom.set("/apis/external.metrics.k8s.io/v1beta1/namespaces/default/queue", { items: [{ value }] });
+  const [web, all] = [resource(api, deployments, "default"), resource(api, horizontalPodAutoscalers, "default")];
+  await web.create({ metadata: { name: "web", namespace: "default" }, spec: { replicas: 1, selector: {}, template: {} } });
+  await all.create({
+    metadata: { name: "web", namespace: "default" },
+    spec: {
+      scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "web" },
+      minReplicas: 0,
+      maxReplicas: 10,
+      metrics: [{ type: "External", external: { metric: { name: "queue" }, target: { type: "AverageValue", averageValue: "10" } } }],
+    },
+  });
+  queued("0");
+  const settings = { kubernetesVersion: "1.37", horizontalPodAutoscalerDownscaleStabilization: 0 } as const;
+  const manager = new ControllerManager({ transport: api, clock, controllers: ["horizontal-pod-autoscaler-controller"], ...settings });
+  running.push(manager);
+  await manager.start();
+  const reaches = (type: string, wanted: string) =>
+    until(`${type} is ${wanted}`, async () => {
+      await clock.advance(15_000);
+      const { status } = await all.get("web");
+      return status && conditions(status)[type] === wanted && status;
+    });
+
+  expect((await reaches("ScaledToZero", "True ScaledToZero")).observedGeneration).toBe((await all.get("web")).metadata.generation ?? 0);
+  queued("20");
+  await reaches("ScaledToZero", "False NotScaledToZero");
+  await web.patch("web", "merge", { spec: { replicas: 0 } });
+  await reaches("ScalingActive", "False ScalingDisabled");
+  expect(api.scaledTo).toEqual([0, 2]);
 });

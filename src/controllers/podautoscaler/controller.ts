@@ -47,6 +47,15 @@ class Report {
     const lastTransitionTime = before?.status === status ? before.lastTransitionTime : timestamp(this.#now);
     this.#conditions.splice(at < 0 ? this.#conditions.length : at, at < 0 ? 0 : 1, { type, status, lastTransitionTime, reason, message });
   }
+
+  holds(type: string): boolean {
+    return this.#conditions.some((c) => c.type === type && c.status === "True");
+  }
+
+  remove(type: string): void {
+    const at = this.#conditions.findIndex((c) => c.type === type);
+    if (at >= 0) this.#conditions.splice(at, 1);
+  }
 }
 
 export function podAutoscaler(ctx: ControllerContext, settings: ManagerSettings): Controller {
@@ -153,6 +162,7 @@ class PodAutoscaler implements Controller {
       currentReplicas: current,
       desiredReplicas: decided.replicas ?? autoscaler.status?.desiredReplicas ?? 0,
       currentMetrics: metrics ?? null,
+      ...(this.#ctx.gates.enabled("HPAGeneration") ? { observedGeneration: autoscaler.metadata.generation ?? 0 } : {}),
     };
     if (decided.replicas !== undefined && decided.replicas !== current) {
       const size = `New size: ${decided.replicas}; reason: ${decided.reason}`;
@@ -167,11 +177,19 @@ class PodAutoscaler implements Controller {
       }
       this.#events.event(referenceTo(autoscaler, horizontalPodAutoscalers), "Normal", "SuccessfulRescale", size);
       report.say("AbleToScale", true, "SucceededRescale", `the HPA controller was able to update the target scale to ${decided.replicas}`);
+      if (!this.#marksZero) report.remove("ScaledToZero");
+      else if (decided.replicas === 0) report.say("ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero");
+      else report.say("ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero");
       history.scaled(now, current, decided.replicas, autoscaler.spec.behavior);
       status.lastScaleTime = timestamp(now);
     }
     await this.#write(autoscaler, status, report);
     return next;
+  }
+
+  /** Since 1.36, a condition distinguishes a target that the autoscaler scaled to zero from one that a user did. */
+  get #marksZero(): boolean {
+    return this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.atLeast("1.36");
   }
 
   /** Without a number of replicas when there is nothing to go by. */
@@ -184,18 +202,22 @@ class PodAutoscaler implements Controller {
   ): Promise<{ replicas?: number; reason?: string; metrics?: autoscaling.MetricStatus[] }> {
     const { minReplicas: min = 1, maxReplicas: max, behavior } = autoscaler.spec;
     const current = scale.spec?.replicas ?? 0;
-    if (current === 0 && min !== 0) {
+    const scalesFromZero = this.#ctx.gates.atLeast("1.36") ? this.#marksZero && report.holds("ScaledToZero") : min === 0;
+    if (current === 0 && !scalesFromZero) {
+      if (!this.#marksZero) report.remove("ScaledToZero");
       report.say("ScalingActive", false, "ScalingDisabled", "scaling is disabled since the replica count of the target is zero");
       return { replicas: 0, reason: "" };
     }
     if (current > max) return { replicas: max, reason: "Current number of replicas above Spec.MaxReplicas" };
-    if (current < min) return { replicas: min, reason: "Current number of replicas below Spec.MinReplicas" };
+    const belowMin = { replicas: min, reason: "Current number of replicas below Spec.MinReplicas" };
+    if (current > 0 && current < min) return belowMin;
     const measured = await this.#measure(autoscaler, scale, report, warn);
     if (measured?.replicas === undefined) return measured ?? {};
     const { horizontalPodAutoscalerDownscaleStabilization: window } = this.#settings;
     const verdict = history.limit(this.#ctx.clock.now(), { current, wanted: measured.replicas, min, max }, window, behavior);
     report.say("AbleToScale", true, ...verdict.ableToScale);
     report.say("ScalingLimited", verdict.limited, ...verdict.why);
+    if (current === 0 && verdict.replicas < min) return { ...belowMin, metrics: measured.metrics };
     const reason = measured.replicas > current ? `${measured.name} above target` : "All metrics below target";
     return { replicas: verdict.replicas, reason, metrics: measured.metrics };
   }
@@ -268,7 +290,11 @@ class PodAutoscaler implements Controller {
         other !== key && other.startsWith(`${namespace}/`) && chosen.some((pod) => parseLabelSelector(text).matches(pod.metadata.labels)),
     );
     if (others.length === 0) return chosen;
-    return `pods by selector ${selector} are controlled by multiple HPAs: [${[key, ...others.map(([other]) => other)].sort().join(" ")}]`;
+    const keys = [key, ...others.map(([other]) => other)].sort();
+    const by = this.#ctx.gates.atLeast("1.37")
+      ? `more than one HPA (e.g. [${keys.slice(0, 2).join(" ")}])`
+      : `multiple HPAs: [${keys.join(" ")}]`;
+    return `pods by selector ${selector} are controlled by ${by}`;
   }
 
   async #write(autoscaler: Autoscaler, status: autoscaling.HorizontalPodAutoscalerStatus, { conditions }: Report): Promise<void> {

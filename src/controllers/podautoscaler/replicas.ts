@@ -154,5 +154,8 @@ export function byTotal(current: number, total: number, target: number, toleranc
 /** The same for a target per pod. */
 export function byShare(running: number, total: number, target: number, tolerances: Tolerances): { replicas: number; average: number } {
   const changes = !isWithin(total / (target * running), tolerances);
-  return { replicas: changes ? Math.min(2 ** 31 - 1, Math.ceil(total / target)) : running, average: Math.ceil(total / running) };
+  return {
+    replicas: changes ? Math.min(2 ** 31 - 1, Math.ceil(total / target)) : running,
+    average: Math.ceil(total / Math.max(1, running)),
+  };
 }

@@ -36,6 +36,8 @@ function targets({ spec: { metrics = [] }, status }: autoscaling.HorizontalPodAu
 }
 
 export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler> = {
+  generation: ["spec"],
+  generationGate: "HPAGeneration",
   defaults(h) {
     h.spec.minReplicas ??= 1;
     if (!h.spec.metrics?.length) {

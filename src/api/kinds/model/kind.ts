@@ -4,7 +4,7 @@
 
 import { type Format, patchMediaTypes } from "../../codec/media.ts";
 import type { FeatureGates } from "../../features/gates.ts";
-import type { Feature } from "../../features/table.ts";
+import type { Asked, Feature } from "../../features/table.ts";
 import type { CustomResourceDefinition } from "../../gen/apiextensions/v1.ts";
 import type * as core from "../../gen/core/v1.ts";
 import type { Kinds } from "../../gen/kinds.ts";
@@ -62,6 +62,8 @@ export interface Traits {
   readonly anyFinalizer: boolean;
   /** metadata.generation is 1 from the beginning, where it is counted at all. */
   readonly countsFromCreation: boolean;
+  /** metadata.generation is counted only while this is on. */
+  readonly generationGate?: Asked;
   /** metadata.managedFields says who set what. */
   readonly managed: boolean;
   /** metadata.managedFields speaks of the spec too, which it does not where that is the server's after the creation. */
