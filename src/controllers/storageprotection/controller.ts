@@ -14,19 +14,24 @@ import {
 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { update } from "../framework/write.ts";
-import { changedFinalizers, claimsOf } from "./core.ts";
+import { update, updateStatus } from "../framework/write.ts";
+import { changedFinalizers, claimsInUse, claimsOf, withUnused } from "./core.ts";
 
 interface Kept<T> {
   readonly name: string;
   readonly of: Collection<T>;
   readonly finalizer: string;
   isUsed(object: T): boolean | Promise<boolean>;
+  /** The object with a new status; undefined where it stays. */
+  withStatus?(object: T): T | undefined;
   /** Calls back with the keys of what somebody may use no more. */
   onRelease?(look: (keys: readonly string[]) => void): void;
 }
 
-function protection<T extends KubeObject>(ctx: ControllerContext, { name, of, finalizer, isUsed, onRelease }: Kept<T>): Controller {
+function protection<T extends KubeObject>(
+  ctx: ControllerContext,
+  { name, of, finalizer, isUsed, withStatus, onRelease }: Kept<T>,
+): Controller {
   const sink = ctx.events(name);
   const all = ctx.informers.for(of);
   const queue = new WorkQueue(
@@ -35,6 +40,9 @@ function protection<T extends KubeObject>(ctx: ControllerContext, { name, of, fi
       const object = all.lister.get(key);
       const finalizers = object && changedFinalizers(object, finalizer, object.metadata.deletionTimestamp ? await isUsed(object) : true);
       if (finalizers) await execute(ctx.transport, sink, update(of, { ...object, metadata: { ...object.metadata, finalizers } }));
+      // After a write the informer brings the object back here.
+      const changed = object && !finalizers ? withStatus?.(object) : undefined;
+      if (changed) await execute(ctx.transport, sink, updateStatus(of, changed));
     },
     queueOptions(ctx, 2),
   );
@@ -49,6 +57,9 @@ function protection<T extends KubeObject>(ctx: ControllerContext, { name, of, fi
 export function claimProtection(ctx: ControllerContext): Controller {
   const running = ctx.informers.for(pods);
   running.addIndex("kept claims", claimsOf);
+  const marksUnused = ctx.gates.enabled("PersistentVolumeClaimUnusedSinceTime");
+  const usedBy = marksUnused ? claimsInUse : () => [];
+  running.addIndex("used claims", usedBy);
   return protection<core.PersistentVolumeClaim>(ctx, {
     name: "persistentvolumeclaim-protection-controller",
     of: persistentVolumeClaims,
@@ -60,7 +71,12 @@ export function claimProtection(ctx: ControllerContext): Controller {
       const { items } = await ctx.transport.list<core.Pod>({ ...pods, namespace: claim.metadata.namespace });
       return items.some((pod) => claimsOf(pod).includes(key));
     },
-    onRelease: (look) => running.on({ update: (before) => look(claimsOf(before)), delete: (pod) => look(claimsOf(pod)) }),
+    withStatus: (claim) =>
+      marksUnused ? withUnused(claim, running.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now()) : undefined,
+    onRelease(look) {
+      const changed = (pod: core.Pod) => look([...claimsOf(pod), ...usedBy(pod)]);
+      running.on({ add: (pod) => look(usedBy(pod)), update: changed, delete: changed });
+    },
   });
 }
 

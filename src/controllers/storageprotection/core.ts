@@ -1,6 +1,9 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { condition } from "../../api/rules/conditions.ts";
 import { claimOf } from "../../api/rules/pod-references.ts";
+import { isTerminal } from "../../api/rules/pods.ts";
+import { timestamp } from "../../api/rules/time.ts";
 
 /**
  * Keys of the claims that a pod keeps, also when it has ended: one that has no node yet won't start with a claim that goes.
@@ -19,4 +22,30 @@ export function changedFinalizers({ metadata }: KubeObject, finalizer: string, i
   const has = finalizers.includes(finalizer);
   if (!deletionTimestamp) return has ? undefined : [...finalizers, finalizer];
   return has && !isUsed ? finalizers.filter((f) => f !== finalizer) : undefined;
+}
+
+/** Keys of the claims that a pod refers to until it has terminated, also before it has a node. */
+export function claimsInUse(pod: core.Pod): string[] {
+  const { metadata, spec, status } = pod;
+  const containers = [
+    ...(status?.initContainerStatuses ?? []),
+    ...(status?.containerStatuses ?? []),
+    ...(status?.ephemeralContainerStatuses ?? []),
+  ];
+  if (isTerminal(pod) || (metadata.deletionTimestamp && containers.every(({ state }) => state?.terminated || state?.waiting))) return [];
+  return (spec.volumes ?? []).flatMap((volume) => claimOf(pod, volume) ?? []).map((name) => `${metadata.namespace}/${name}`);
+}
+
+/** The bound claim with its condition Unused up to date; undefined where it is. */
+export function withUnused(claim: core.PersistentVolumeClaim, isUsed: boolean, now: number): core.PersistentVolumeClaim | undefined {
+  const next = isUsed
+    ? ({ status: "False", reason: "PodUsingPVC", message: "A pod is currently referencing this PVC" } as const)
+    : ({ status: "True", reason: "NoPodsUsingPVC", message: "No pods are currently referencing this PVC" } as const);
+  if (claim.metadata.deletionTimestamp || claim.status?.phase !== "Bound" || condition(claim, "Unused")?.status === next.status)
+    return undefined;
+  const others = (claim.status.conditions ?? []).filter(({ type }) => type !== "Unused");
+  return {
+    ...claim,
+    status: { ...claim.status, conditions: [...others, { type: "Unused", lastTransitionTime: timestamp(now), ...next }] },
+  };
 }
