@@ -1,4 +1,4 @@
-// Controllers of Kubernetes 1.35 that are not here, so that lists which name them still
+// Controllers of Kubernetes that are not here, so that lists which name them still
 // work, and say why.
 export interface Absent {
   readonly aliases?: readonly string[];
@@ -20,7 +20,8 @@ export const absent: Readonly<Record<string, Absent>> = {
     why: "StorageVersions are not served",
     needs: ["StorageVersionAPI"],
   },
-  "device-taint-eviction-controller": { why: "device taints are not supported", needs: ["DRADeviceTaints"] },
+  "podgroup-protection-controller": { why: "PodGroups are not served", needs: ["GenericWorkload"] },
+  "resourcepoolstatusrequest-controller": { why: "ResourcePoolStatusRequests are not served", needs: ["DRAResourcePoolStatus"] },
   "podcertificaterequest-cleaner-controller": { why: "PodCertificateRequests are not served", needs: ["PodCertificateRequest"] },
   "kube-apiserver-serving-clustertrustbundle-publisher-controller": {
     why: "ClusterTrustBundles are not served",

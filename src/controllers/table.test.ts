@@ -7,7 +7,7 @@ import { enabled, missing, table } from "./table.ts";
 const upstream = (
   "bootstrap-signer-controller certificatesigningrequest-approving-controller certificatesigningrequest-cleaner-controller " +
   "certificatesigningrequest-signing-controller cloud-node-lifecycle-controller clusterrole-aggregation-controller cronjob-controller " +
-  "daemonset-controller deployment-controller device-taint-eviction-controller disruption-controller endpoints-controller " +
+  "daemonset-controller deployment-controller podgroup-protection-controller disruption-controller endpoints-controller " +
   "endpointslice-controller endpointslice-mirroring-controller ephemeral-volume-controller garbage-collector-controller " +
   "horizontal-pod-autoscaler-controller job-controller kube-apiserver-serving-clustertrustbundle-publisher-controller " +
   "legacy-serviceaccount-token-cleaner-controller namespace-controller node-ipam-controller node-lifecycle-controller " +
@@ -45,10 +45,10 @@ test("what kubeadm asks for runs, and is off where nobody does", () => {
 });
 
 test("a controller that a feature gate asks for, and that is not here, is told of", () => {
-  const gates = new FeatureGates({ DRADeviceTaints: true });
-  const why = "device-taint-eviction-controller is not running: device taints are not supported";
+  const gates = new FeatureGates({ GenericWorkload: true });
+  const why = "podgroup-protection-controller is not running: PodGroups are not served";
   expect([missing(["*"], gates), missing(["job"], gates)]).toEqual([[why], []]);
-  expect(missing(["device-taint-eviction-controller"], new FeatureGates())).toEqual([
-    "device-taint-eviction-controller is not running: feature gate DRADeviceTaints is disabled",
+  expect(missing(["podgroup-protection-controller"], new FeatureGates())).toEqual([
+    "podgroup-protection-controller is not running: feature gate GenericWorkload is disabled",
   ]);
 });

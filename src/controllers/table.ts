@@ -55,7 +55,7 @@ export const table: Record<string, Row> = {
   "disruption-controller": {
     account: "disruption-controller",
     aliases: ["disruption"],
-    make: async (ctx) => (await import("./disruption/controller.ts")).disruptionController(ctx, 4),
+    make: async (ctx, s) => (await import("./disruption/controller.ts")).disruptionController(ctx, s.concurrentDisruptionSyncs),
   },
   "ttl-after-finished-controller": {
     account: "ttl-after-finished-controller",
@@ -214,7 +214,18 @@ export const table: Record<string, Row> = {
   "resourceclaim-controller": {
     account: "resource-claim-controller",
     aliases: ["resource-claim-controller"],
-    make: async (ctx, s) => (await import("./resourceclaim/controller.ts")).resourceClaimController(ctx, s.concurrentResourceClaimSyncs),
+    make: async (ctx, s) =>
+      (await import("./resourceclaim/controller.ts")).resourceClaimController(
+        ctx,
+        s.concurrentResourceclaimSyncs || s.concurrentResourceClaimSyncs,
+      ),
+  },
+  "device-taint-eviction-controller": {
+    account: "device-taint-eviction-controller",
+    make: async (ctx, s) =>
+      ctx.gates.enabled("DRADeviceTaints")
+        ? (await import("./devicetainteviction/controller.ts")).deviceTaintEviction(ctx, s.concurrentDeviceTaintEvictionSyncs)
+        : undefined,
   },
   "ttl-controller": {
     account: "ttl-controller",

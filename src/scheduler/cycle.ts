@@ -9,11 +9,11 @@ import type { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
 import { ownOthers, usedOther } from "./diagnosis.ts";
 import type { Profile } from "./framework/profile.ts";
-import { imageScores } from "./image-locality.ts";
+import { imageScores, imagesOf } from "./image-locality.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { placeTopology } from "./place-topology.ts";
 import type { PodInfo } from "./pod-info.ts";
-import { balanceScore, fitScore } from "./resource-scores.ts";
+import { balanceScore, capacityScore, fitScore } from "./resource-scores.ts";
 import type { Topology, TopologyRules } from "./topology.ts";
 import { MASK_AFFINITY, MASK_LIMITS, MASK_OWN, MASK_PORTS, MASK_RESOURCES, MASK_TOPOLOGY, MASK_VOLUMES } from "./verdicts.ts";
 import type { Volumes } from "./volumes.ts";
@@ -155,6 +155,7 @@ export class Cycle {
     i32[word + L.POD_IGNORED] = info.ignored;
     i32[word + L.POD_WEIGHT_FIT] = profile.fit ? 0 : profile.weight("NodeResourcesFit");
     i32[word + L.POD_WEIGHT_BALANCE] = profile.balanced ? 0 : profile.weight("NodeResourcesBalancedAllocation");
+    i32[word + L.POD_BALANCE_CHANGE] = profile.scoresBalanceChange ? 1 : 0;
     i32[word + L.POD_WEIGHT_TAINTS] = profile.weight("TaintToleration");
     i32[word + L.POD_WEIGHT_AFFINITY] = profile.weight("NodeAffinity");
     f64[(at + L.POD_NONZERO_BYTE) / 8] = info.usage.nonzeroCpu;
@@ -238,8 +239,8 @@ export class Cycle {
     if (!independent(info)) for (const at of this.#cache.nodes()) own[at.row]! |= crowded(info, at);
     const needs = info.hasClaims ? this.#volumes?.needs(info.pod, info.profile.on.filter) : undefined;
     if (needs) for (const at of this.#cache.nodes()) if (at.node && needs.refusal(at.node) !== undefined) own[at.row]! |= MASK_VOLUMES;
-    const isFull = info.hasClaims ? this.#volumes?.limits(info.pod, info.profile.on.filter) : undefined;
-    if (isFull) for (const at of this.#cache.nodes()) if (isFull(at)) own[at.row]! |= MASK_LIMITS;
+    const limits = info.hasClaims ? this.#volumes?.limits(info.pod, info.profile) : undefined;
+    if (limits) for (const at of this.#cache.nodes()) if (limits(at)) own[at.row]! |= MASK_LIMITS;
     topology?.mask?.(own, MASK_TOPOLOGY);
     if (verdict) for (let row = 0; row < own.length; row++) if (!verdict.left[row]) own[row]! |= MASK_OWN;
     return this.#place(`mask of ${info.key}`, own);
@@ -261,13 +262,14 @@ export class Cycle {
 
   #extra(info: PodInfo, own: OwnVerdict | undefined): number {
     const { profile } = info;
-    const { spec } = info.pod;
     const weight = profile.weight("ImageLocality");
-    const key = `images ${weight} ${spec.containers.map((c) => c.image).join(" ")}`;
-    const alone = own !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
+    const key = `images ${weight} ${imagesOf(info).join(" ")}`;
+    const { storageShape } = profile;
+    const needs = info.hasClaims && storageShape ? this.#volumes?.needs(info.pod, profile.on.filter) : undefined;
+    const alone = own !== undefined || needs !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
     const placed = alone ? undefined : this.#offsets.get(key);
     if (placed !== undefined) return placed;
-    const images = weight === 0 ? undefined : imageScores(spec, this.#cache);
+    const images = weight === 0 ? undefined : imageScores(info, this.#cache);
     if (!alone) return images ? this.#place(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight))) : 0;
     const { columns } = this.#cache;
     const sums = new Int32Array(columns.rows);
@@ -277,6 +279,9 @@ export class Cycle {
     if (images) add(weight, (row) => images[row]!);
     if (profile.fit) add(profile.weight("NodeResourcesFit"), fitScore(profile.fit, info, columns));
     if (profile.balanced) add(profile.weight("NodeResourcesBalancedAllocation"), balanceScore(profile.balanced, info, columns));
+    if (needs)
+      for (const { node, row } of this.#cache.nodes())
+        if (node) sums[row]! += profile.weight("VolumeBinding") * capacityScore(needs.utilization(node), storageShape!);
     if (own) add(1, (row) => own.scores[row] ?? 0);
     return this.#place(`scores for ${info.key}`, bytesOf(sums));
   }

@@ -14,12 +14,13 @@ import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
 import type { TopologyRules } from "./topology.ts";
 import { MASK_AFFINITY, MASK_LIMITS, MASK_PORTS, MASK_TOPOLOGY, MASK_VOLUMES } from "./verdicts.ts";
-import { FULL } from "./volume-limits.ts";
+import type { Limits } from "./volume-limits.ts";
 import type { VolumeNeeds } from "./volumes.ts";
 
 /** What a pod's verdicts do not say themselves. */
 export interface Rules {
   volumes?: VolumeNeeds | undefined;
+  limits?: Limits | undefined;
   topology?: TopologyRules | undefined;
   /** What plugins of the user's and extenders refuse. */
   own?: ReadonlyMap<NodeInfo, Refusal> | undefined;
@@ -54,7 +55,7 @@ export function refusal(info: PodInfo, at: NodeInfo, cache: Cache, rules: Rules 
 }
 
 /** Every plugin that refuses the node, in their order. */
-export function* refusals(info: PodInfo, at: NodeInfo, cache: Cache, { volumes, topology, own }: Rules = {}): Generator<Refusal> {
+export function* refusals(info: PodInfo, at: NodeInfo, cache: Cache, { volumes, limits, topology, own }: Rules = {}): Generator<Refusal> {
   const verdict = cache.columns.verdict(at.row);
   const mask = verdict >>> VERDICT_MASK_SHIFT;
   const never = (plugin: Plugin, reason: string): Refusal => ({ plugin, reasons: [reason], resolvable: false });
@@ -71,13 +72,14 @@ export function* refusals(info: PodInfo, at: NodeInfo, cache: Cache, { volumes, 
     yield {
       plugin: "NodeResourcesFit",
       reasons: short.map((s) => s.reason),
-      // Nobody should leave for a pod whose volumes keep it away.
-      resolvable: short.every((s) => s.wanted <= s.allocatable) && !(mask & MASK_VOLUMES),
+      resolvable: short.every((s) => s.wanted <= s.allocatable),
     };
   }
-  if (mask & MASK_LIMITS) yield { plugin: "NodeVolumeLimits", reasons: [FULL], resolvable: !(mask & MASK_VOLUMES) };
+  const ofOthers = mask & MASK_TOPOLOGY ? Array.from(topology?.refusals(at) ?? [], (found) => ({ ...found, reasons: [found.reason] })) : [];
+  yield* ofOthers.filter(({ plugin }) => plugin === "VolumeRestrictions");
+  if (mask & MASK_LIMITS) yield { plugin: "NodeVolumeLimits", reasons: [limits?.(at) ?? ""], resolvable: true };
   if (mask & MASK_VOLUMES) yield never("VolumeBinding", volumes?.refusal(at.node!) ?? "");
-  if (mask & MASK_TOPOLOGY) for (const found of topology?.refusals(at) ?? []) yield { ...found, reasons: [found.reason] };
+  yield* ofOthers.filter(({ plugin }) => plugin !== "VolumeRestrictions");
   const others = own?.get(at);
   if (others) yield others;
 }

@@ -45,6 +45,10 @@ export class EventHandlers {
     };
     const claimSeen = (claim: coreV1.PersistentVolumeClaim) => event({ resource: "claim", claim });
     const volumeSeen = () => event({ resource: "volume" });
+    // Which plugins a pending pod needs depends on the classes that provide its extended resources.
+    const deviceClassSeen = () => {
+      for (const pod of pods.lister.list()) if (!pod.spec.nodeName && !isTerminal(pod)) this.#podSeen(pod, pod);
+    };
     return [
       nodes.on({
         add: (node) => this.#nodeAdded(node),
@@ -68,6 +72,7 @@ export class EventHandlers {
       capacities.on({ add: volumeSeen, update: volumeSeen }),
       csiNodes.on({ add: volumeSeen, update: volumeSeen }),
       attachments.on({ delete: volumeSeen }),
+      sources.deviceClasses.on({ add: deviceClassSeen, update: deviceClassSeen, delete: deviceClassSeen }),
       ...devices.follow(sources, event),
     ];
   }

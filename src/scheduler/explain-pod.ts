@@ -1,6 +1,8 @@
 // Explains a pod by what a cluster has at the moment.
+import { gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";
+import { realClock } from "../client/clock.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { Cache } from "./cache.ts";
 import { Devices } from "./devices/mod.ts";
@@ -25,9 +27,10 @@ export async function explainPod(
   }: Pick<SchedulerOptions, "configuration" | "plugins" | "transport" | "featureGates" | "kubernetesVersion">,
 ): Promise<Explanation> {
   const wanted = pod.spec.schedulerName || "default-scheduler";
+  const gates = gatesOf(features);
   const cache = new Cache();
   const nodes = () => Array.from(cache.nodes()).flatMap((at) => (at.node ? [stateOf(at)] : []));
-  const profiles = profilesOf(configuration, { plugins, handle: { transport, nodes } });
+  const profiles = profilesOf(configuration, { plugins, handle: { transport, nodes }, gates });
   const profile = profiles.get(wanted);
   if (!profile)
     throw new Error(
@@ -35,7 +38,7 @@ export async function explainPod(
     );
   const refused = Promise.withResolvers<never>();
   await using informers = new InformerFactory(transport, { onForbidden: (error: StatusError) => refused.reject(error) });
-  const sources = new Sources(informers);
+  const sources = new Sources(informers, gates);
   informers.start();
   await Promise.race([sources.synced(), refused.promise]);
   for (const node of sources.nodes.lister.list()) cache.setNode(node);
@@ -43,7 +46,10 @@ export async function explainPod(
   const namespaces = new Namespaces();
   for (const namespace of sources.namespaces.lister.list()) namespaces.set(namespace);
   const asked = await withOwnClaims(pod, sources.devices.claims, transport);
-  const devices = new Devices({ ...sources.devices, claims: asked.claims }, { transport, ...features, explains: true, warn() {} });
+  const devices = new Devices(
+    { ...sources.devices, claims: asked.claims },
+    { transport, gates, clock: realClock, explains: true, warn() {} },
+  );
   return explain(asked.pod, devices.profileFor(pod, profile), {
     cache,
     topology: new Topology(cache, { groups: sources.groups, namespaces, claims: sources.claims.lister }),

@@ -11,9 +11,9 @@ import { imageScores } from "./image-locality.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { askedRefusal, newAttempt, ownScores, stateOf } from "./own-plugins.ts";
 import { type PodInfo, podInfo, podKey } from "./pod-info.ts";
-import { balanceScore, fitScore } from "./resource-scores.ts";
+import { balanceScore, capacityScore, fitScore } from "./resource-scores.ts";
 import type { Topology, TopologyRules } from "./topology.ts";
-import type { Volumes } from "./volumes.ts";
+import type { VolumeNeeds, Volumes } from "./volumes.ts";
 
 export interface ExplainedNode {
   name: string;
@@ -62,12 +62,18 @@ function normalized(values: readonly number[]): number[] {
 function partsOf(
   info: PodInfo,
   nodes: readonly NodeInfo[],
-  { cache, topology, attempt }: { cache: Cache; topology: TopologyRules | undefined; attempt: Attempt | undefined },
+  {
+    cache,
+    topology,
+    attempt,
+    needs,
+  }: { cache: Cache; needs: VolumeNeeds | undefined; topology: TopologyRules | undefined; attempt: Attempt | undefined },
 ): Part[] {
   const { profile, pod } = info;
+  const { storageShape } = profile;
   const { columns } = cache;
   const by = (score: (row: number) => number) => nodes.map(({ row }) => score(row));
-  const images = imageScores(pod.spec, cache);
+  const images = imageScores(info, cache);
   const preferred = ({ node }: NodeInfo) => preference(pod.spec.affinity?.nodeAffinity, node!) + preference(profile.addedAffinity, node!);
   const balance = info.bestEffort && !profile.balanced ? () => 0 : balanceScore(profile.balanced ?? ["cpu", "memory"], info, columns);
   const taints = normalized(nodes.map(({ node }) => disliked(node!.spec?.taints ?? [], pod.spec.tolerations ?? [])));
@@ -76,6 +82,9 @@ function partsOf(
     { plugin: "TaintToleration", scores: taints.map((part) => 100 - part) },
     { plugin: "NodeAffinity", scores: normalized(nodes.map(preferred)) },
     { plugin: "NodeResourcesFit", scores: by(fitScore(profile.fit ?? usualFit, info, columns)) },
+    ...(needs && storageShape
+      ? [{ plugin: "VolumeBinding", scores: nodes.map(({ node }) => capacityScore(needs.utilization(node!), storageShape)) }]
+      : []),
     ...(topology?.scoresOf(Int32Array.from(nodes, ({ row }) => row)) ?? []),
     { plugin: "NodeResourcesBalancedAllocation", scores: by(balance) },
     { plugin: "ImageLocality", scores: by((row) => images?.[row] ?? 0) },
@@ -92,6 +101,7 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
   new Cycle(cache, () => 0, volumes, topology).run([info], false);
   const rules = topology.rules(info);
   const needs = info.hasClaims ? volumes.needs(info.pod, profile.on.filter) : undefined;
+  const limits = info.hasClaims ? volumes.limits(info.pod, profile) : undefined;
   const nodes = [...cache.nodes()].filter((at) => at.node);
   const attempt = newAttempt(info);
   let never: string | undefined;
@@ -99,10 +109,10 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
   const refused = new Map<NodeInfo, Refusal[]>();
   for (const at of nodes) {
     const own = never === undefined ? await askedRefusal(info, attempt, at) : undefined;
-    refused.set(at, [...refusals(info, at, cache, { volumes: needs, topology: rules }), ...(own ? [own] : [])]);
+    refused.set(at, [...refusals(info, at, cache, { volumes: needs, limits, topology: rules }), ...(own ? [own] : [])]);
   }
   const left = nodes.filter((at) => refused.get(at)!.length === 0).sort((a, b) => a.row - b.row);
-  const parts = partsOf(info, left, { cache, topology: rules, attempt: never === undefined ? attempt : undefined });
+  const parts = partsOf(info, left, { cache, needs, topology: rules, attempt: never === undefined ? attempt : undefined });
   const places = new Map(left.map((at, i) => [at, i]));
   const explained = nodes.map((at): ExplainedNode => {
     const place = places.get(at) ?? -1;

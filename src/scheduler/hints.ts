@@ -113,6 +113,8 @@ const hints: Record<Plugin, Hint> = {
     (event.resource === "pod" && event.change === "removed" && claimsOf(event.pod).size > 0),
   NodeResourcesFit: (pod, event) =>
     onNode(["added", "allocatable"], couldFit)(pod, event) ||
+    // A DeviceClass can provide an extended resource.
+    event.resource === "deviceclass" ||
     (event.resource === "pod" && (event.change === "removed" || event.change === "resized")),
   VolumeRestrictions: (pod, event) =>
     event.resource === "pod" &&

@@ -1,17 +1,23 @@
 // Score for nodes that hold the pod's images already (ImageLocality).
-import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaultTag } from "../api/rules/image-reference.ts";
 import type { Cache } from "./cache.ts";
+import type { PodInfo } from "./pod-info.ts";
 
 const MEBIBYTE = 1024 * 1024;
 const LEAST = 23 * MEBIBYTE;
 const MOST_PER_CONTAINER = 1000 * MEBIBYTE;
 
+/** Image volumes count since 1.36. */
+export function imagesOf({ pod: { spec }, profile }: PodInfo): (string | undefined)[] {
+  const volumes = profile.gates.atLeast("1.36") ? (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []) : [];
+  return [...[...(spec.initContainers ?? []), ...spec.containers].map(({ image }) => image), ...volumes];
+}
+
 /** Score from 0 to 100 by row; undefined when no node gets any. */
-export function imageScores(spec: coreV1.PodSpec, cache: Cache): Int32Array | undefined {
-  const images = [...(spec.initContainers ?? []), ...spec.containers];
+export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined {
+  const images = imagesOf(info);
   let sums: Float64Array | undefined;
-  for (const { image } of images) {
+  for (const image of images) {
     const rows = image ? cache.image(withDefaultTag(image)) : undefined;
     if (!rows) continue;
     sums ??= new Float64Array(cache.columns.rows);
@@ -19,7 +25,9 @@ export function imageScores(spec: coreV1.PodSpec, cache: Cache): Int32Array | un
     for (const [row, bytes] of rows) sums[row]! += Math.trunc(bytes * (rows.size / cache.size));
   }
   if (!sums) return undefined;
-  const most = MOST_PER_CONTAINER * images.length;
+  const { containers, initContainers = [] } = info.pod.spec;
+  // In 1.36 an image volume adds to the sum, but not to its limit.
+  const most = MOST_PER_CONTAINER * (info.profile.gates.atLeast("1.37") ? images.length : containers.length + initContainers.length);
   const scores = Int32Array.from(sums, (sum) => Math.trunc((100 * (Math.min(Math.max(sum, LEAST), most) - LEAST)) / (most - LEAST)));
   return scores.some((s) => s > 0) ? scores : undefined;
 }

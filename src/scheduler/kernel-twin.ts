@@ -63,9 +63,10 @@ export function twin(memory: WebAssembly.Memory): Kernel {
         const bytes = f64[alloc + stride + row]!;
         let score =
           field(L.POD_WEIGHT_FIT) * leastAllocated(cpu, f64[nonzero + row]! + floor(0), bytes, f64[nonzero + stride + row]! + floor(1));
+        const before = balanced(cpu, f64[used + row]!, bytes, f64[used + stride + row]!);
+        const after = balanced(cpu, f64[used + row]! + request(0), bytes, f64[used + stride + row]! + request(1));
         if (field(L.POD_BEST_EFFORT) === 0)
-          score +=
-            field(L.POD_WEIGHT_BALANCE) * balanced(cpu, f64[used + row]! + request(0), bytes, f64[used + stride + row]! + request(1));
+          score += field(L.POD_WEIGHT_BALANCE) * (field(L.POD_BALANCE_CHANGE) === 0 ? after : 50 + Math.trunc((50 + after - before) / 2));
         return score + (field(L.POD_EXTRA) === 0 ? 0 : i32[field(L.POD_EXTRA) / 4 + row]!);
       };
 

@@ -140,6 +140,7 @@ function lay(rows: Row[], pods: Pod[], memory = newMemory()): { memory: WebAssem
     if (pod.scored) set(L.POD_EXTRA, at.extra);
     set(L.POD_IGNORED, pod.ignored);
     pod.weights.forEach((weight, i) => set(L.POD_WEIGHT_FIT + i, weight));
+    set(L.POD_BALANCE_CHANGE, pod.weights[0]! % 2);
     set(L.POD_BEST_EFFORT, pod.requests[0] === 0 && pod.requests[1] === 0 ? 1 : 0);
     f64[(base + L.POD_NONZERO_BYTE) / 8] = pod.requests[0] || 100;
     f64[(base + L.POD_NONZERO_BYTE) / 8 + 1] = pod.requests[1] || 200 * 2 ** 20;

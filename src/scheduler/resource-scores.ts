@@ -5,7 +5,7 @@ import type { FitScoring } from "./framework/profile.ts";
 import type { PodInfo } from "./pod-info.ts";
 
 /** How full a node would be, or undefined for a resource that does not count there. */
-type Amounts = (row: number) => { requested: number; capacity: number } | undefined;
+type Amounts = (row: number) => { requested: number; own: number; capacity: number } | undefined;
 
 /** `scored`: containers without requests of cpu and memory count as if they had some. */
 function amountsOf(name: string, info: PodInfo, columns: Columns, scored: boolean): Amounts {
@@ -17,7 +17,7 @@ function amountsOf(name: string, info: PodInfo, columns: Columns, scored: boolea
   if (own === 0 && !["cpu", "memory", "ephemeral-storage"].includes(name)) return () => undefined;
   return (row) => {
     const capacity = columns.allocatable(row, slot);
-    return capacity === 0 ? undefined : { capacity, requested: own + (floor ? columns.nonzero(row, slot) : columns.used(row, slot)) };
+    return capacity === 0 ? undefined : { capacity, own, requested: own + (floor ? columns.nonzero(row, slot) : columns.used(row, slot)) };
   };
 }
 
@@ -59,18 +59,33 @@ export function fitScore({ type, resources, shape }: FitScoring, info: PodInfo, 
 }
 
 /** 100 where the same part of each resource is in use. */
+function balance(parts: readonly number[]): number {
+  if (parts.length < 2) return 100;
+  const used = parts.map((part) => Math.min(1, part));
+  const mean = used.reduce((a, b) => a + b, 0) / used.length;
+  const deviation = Math.sqrt(used.reduce((sum, part) => sum + (part - mean) ** 2, 0) / used.length);
+  return Math.floor((1 - (used.length === 2 ? Math.abs(used[0]! - used[1]!) / 2 : deviation)) * 100);
+}
+
+/** Before 1.36 the node's balance with the pod; since then how much the pod changes it, where 75 is no change. */
 export function balanceScore(resources: readonly string[], info: PodInfo, columns: Columns): (row: number) => number {
   const parts = resources.map((name) => amountsOf(name, info, columns, false));
   const slots = resources.map((name) => columns.slot(name));
   if (!info.usage.slots.some(([slot, amount]) => amount > 0 && slots.includes(slot))) return () => 0;
   return (row) => {
-    const used = parts.flatMap((of) => {
-      const amounts = of(row);
-      return amounts ? [Math.min(1, amounts.requested / amounts.capacity)] : [];
-    });
-    if (used.length < 2) return 100;
-    const mean = used.reduce((a, b) => a + b, 0) / used.length;
-    const deviation = Math.sqrt(used.reduce((sum, part) => sum + (part - mean) ** 2, 0) / used.length);
-    return Math.floor((1 - (used.length === 2 ? Math.abs(used[0]! - used[1]!) / 2 : deviation)) * 100);
+    const amounts = parts.flatMap((of) => of(row) ?? []);
+    const after = balance(amounts.map(({ requested, capacity }) => requested / capacity));
+    if (!info.profile.scoresBalanceChange) return after;
+    return 50 + Math.trunc((50 + after - balance(amounts.map(({ requested, own, capacity }) => (requested - own) / capacity))) / 2);
   };
+}
+
+/** VolumeBinding's score: the mean, over storage classes, of what the curve gives for their utilization. */
+export function capacityScore(classes: readonly { requested: number; capacity: number }[], curve: Curve): number {
+  const sum = classes.reduce(
+    (total, { requested, capacity }) =>
+      total + (capacity === 0 ? along(curve, 100) : scorers.RequestedToCapacityRatio(requested, capacity, curve)),
+    0,
+  );
+  return classes.length === 0 ? 0 : Math.round(sum / classes.length);
 }

@@ -1,8 +1,7 @@
-import { featuresOf } from "../api/features/gates.ts";
 import { type Described, describe } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type Clock, realClock, type Timer } from "../client/clock.ts";
-import { type EventSink, SeriesRecorder } from "../client/events.ts";
+import { type EventSink, referenceTo, SeriesRecorder } from "../client/events.ts";
 import { InformerFactory } from "../client/informer.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
@@ -25,7 +24,7 @@ import { Nominator } from "./nominator.ts";
 import { Outcomes } from "./outcomes.ts";
 import { newAttempt, OwnPlugins, stateOf } from "./own-plugins.ts";
 import type { PodInfo } from "./pod-info.ts";
-import { PodWrites } from "./pod-writes.ts";
+import { PodWrites, podKind } from "./pod-writes.ts";
 import { Preemptions } from "./preemption.ts";
 import { type Backoff, type Queued, SchedulingQueue } from "./queue.ts";
 import { Search } from "./search.ts";
@@ -93,7 +92,8 @@ export class Scheduler implements Component {
   constructor(options: SchedulerOptions) {
     const { configuration = {}, plugins = [] } = options;
     this.described = describe("kube-scheduler", schedulerOptions, options, [...healthPaths, "/metrics"]);
-    this.metrics = new Metrics(this.described.gates);
+    const { gates } = this.described;
+    this.metrics = new Metrics(gates);
     const transport = this.metrics.requests.wrap(options.transport);
     this.#clock = options.clock ?? realClock;
     const { random = Math.random } = options;
@@ -105,11 +105,11 @@ export class Scheduler implements Component {
         for (const at of nodesOf()) if (at.node) yield stateOf(at);
       },
     };
-    this.#profiles = profilesOf(configuration, { plugins, handle });
+    this.#profiles = profilesOf(configuration, { plugins, handle, gates });
     const extenders = (configuration.extenders ?? []).map((e) => new Extender(e));
     this.#ownsInformers = options.informers === undefined;
     this.#informers = options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
-    this.#sources = new Sources(this.#informers);
+    this.#sources = new Sources(this.#informers, gates);
     const { podInitialBackoffSeconds: first = 1, podMaxBackoffSeconds: most = 10 } = configuration;
     const sort = [...this.#profiles.values()][0]!.own.queueSort[0]?.plugin;
     const seen = ({ info, since }: Queued) => ({ pod: info.pod, since });
@@ -125,7 +125,13 @@ export class Scheduler implements Component {
     const volumeBinding = new VolumeBinding(transport, claims, this.#clock, this.#end.signal);
     this.#devices = new Devices(this.#sources.devices, {
       transport,
-      ...featuresOf(options),
+      gates,
+      clock: this.#clock,
+      end: this.#end.signal,
+      announce: (pod, reason, message) =>
+        recorders
+          .get(pod.spec.schedulerName || "default-scheduler")
+          ?.event(referenceTo(pod, podKind), "Normal", reason, message, { action: "Scheduling" }),
       warn: (message, error) => this.#log.error(message, error),
     });
     const topology = new Topology(this.#cache, { groups, namespaces: this.#namespaces, claims: claims.lister });

@@ -14,7 +14,6 @@ import { type Opinion, type OwnPlugins, ownRefusal, running } from "./own-plugin
 import type { PodInfo } from "./pod-info.ts";
 import { type Candidate, ineligible, type Preemptions, preemptions } from "./preemption.ts";
 import { type Topology, topologyRefusal } from "./topology.ts";
-import { FULL } from "./volume-limits.ts";
 import type { Volumes } from "./volumes.ts";
 
 /** What others were asked about a pod. */
@@ -95,17 +94,18 @@ export class Search {
       const topology = this.#parts.topology.rules(info);
       const volumes = info.hasClaims ? this.#parts.volumes.needs(info.pod, info.profile.on.filter) : undefined;
       const own = asked?.opinion.refused;
-      const diagnosis = diagnose(info, this.#parts.cache, { volumes, topology, own });
+      const limits = info.hasClaims ? this.#parts.volumes.limits(info.pod, info.profile) : undefined;
+      const diagnosis = diagnose(info, this.#parts.cache, { volumes, limits, topology, own });
       // DynamicResources has no notes of the pod then; upstream ends the attempt with that error, and preempts nobody.
       if (diagnosis.isEarly && info.profile.on.postFilter.has(DEVICES)) return { ...diagnosis, why: "not found", keep: true };
-      const isFull = info.hasClaims ? this.#parts.volumes.limits(info.pod, info.profile.on.filter) : undefined;
       const others = (node: NodeInfo) =>
-        (isFull?.(node) ? FULL : undefined) ??
+        limits?.(node) ??
+        volumes?.refusal(node.node!) ??
         topologyRefusal(topology, node)?.reason ??
         (asked && ownRefusal(info, asked.attempt, node)?.reasons.join(", "));
       const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, others) };
       // Nobody else is asked whether it has devices to take back.
-      if (outcome.why && !info.pod.spec.resourceClaims?.length) outcome.why = withDevices(info, outcome.why);
+      if (outcome.why && !info.profile.own.postFilter.some(({ name }) => name === DEVICES)) outcome.why = withDevices(info, outcome.why);
       return outcome;
     });
   }
@@ -138,6 +138,6 @@ export class Search {
   }
 }
 
-/** What preemption says, after what DynamicResources says of a pod that has no devices. */
+/** What preemption says, after what DynamicResources says of a pod that has no devices (nothing since 1.37). */
 const withDevices = ({ profile }: PodInfo, why: string) =>
-  profile.on.postFilter.has(DEVICES) ? `no new claims to deallocate, ${why}` : why;
+  profile.on.postFilter.has(DEVICES) && !profile.gates.atLeast("1.37") ? `no new claims to deallocate, ${why}` : why;

@@ -1,4 +1,6 @@
 // What the scheduler watches.
+import type { FeatureGates } from "../api/features/gates.ts";
+import { hasTaintRules } from "../api/features/taint-rules.ts";
 import { volumeIndexes } from "../api/rules/volumes.ts";
 import type { InformerFactory } from "../client/informer.ts";
 import {
@@ -6,6 +8,7 @@ import {
   csiNodes,
   csiStorageCapacities,
   deviceClasses,
+  deviceTaintRules,
   namespaces,
   nodes,
   persistentVolumeClaims,
@@ -40,10 +43,11 @@ export class Sources {
   readonly resourceClaims;
   readonly deviceClasses;
   readonly resourceSlices;
+  readonly taintRules;
   /** Who speaks for pods that go together. */
   readonly #groups;
 
-  constructor(informers: InformerFactory) {
+  constructor(informers: InformerFactory, gates: FeatureGates) {
     this.nodes = informers.for(nodes);
     this.pods = informers.for(pods);
     this.budgets = informers.for(podDisruptionBudgets);
@@ -59,6 +63,7 @@ export class Sources {
     this.resourceClaims = informers.for(resourceClaims);
     this.deviceClasses = informers.for(deviceClasses);
     this.resourceSlices = informers.for(resourceSlices);
+    this.taintRules = hasTaintRules(gates) ? informers.for(deviceTaintRules) : undefined;
     this.#groups = {
       services: informers.for(services),
       replicationControllers: informers.for(replicationControllers),
@@ -81,7 +86,12 @@ export class Sources {
   }
 
   get devices(): DeviceListers {
-    return { claims: this.resourceClaims.lister, classes: this.deviceClasses.lister, slices: this.resourceSlices.lister };
+    return {
+      claims: this.resourceClaims.lister,
+      classes: this.deviceClasses.lister,
+      slices: this.resourceSlices.lister,
+      taintRules: this.taintRules?.lister,
+    };
   }
 
   get groups(): GroupListers {
@@ -98,7 +108,7 @@ export class Sources {
   async synced(): Promise<void> {
     const placing = [this.nodes, this.pods, this.budgets, this.namespaces, ...Object.values(this.#groups)];
     const storage = [this.claims, this.volumes, this.classes, this.drivers, this.capacities, this.csiNodes, this.attachments];
-    const devices = [this.resourceClaims, this.deviceClasses, this.resourceSlices];
+    const devices = [this.resourceClaims, this.deviceClasses, this.resourceSlices, ...(this.taintRules ? [this.taintRules] : [])];
     await Promise.all([...placing, ...storage, ...devices].map((informer) => informer.synced));
   }
 }

@@ -13,8 +13,10 @@ export interface CapacityListers {
   capacities: Lister<storage.CSIStorageCapacity>;
 }
 
-/** Says of a node whether the claim's volume would fit there. A driver that does not tell of its room has it everywhere. */
-export function roomFor(claim: core.PersistentVolumeClaim, listers: CapacityListers): (node: core.Node) => boolean {
+/** The storage near a node in which the claim's volume fits; `true` if the driver publishes no capacities. */
+export type Room = (node: core.Node) => storage.CSIStorageCapacity | true | undefined;
+
+export function roomFor(claim: core.PersistentVolumeClaim, listers: CapacityListers): Room {
   const className = storageClassOf(claim);
   const size = claim.spec.resources?.requests?.storage;
   const driver = listers.drivers.get(listers.classes.get(className)?.provisioner ?? "");
@@ -22,6 +24,6 @@ export function roomFor(claim: core.PersistentVolumeClaim, listers: CapacityList
   const places = listers.capacities
     .list()
     .filter((c) => c.storageClassName === className && compareQuantity(c.maximumVolumeSize ?? c.capacity ?? "0", size) >= 0)
-    .map((c) => labelMatcher(c.nodeTopology));
-  return (node) => places.some((reaches) => reaches(node.metadata.labels));
+    .map((capacity) => ({ capacity, reaches: labelMatcher(capacity.nodeTopology) }));
+  return (node) => places.find(({ reaches }) => reaches(node.metadata.labels))?.capacity;
 }

@@ -10,13 +10,17 @@ export interface LimitListers {
   claims: Lister<core.PersistentVolumeClaim>;
   volumes: Lister<core.PersistentVolume>;
   classes: Lister<storage.StorageClass>;
+  drivers: Lister<storage.CSIDriver>;
   /** What nodes say of their drivers. */
   csiNodes: Lister<storage.CSINode>;
   /** Volumes that are on nodes, also after their pods. */
   attachments: Lister<storage.VolumeAttachment>;
 }
 
-export const FULL = "node(s) exceed max volume count";
+/** Why a node cannot attach a pod's volumes; undefined if it can. */
+export type Limits = (at: NodeInfo) => string | undefined;
+
+const FULL = "node(s) exceed max volume count";
 
 const ownName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource) => `${driver}^${volumeHandle}`;
 
@@ -36,8 +40,18 @@ function volumesOf(pod: core.Pod, { claims, volumes, classes }: LimitListers): M
   return found;
 }
 
+/** Refuses nodes without a driver that sets `preventPodSchedulingIfMissing`; undefined if the pod uses no such driver. */
+export function missingDrivers(pod: core.Pod, listers: LimitListers): Limits | undefined {
+  const required = [...volumesOf(pod, listers).values()].filter((name) => listers.drivers.get(name)?.spec.preventPodSchedulingIfMissing);
+  if (required.length === 0) return undefined;
+  return (at) => {
+    const missing = required.find((name) => !listers.csiNodes.get(at.name)?.spec.drivers?.some((driver) => driver.name === name));
+    return missing && `${missing} CSI driver is not installed on the node`;
+  };
+}
+
 /** Says of a node whether the pod's volumes are too many there; undefined where no node has a limit for them. */
-export function volumeLimits(pod: core.Pod, listers: LimitListers): ((at: NodeInfo) => boolean) | undefined {
+export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | undefined {
   if (listers.csiNodes.size === 0) return undefined;
   const wanted = volumesOf(pod, listers);
   const drivers = new Set(wanted.values());
@@ -51,7 +65,7 @@ export function volumeLimits(pod: core.Pod, listers: LimitListers): ((at: NodeIn
   if (limits.size === 0) return undefined;
   return (at) => {
     const most = limits.get(at.name);
-    if (!most) return false;
+    if (!most) return undefined;
     const there = new Map<string, string>();
     for (const { hasClaims, pod: other } of at.pods.values())
       if (hasClaims) for (const [name, driver] of volumesOf(other, listers)) there.set(name, driver);
@@ -62,6 +76,7 @@ export function volumeLimits(pod: core.Pod, listers: LimitListers): ((at: NodeIn
     const of = (volumes: Iterable<string>, driver: string) => [...volumes].filter((d) => d === driver).length;
     // A volume that several pods use counts once.
     const more = [...wanted].flatMap(([name, driver]) => (there.has(name) ? [] : [driver]));
-    return more.some((driver) => of(there.values(), driver) + of(more, driver) > (most.get(driver) ?? Number.POSITIVE_INFINITY));
+    const exceeds = (driver: string) => of(there.values(), driver) + of(more, driver) > (most.get(driver) ?? Number.POSITIVE_INFINITY);
+    return more.some(exceeds) ? FULL : undefined;
   };
 }

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import {
   csiDrivers,
   csiNodes,
@@ -18,10 +19,10 @@ import { BindingApi, node, pod } from "./testing.ts";
 import { inZoneOf } from "./volume-zone.ts";
 
 /** An apiserver with nodes `a` and `b`, the scheduler, and the controller that binds claims. */
-async function cluster() {
+async function cluster(kubernetesVersion?: KubernetesVersion) {
   const api = new BindingApi();
   for (const name of ["a", "b"]) await api.create(nodes, node(name));
-  const scheduler = new Scheduler({ transport: api, random: () => 0, backoff: { initialBackoff: 20, maxBackoff: 100 } });
+  const scheduler = new Scheduler({ transport: api, kubernetesVersion, random: () => 0, backoff: { initialBackoff: 20, maxBackoff: 100 } });
   const manager = new ControllerManager({ transport: api, controllers: ["persistentvolume-binder-controller"] });
   await Promise.all([scheduler.start(), manager.start()]);
   const inDefault = { namespace: "default" };
@@ -218,4 +219,51 @@ test("a volume with the label of a zone keeps its pod to the nodes there", () =>
     true,
   ]);
   expect(inZoneOf(volume({ [ZONE]: "b" }), nowhere)).toBe(true);
+});
+
+test("since 1.37 a new volume goes to the node with the most free storage", async () => {
+  await using c = await cluster("1.37");
+  await c.api.create(csiDrivers, { metadata: { name: "example.com" }, spec: { storageCapacity: true } });
+  await c.storageClass("fast", "example.com");
+  for (const [name, capacity] of [
+    ["a", "2Gi"],
+    ["b", "100Gi"],
+  ] as const) {
+    const nodeTopology = { matchLabels: { "kubernetes.io/hostname": name } };
+    await c.api.create(
+      { ...csiStorageCapacities, namespace: "default" },
+      { metadata: { name }, storageClassName: "fast", capacity, nodeTopology },
+    );
+  }
+  await c.claim("data", "fast");
+  await c.pod("db", "data");
+  const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
+  expect(await until("a node to be selected", selected)).toBe("b");
+});
+
+test("since 1.37 a CSIDriver can keep pods from nodes that lack it", async () => {
+  await using c = await cluster("1.37");
+  await c.api.create(csiDrivers, { metadata: { name: "example.com" }, spec: { preventPodSchedulingIfMissing: true } });
+  await c.storageClass("fast", "example.com");
+  await c.claim("data", "fast");
+  await c.pod("db", "data");
+  expect(await c.why("db")).toStartWith("0/2 nodes are available: 2 example.com CSI driver is not installed on the node. preemption:");
+  await c.api.create(csiNodes, { metadata: { name: "b" }, spec: { drivers: [{ name: "example.com", nodeID: "b" }] } });
+  const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
+  expect(await until("a node to be selected", selected)).toBe("b");
+});
+
+test("nobody is preempted on a node that the pod's volume does not reach", async () => {
+  await using c = await cluster();
+  await c.volume("disk", "a");
+  await c.claim("data");
+  await until("the claim to be bound", async () => (await c.getClaim("data")).status?.phase === "Bound");
+  const create = (name: string, spec: Partial<coreV1.PodSpec>) =>
+    c.api.create({ ...pods, namespace: "default" }, pod(name, { hostPort: 80, spec }));
+  await create("important", { nodeName: "a", priority: 9 });
+  await create("humble", { nodeName: "b", priority: 0 });
+  await create("db", { priority: 5, volumes: [{ name: "v", persistentVolumeClaim: { claimName: "data" } }] });
+  expect(await c.why("db")).toEndWith(
+    "1 No preemption victims found for incoming pod, 1 node(s) didn't match PersistentVolume's node affinity.",
+  );
 });

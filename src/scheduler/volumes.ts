@@ -4,9 +4,9 @@ import type * as core from "../api/gen/core/v1.ts";
 import { toValue } from "../api/quantity.ts";
 import { claimOf } from "../api/rules/pod-references.ts";
 import { bindsLate, findVolume, reachesNode, storageClassOf, volumeAnnotations, volumesFor } from "../api/rules/volumes.ts";
-import type { NodeInfo } from "./node-info.ts";
-import { type CapacityListers, roomFor } from "./storage-capacity.ts";
-import { type LimitListers, volumeLimits } from "./volume-limits.ts";
+import type { Profile } from "./framework/profile.ts";
+import { type CapacityListers, type Room, roomFor } from "./storage-capacity.ts";
+import { type LimitListers, type Limits, missingDrivers, volumeLimits } from "./volume-limits.ts";
 import { inZoneOf } from "./volume-zone.ts";
 
 type Claim = core.PersistentVolumeClaim;
@@ -18,13 +18,15 @@ export type StorageListers = LimitListers & CapacityListers;
 interface Unbound {
   claim: Claim;
   candidates: Volume[];
-  hasRoom(node: core.Node): boolean;
+  room: Room;
 }
 
 /** Has no volume yet: one that exists, or one that a provisioner is to make for the node. */
 export interface Late {
   claim: Claim;
   volume?: Volume;
+  /** Bytes that are free where the volume is to be provisioned, if the driver publishes that. */
+  capacity?: number;
 }
 
 /** What a pod's claims ask of a node. */
@@ -35,6 +37,8 @@ export interface VolumeNeeds {
   refusal(node: core.Node): string | undefined;
   /** What has to be bound before the pod, on a node that was not refused. */
   late(node: core.Node): Late[];
+  /** For each storage class, the bytes that the unbound claims request, and those that the node offers them. */
+  utilization(node: core.Node): { requested: number; capacity: number }[];
 }
 
 const CONFLICT = "node(s) didn't match PersistentVolume's node affinity";
@@ -43,7 +47,7 @@ const NO_ROOM = "node(s) did not have enough free storage";
 const OTHER_ZONE = "node(s) had no available volume zone";
 const GONE = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)";
 
-const impossible = (everywhere: string): VolumeNeeds => ({ everywhere, refusal: () => everywhere, late: () => [] });
+const impossible = (everywhere: string): VolumeNeeds => ({ everywhere, refusal: () => everywhere, late: () => [], utilization: () => [] });
 
 export class Volumes {
   readonly #listers: StorageListers;
@@ -82,7 +86,7 @@ export class Volumes {
         return impossible(`PVC ${namespace}/${name} was not created for pod ${namespace}/${pod.metadata.name} (pod is not owner)`);
       if (claim.spec.volumeName && claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) bound.push(claim);
       else if (!claim.spec.volumeName && bindsLate(this.#listers.classes.get(storageClassOf(claim))))
-        late.push({ claim, candidates: volumesFor(claim, this.#listers.volumes), hasRoom: roomFor(claim, this.#listers) });
+        late.push({ claim, candidates: volumesFor(claim, this.#listers.volumes), room: roomFor(claim, this.#listers) });
       else return impossible("pod has unbound immediate PersistentVolumeClaims");
     }
     if (bound.length + late.length === 0) return undefined;
@@ -91,6 +95,7 @@ export class Volumes {
     return {
       refusal: (node) => this.#bound(bound, node, reach, zones) ?? this.#choose(late, node).refusal,
       late: (node) => this.#choose(late, node).chosen ?? [],
+      utilization: (node) => utilizationOf(this.#choose(late, node).chosen ?? []),
     };
   }
 
@@ -108,7 +113,7 @@ export class Volumes {
   #choose(claims: readonly Unbound[], node: core.Node): { chosen?: Late[]; refusal?: string } {
     const chosen: Late[] = [];
     const taken = new Set(this.#reserved.keys());
-    for (const { claim, candidates, hasRoom } of claims) {
+    for (const { claim, candidates, room } of claims) {
       const selected = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
       // A provisioner is at work for another node.
       if (selected !== undefined && selected !== node.metadata.name) return { refusal: NONE_FREE };
@@ -116,9 +121,12 @@ export class Volumes {
       if (volume) {
         taken.add(volume.metadata.name!);
         chosen.push({ claim, volume });
-      } else if (!this.#canBeMade(claim, node)) return { refusal: NONE_FREE };
-      else if (!hasRoom(node)) return { refusal: NO_ROOM };
-      else chosen.push({ claim });
+        continue;
+      }
+      if (!this.#canBeMade(claim, node)) return { refusal: NONE_FREE };
+      const found = room(node);
+      if (!found) return { refusal: NO_ROOM };
+      chosen.push(found === true ? { claim } : { claim, capacity: toValue(found.capacity ?? "0") });
     }
     return { chosen };
   }
@@ -136,9 +144,12 @@ export class Volumes {
     );
   }
 
-  /** Says of a node whether it can't have as many volumes; undefined where nothing limits those of the pod. */
-  limits(pod: core.Pod, filters: ReadonlySet<string>): ((at: NodeInfo) => boolean) | undefined {
-    return filters.has("NodeVolumeLimits") ? volumeLimits(pod, this.#listers) : undefined;
+  /** Undefined where nothing limits the volumes of the pod. */
+  limits(pod: core.Pod, { on, gates }: Profile): Limits | undefined {
+    if (!on.filter.has("NodeVolumeLimits")) return undefined;
+    const missing = gates.enabled("VolumeLimitScaling") ? missingDrivers(pod, this.#listers) : undefined;
+    const full = volumeLimits(pod, this.#listers);
+    return missing || full ? (at) => missing?.(at) ?? full?.(at) : undefined;
   }
 
   /** Keeps what a pod is to get from others that are placed meanwhile. */
@@ -152,6 +163,16 @@ export class Volumes {
 }
 
 const sizeOf = (claim: Claim): number => toValue(claim.spec.resources?.requests?.storage ?? "0");
+
+/** Existing volumes count if there are any, else the capacity for new ones. */
+function utilizationOf(chosen: readonly Late[]): ReturnType<VolumeNeeds["utilization"]> {
+  const existing = chosen.filter(({ volume }) => volume);
+  const counted = existing.length > 0 ? existing : chosen.filter(({ capacity }) => capacity !== undefined);
+  return [...Map.groupBy(counted, ({ claim }) => storageClassOf(claim)).values()].map((all) => ({
+    requested: all.reduce((sum, { claim }) => sum + sizeOf(claim), 0),
+    capacity: all.at(-1)!.capacity ?? all.reduce((sum, { volume }) => sum + toValue(volume!.spec.capacity?.storage ?? "0"), 0),
+  }));
+}
 
 /** Whether the pod uses the claim. */
 export const usesClaim = (pod: core.Pod, claim: Claim): boolean =>

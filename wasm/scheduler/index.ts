@@ -15,6 +15,7 @@ import {
   HEADER_USED,
   HEADER_VERDICT,
   NODE_ANY,
+  POD_BALANCE_CHANGE,
   POD_BEST,
   POD_BEST_EFFORT,
   POD_BYTES,
@@ -86,6 +87,11 @@ function balanced(cpu: v128, cpuUsed: v128, memory: v128, memoryUsed: v128): v12
   return f64x2.floor(f64x2.mul(f64x2.sub(one, deviation), f64x2.splat(100)));
 }
 
+/** 75 where the pod leaves the balance as it is, up to 100 where it improves it. */
+function balanceChange(after: v128, before: v128): v128 {
+  return f64x2.floor(f64x2.add(f64x2.mul(f64x2.sub(after, before), f64x2.splat(0.5)), f64x2.splat(75)));
+}
+
 // What the last pod found, for one that follows and wants the same.
 let feasible: i32 = 0;
 let mostTaints: i32 = 0;
@@ -122,6 +128,7 @@ function lookByFours(header: usize, pod: usize, from: i32, to: i32, scores: usiz
   const requests = pod + POD_REQUEST_BYTE;
   const fitWeight = word(pod, POD_WEIGHT_FIT);
   const balanceWeight = word(pod, POD_BEST_EFFORT) !== 0 ? 0 : word(pod, POD_WEIGHT_BALANCE);
+  const byChange = word(pod, POD_BALANCE_CHANGE) !== 0;
 
   const zeroes = i32x4.splat(0);
   const counting = v128.not(i32x4.splat(word(pod, POD_IGNORED)));
@@ -207,18 +214,22 @@ function lookByFours(header: usize, pod: usize, from: i32, to: i32, scores: usiz
       high = f64x2.mul(high, fitFactor);
     }
     if (balanceWeight !== 0) {
-      const balance0 = balanced(
+      let balance0 = balanced(
         cpu0,
         f64x2.add(v128.load(used + at8), cpuRequest),
         memory0,
         f64x2.add(v128.load(used + memoryAt), memoryRequest),
       );
-      const balance1 = balanced(
+      let balance1 = balanced(
         cpu1,
         f64x2.add(v128.load(used + at8, 16), cpuRequest),
         memory1,
         f64x2.add(v128.load(used + memoryAt, 16), memoryRequest),
       );
+      if (byChange) {
+        balance0 = balanceChange(balance0, balanced(cpu0, v128.load(used + at8), memory0, v128.load(used + memoryAt)));
+        balance1 = balanceChange(balance1, balanced(cpu1, v128.load(used + at8, 16), memory1, v128.load(used + memoryAt, 16)));
+      }
       low = f64x2.add(low, f64x2.mul(balance0, balanceFactor));
       high = f64x2.add(high, f64x2.mul(balance1, balanceFactor));
     }

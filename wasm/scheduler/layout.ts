@@ -87,6 +87,8 @@ export const POD_WEIGHT_AFFINITY = 60;
 export const POD_TOPOLOGY = 61;
 /** 1 + the only row that is looked at, where it is known that no other will do. 0: all rows. */
 export const POD_ONLY = 62;
+/** 1 when balance is scored by how much the pod changes it, as since Kubernetes 1.36. */
+export const POD_BALANCE_CHANGE = 63;
 /** 64 + 20 × 8 + 8 × 4 */
 export const POD_BYTES = 256;
 /** The first of the words that say what the pod wants; all to the end of the pod do. */

@@ -12,6 +12,7 @@ import {
   HEADER_USED,
   HEADER_VERDICT,
   NODE_ANY,
+  POD_BALANCE_CHANGE,
   POD_BEST_EFFORT,
   POD_EXTRA,
   POD_IGNORED,
@@ -30,6 +31,11 @@ import {
   VERDICT_UNSCHEDULABLE,
 } from "./layout";
 import { put, word } from "./words";
+
+function balanced(cpu: f64, cpuUsed: f64, memory: f64, memoryUsed: f64): f64 {
+  if (cpu === 0 || memory === 0) return 100;
+  return floor((1 - abs(min(cpuUsed / cpu, 1) - min(memoryUsed / memory, 1)) * 0.5) * 100);
+}
 
 /** A row's amount of a resource, in the columns that a word of the header points to. */
 function cell(header: usize, columns: i32, resource: i32, row: i32): f64 {
@@ -73,10 +79,11 @@ export function baseScore(header: usize, pod: usize, row: i32): i32 {
   let score = (hasBoth ? floor(left * 0.5) : left) * <f64>word(pod, POD_WEIGHT_FIT);
 
   if (word(pod, POD_BEST_EFFORT) === 0) {
-    const cpuShare = min((cell(header, HEADER_USED, 0, row) + load<f64>(pod + POD_REQUEST_BYTE)) / cpu, 1);
-    const memoryShare = min((cell(header, HEADER_USED, 1, row) + load<f64>(pod + POD_REQUEST_BYTE + 8)) / memory, 1);
-    const deviation = hasBoth ? abs(cpuShare - memoryShare) * 0.5 : 0;
-    score += floor((1 - deviation) * 100) * <f64>word(pod, POD_WEIGHT_BALANCE);
+    const cpuUsed = cell(header, HEADER_USED, 0, row);
+    const memoryUsed = cell(header, HEADER_USED, 1, row);
+    let balance = balanced(cpu, cpuUsed + load<f64>(pod + POD_REQUEST_BYTE), memory, memoryUsed + load<f64>(pod + POD_REQUEST_BYTE + 8));
+    if (word(pod, POD_BALANCE_CHANGE) !== 0) balance = floor((balance - balanced(cpu, cpuUsed, memory, memoryUsed)) * 0.5 + 75);
+    score += balance * <f64>word(pod, POD_WEIGHT_BALANCE);
   }
   const extra = word(pod, POD_EXTRA);
   return <i32>score + (extra === 0 ? 0 : <i32>word(extra, row));

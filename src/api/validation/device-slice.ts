@@ -107,7 +107,7 @@ function places(of: Placed & { perDeviceNodeSelection?: boolean }, field: string
   return found;
 }
 
-function taint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
+export function taint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
   errors.names(`${field}.key`, key, qualifiedName(key));
   if (value) errors.names(`${field}.value`, value, labelValue(value));
   const effects = ["NoExecute", "NoSchedule", "None"];

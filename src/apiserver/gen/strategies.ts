@@ -31,6 +31,7 @@ import { clusterRoleBinding as rbacClusterRoleBinding } from "../kinds/rbac/clus
 import { resourceClaim as resourceResourceClaim } from "../kinds/resource/resource-claim.ts";
 import { deviceClass as resourceDeviceClass } from "../kinds/resource/device-class.ts";
 import { resourceClaimTemplate as resourceResourceClaimTemplate } from "../kinds/resource/resource-claim-template.ts";
+import { deviceTaintRule as resourceDeviceTaintRule } from "../kinds/resource/device-taint-rule.ts";
 
 export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = {
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy": admissionregistrationValidatingAdmissionPolicy,
@@ -63,4 +64,5 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "resource.k8s.io/v1/ResourceClaim": resourceResourceClaim,
   "resource.k8s.io/v1/DeviceClass": resourceDeviceClass,
   "resource.k8s.io/v1/ResourceClaimTemplate": resourceResourceClaimTemplate,
+  "resource.k8s.io/v1/DeviceTaintRule": resourceDeviceTaintRule,
 };

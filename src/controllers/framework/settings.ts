@@ -96,6 +96,9 @@ export const managerOptions = {
   concurrentTtlAfterFinishedSyncs: syncs(5, "ttl-after-finished"),
   concurrentServiceaccountTokenSyncs: syncs(5, "serviceaccount-token"),
   concurrentResourceClaimSyncs: syncs(50, "resource-claim"),
+  concurrentResourceclaimSyncs: integer("N", 0, "upstream's name for --concurrent-resource-claim-syncs; 0 leaves it to that", [0, 10_000]),
+  concurrentDeviceTaintEvictionSyncs: syncs(8, "device-taint-eviction"),
+  concurrentDisruptionSyncs: syncs(4, "disruption"),
   disableForceDetachOnTimeout: bool(false, "do not force-detach volumes from unready nodes; wait until the kubelet has unmounted them"),
   legacyServiceAccountTokenCleanUpPeriod: duration(
     31_536_000_000,

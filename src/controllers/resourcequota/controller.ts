@@ -2,11 +2,11 @@
 // made, and this finds what has gone (k8s.io/kubernetes/pkg/controller/resourcequota).
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
-import { countName, type GroupResource } from "../../api/rules/quota/mod.ts";
+import { countName, type DeviceLookup, type GroupResource } from "../../api/rules/quota/mod.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
 import type { Timer } from "../../client/clock.ts";
 import type { Informer } from "../../client/informer.ts";
-import { type Collection, keyOf, resourceQuotas } from "../../client/resources.ts";
+import { type Collection, deviceClasses, keyOf, pods, resourceClaims, resourceQuotas } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
@@ -22,6 +22,15 @@ export function resourceQuotaController(ctx: ControllerContext, workers: number,
   return new ResourceQuotaController(ctx, workers, period);
 }
 
+function devicesOf({ informers }: ControllerContext): DeviceLookup {
+  const [classes, allPods, claims] = [informers.for(deviceClasses), informers.for(pods), informers.for(resourceClaims)];
+  return {
+    classes: () => classes.lister.list(),
+    pods: (namespace) => allPods.lister.list(namespace),
+    claims: (namespace) => claims.lister.list(namespace),
+  };
+}
+
 class ResourceQuotaController implements Controller {
   readonly #ctx: ControllerContext;
   readonly #period: number;
@@ -32,11 +41,13 @@ class ResourceQuotaController implements Controller {
   #served: Promise<Map<string, Collection>> | undefined;
   /** Until when a quota that was counted is left alone, by its key and the clock's elapsed time. */
   readonly #rests = new Map<string, number>();
+  readonly #devices: DeviceLookup | undefined;
   #timer: Timer | undefined;
 
   constructor(ctx: ControllerContext, workers: number, period: number) {
     this.#ctx = ctx;
     this.#period = period;
+    this.#devices = ctx.gates.enabled("DRAExtendedResource") ? devicesOf(ctx) : undefined;
     this.#queue = new WorkQueue("resourcequota_primary", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     ctx.informers.for(resourceQuotas).on({
       add: (quota) => this.#queue.add(keyOf(quota)),
@@ -107,7 +118,7 @@ class ResourceQuotaController implements Controller {
     const [quota] = items;
     if (!quota) return;
     const { objects, complete } = await this.#objects(quota);
-    const status = nextStatus(quota, usageOf(quota, objects, clock.now()));
+    const status = nextStatus(quota, usageOf(quota, objects, clock.now(), this.#devices));
     if (status) await transport.update({ ...target, subresource: "status" }, { ...quota, status }, { fieldManager: FIELD_MANAGER });
     // Until now nothing was charged by the new limits, so something may have been missed.
     if (status && isOutdated(quota)) return { requeueAfter: 0 };
@@ -117,7 +128,7 @@ class ResourceQuotaController implements Controller {
   /** What a quota is about; not complete where a kind is not served. */
   async #objects(quota: core.ResourceQuota): Promise<{ objects: Map<GroupResource, readonly KubeObject[]>; complete: boolean }> {
     const { namespace } = quota.metadata;
-    const limited = limitedResources(quota);
+    const limited = limitedResources(quota, this.#devices);
     const objects = new Map<GroupResource, readonly KubeObject[]>();
     for (const of of limited) {
       const collection = await this.#collection(of);
@@ -155,7 +166,7 @@ class ResourceQuotaController implements Controller {
     known?.off();
     const look = (namespace: string | undefined, isOther: (quota: core.ResourceQuota) => boolean = () => true) => {
       for (const quota of this.#quotas(namespace))
-        if (limitedResources(quota).some((limited) => countName(limited) === name) && isOther(quota)) this.#recount(quota);
+        if (limitedResources(quota, this.#devices).some((limited) => countName(limited) === name) && isOther(quota)) this.#recount(quota);
     };
     const off = informer.on({
       update: (before, after) => look(after.metadata.namespace, (quota) => usesOther(quota, of, before, after, this.#ctx.clock.now())),

@@ -2,7 +2,16 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { compareQuantity, type Quantity, sumOf } from "../../api/quantity.ts";
-import { countName, type Evaluator, evaluatorOf, type GroupResource, inScopes, limitedBy, listOf } from "../../api/rules/quota/mod.ts";
+import {
+  countName,
+  type DeviceLookup,
+  type Evaluator,
+  evaluatorOf,
+  type GroupResource,
+  inScopes,
+  limitedBy,
+  listOf,
+} from "../../api/rules/quota/mod.ts";
 import type { Quantities } from "../../api/rules/resources.ts";
 
 const none: Quantity = { nano: 0n, format: "DecimalSI" };
@@ -14,7 +23,7 @@ const known = new WeakMap<KubeObject, Quantities>();
 
 function usageOfOne(evaluator: Evaluator, object: KubeObject, now: number): Quantities {
   // One that is being deleted uses nothing from some time on.
-  if (object.metadata.deletionTimestamp) return evaluator.usage(object, now);
+  if (object.metadata.deletionTimestamp || evaluator.dependsOnOthers) return evaluator.usage(object, now);
   let usage = known.get(object);
   if (!usage) {
     usage = evaluator.usage(object, now);
@@ -24,8 +33,11 @@ function usageOfOne(evaluator: Evaluator, object: KubeObject, now: number): Quan
 }
 
 /** The resources that a quota limits, each once. */
-export function limitedResources({ spec }: core.ResourceQuota): GroupResource[] {
-  const found = Object.keys(spec.hard ?? {}).flatMap((name) => limitedBy(name) ?? []);
+export function limitedResources({ spec }: core.ResourceQuota, devices?: DeviceLookup): GroupResource[] {
+  const names = Object.keys(spec.hard ?? {});
+  const found = names.flatMap((name) => limitedBy(name) ?? []);
+  const claims = { group: "resource.k8s.io", resource: "resourceclaims" };
+  if (names.some(evaluatorOf(claims, devices)!.counts)) found.push(claims);
   return [...new Map(found.map((of) => [countName(of), of])).values()];
 }
 
@@ -33,10 +45,15 @@ export function limitedResources({ spec }: core.ResourceQuota): GroupResource[] 
  * What objects use, by the quota's limits.
  * @param objects those of its namespace, by resource; limits of others are left out
  */
-export function usageOf({ spec }: core.ResourceQuota, objects: ReadonlyMap<GroupResource, readonly KubeObject[]>, now: number): List {
+export function usageOf(
+  { spec }: core.ResourceQuota,
+  objects: ReadonlyMap<GroupResource, readonly KubeObject[]>,
+  now: number,
+  devices?: DeviceLookup,
+): List {
   const used: Quantities = new Map();
   for (const [of, all] of objects) {
-    const evaluator = evaluatorOf(of);
+    const evaluator = evaluatorOf(of, devices);
     if (!evaluator) continue;
     const names = Object.keys(spec.hard ?? {}).filter(evaluator.counts);
     for (const name of names) if (!used.has(name)) used.set(name, none);

@@ -110,6 +110,19 @@ test("a pod hears why it can't have its devices", async () => {
   await m.unprepare("e");
 });
 
+test("a container gets the devices of the claim that the scheduler made for its extended resources", async () => {
+  const pod = makePod({ containers: ["c", "other"].map((name) => ({ name, image: "i" })) }, { uid: "x", namespace: "ns" });
+  const requestMappings = [{ containerName: "c", resourceName: "example.com/gpu", requestName: "r" }];
+  pod.status = { extendedResourceClaimStatus: { resourceClaimName: "extended", requestMappings } };
+  await claim("extended", pod);
+  await claims.patch("extended", "merge", { metadata: { ownerReferences: [{ kind: "Pod", name: "p", uid: "x", controller: true }] } });
+  const m = manager();
+  await m.prepare(pod);
+  expect(pod.spec.containers.map((container) => m.devicesOf(pod, container))).toEqual([[`${DRIVER}/device=extended`], []]);
+  expect(m.preparedFor(pod, pod.spec.containers[0]!).map((prepared) => prepared.ClaimName)).toEqual(["extended"]);
+  await m.unprepare("x");
+});
+
 test("devices of a driver that has left go from the API, and its node takes no pods for them", async () => {
   const slices = resource(api, resourceSlices);
   const slice = (name: string, of: string): dra.ResourceSlice => ({

@@ -39,7 +39,7 @@ export class ClaimManager {
 
   /** Throws why the pod can't have its devices yet. */
   async prepare(pod: core.Pod): Promise<void> {
-    if (!pod.spec.resourceClaims?.length) return;
+    if (!pod.spec.resourceClaims?.length && !pod.status?.extendedResourceClaimStatus) return;
     try {
       const keys = claimsOf(pod).map((c) => keyOf(pod.metadata.namespace, c.name));
       await this.#inTurn(keys, () => this.#prepare(pod));
@@ -70,7 +70,7 @@ export class ClaimManager {
 
   /** Names of devices, as the Container Device Interface has them, for a container of a prepared pod. */
   devicesOf(pod: core.Pod, container: core.Container): string[] {
-    const ids = (container.resources?.claims ?? []).flatMap(({ name, request }) => {
+    const ids = usesOf(pod, container).flatMap(({ name, request }) => {
       const claim = claimsOf(pod).find((c) => c.pod === name);
       if (!claim) return [];
       const prepared = this.#claims.get(keyOf(pod.metadata.namespace, claim.name));
@@ -84,8 +84,10 @@ export class ClaimManager {
   }
 
   /** The claims of a container that have been prepared for its pod. */
-  preparedFor({ metadata, spec, status }: core.Pod, container: core.Container): PreparedClaim[] {
-    const names = (container.resources?.claims ?? []).map(({ name }) => {
+  preparedFor(pod: core.Pod, container: core.Container): PreparedClaim[] {
+    const { metadata, spec, status } = pod;
+    const names = usesOf(pod, container).map(({ name }) => {
+      if (name === EXTENDED) return status?.extendedResourceClaimStatus?.resourceClaimName;
       const named = (claim: { name: string }) => claim.name === name;
       return spec.resourceClaims?.find(named)?.resourceClaimName ?? status?.resourceClaimStatuses?.find(named)?.resourceClaimName;
     });
@@ -206,14 +208,27 @@ interface PodClaim {
   isOwn: boolean;
 }
 
+/** Stands for the claim that the scheduler made for extended resources. No claim in a pod's spec can have this name. */
+const EXTENDED = "<extended-resources>";
+
+/** The claims, or single requests of them, whose devices a container gets. */
+function usesOf({ status }: core.Pod, container: core.Container): core.ResourceClaim[] {
+  const mappings = (status?.extendedResourceClaimStatus?.requestMappings ?? []).filter(
+    ({ containerName }) => containerName === container.name,
+  );
+  return [...(container.resources?.claims ?? []), ...mappings.map(({ requestName }) => ({ name: EXTENDED, request: requestName }))];
+}
+
 /** Throws an Error while one has not been made. */
 function claimsOf({ metadata, spec, status }: core.Pod): PodClaim[] {
-  return (spec.resourceClaims ?? []).flatMap(({ name: pod, resourceClaimName }): PodClaim[] => {
+  const named = (spec.resourceClaims ?? []).flatMap(({ name: pod, resourceClaimName }): PodClaim[] => {
     if (resourceClaimName !== undefined) return [{ pod, name: resourceClaimName, isOwn: false }];
     const made = status?.resourceClaimStatuses?.find((s) => s.name === pod);
     if (!made) throw new Error(`pod "${metadata.namespace}/${metadata.name}": ResourceClaim not created yet`);
     return made.resourceClaimName === undefined ? [] : [{ pod, name: made.resourceClaimName, isOwn: true }];
   });
+  const extended = status?.extendedResourceClaimStatus?.resourceClaimName;
+  return extended ? [...named, { pod: EXTENDED, name: extended, isOwn: true }] : named;
 }
 
 const driversOf = ({ status }: resource.ResourceClaim): string[] => [

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toValue } from "../../api/quantity.ts";
+import { comesFromClaim } from "../../api/rules/extended-resources.ts";
 import { isNative } from "../../api/rules/resources.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Channel } from "../../rpc/client.ts";
@@ -208,7 +209,7 @@ export class Devices implements PluginHandler {
   }
 
   async #allocate(pod: coreV1.Pod, container: coreV1.Container, nodes: readonly number[]): Promise<DeviceGrant | undefined> {
-    const limits = Object.entries(container.resources?.limits ?? {}).filter(([name]) => !isNative(name));
+    const limits = Object.entries(container.resources?.limits ?? {}).filter(([name]) => !isNative(name) && !comesFromClaim(pod, name));
     if (limits.length === 0) return undefined;
     this.recall();
     // One that no plugin has ever had is a number that somebody wrote into the node's status.

@@ -1,5 +1,6 @@
 // What the arguments of built-in plugins may not be, in upstream's words
 // (pkg/scheduler/apis/config/validation/validation_pluginargs.go).
+import { parseDuration } from "../../api/codec/time.ts";
 import { qualifiedName } from "../../api/names.ts";
 import type { Errors } from "../../api/validation/errors.ts";
 import { nodeSelector, nodeSelectorTerm } from "../../api/validation/node-selector.ts";
@@ -39,8 +40,10 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
     errors.invalid(`${at}.minCandidateNodesAbsolute`, count, "cannot be zero at the same time as minCandidateNodesPercentage");
   },
   DynamicResources({ bindingTimeout }, at, errors) {
-    if (bindingTimeout !== undefined)
+    if (bindingTimeout === undefined) return;
+    if (!errors.gates.enabled("DRADeviceBindingConditions"))
       errors.forbidden(`${at}.bindingTimeout`, "DRADeviceBindingConditions or DRAResourceClaimDeviceStatus feature gate is disabled");
+    else if (parseDuration(bindingTimeout) < 1e9) errors.invalid(`${at}.bindingTimeout`, bindingTimeout, "must be at least 1 second");
   },
   InterPodAffinity({ hardPodAffinityWeight }, at, errors) {
     within(hardPodAffinityWeight, 0, 100, `${at}.hardPodAffinityWeight`, errors);
@@ -94,7 +97,9 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
   VolumeBinding({ bindTimeoutSeconds = 600, shape }, at, errors) {
     if (bindTimeoutSeconds < 0)
       errors.invalid(`${at}.bindTimeoutSeconds`, bindTimeoutSeconds, "invalid BindTimeoutSeconds, should not be a negative value");
-    if (shape)
+    if (errors.gates.enabled("StorageCapacityScoring")) {
+      if (shape?.length) curve(shape, `${at}.shape`, errors);
+    } else if (shape)
       errors.invalid(`${at}.shape`, shape, "unexpected field `shape`, remove it or turn on the feature gate StorageCapacityScoring");
   },
 };

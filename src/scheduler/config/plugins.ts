@@ -21,7 +21,7 @@ export const builtIn: Readonly<Record<string, BuiltIn>> = {
   NodeResourcesFit: { points: [...filters, ...scores] },
   VolumeRestrictions: { points: filters },
   NodeVolumeLimits: { points: filters },
-  VolumeBinding: { points: [...filters, "reserve", "preBind"] },
+  VolumeBinding: { points: [...filters, "score", "reserve", "preBind"] },
   VolumeZone: { points: filters },
   PodTopologySpread: { points: [...filters, ...scores], weight: 2 },
   InterPodAffinity: { points: [...filters, ...scores], weight: 2 },

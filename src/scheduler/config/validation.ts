@@ -3,6 +3,7 @@
 
 import { mismatches, type Shape } from "../../api/config/shape.ts";
 import { deepEqual } from "../../api/equal.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import { qualifiedName } from "../../api/names.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { isExtended } from "../../api/validation/resource-names.ts";
@@ -35,8 +36,8 @@ const removed = ["AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits"];
 const parts: Partial<Record<Point, Point>> = { preFilter: "filter", preScore: "score", reserve: "filter", preBind: "filter" };
 
 /** Everything that is wrong; empty for a configuration that can be followed. `own`: the user's plugins of each profile. */
-export function configurationErrors(config: SchedulerConfiguration, own: readonly Extends[]): string[] {
-  const errors = new Errors();
+export function configurationErrors(config: SchedulerConfiguration, own: readonly Extends[], gates: FeatureGates): string[] {
+  const errors = new Errors(gates);
   const { profiles = [{}], podInitialBackoffSeconds: first = 1, podMaxBackoffSeconds: most = 10 } = config;
   const all: string[] = [];
   profiles.forEach((profile, i) => {
@@ -116,8 +117,9 @@ function plugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoi
   const names = (point: Point) => new Set(of(point).map((p) => p.name));
   for (const [part, whole] of Object.entries(parts) as [Point, Point][]) {
     const [has, needs] = [names(part), names(whole)];
+    // Preparing a score that is not used changes nothing, and most configurations disable only `score`.
     for (const [name, { points: its }] of Object.entries(builtIn))
-      if (its.includes(part) && its.includes(whole) && has.has(name) !== needs.has(name))
+      if (its.includes(part) && its.includes(whole) && has.has(name) !== needs.has(name) && !(part === "preScore" && has.has(name)))
         errors.invalid(
           `${path}.plugins.${part}`,
           name,

@@ -57,7 +57,7 @@ export function* allocate(node: core.Node, claims: readonly resource.ResourceCla
     if (pools.some((p) => p.unfit === "invalid")) throw new InvalidPools();
     return undefined;
   }
-  return open.map(({ claim, chosen, picked }) => resultOf(claim, chosen, picked, node));
+  return open.map(({ claim, chosen, picked }) => resultOf(claim, chosen, picked, node, around.features));
 }
 
 /** Other nodes may do. */
@@ -128,10 +128,9 @@ class Attempt {
   #selects(claim: string, { class: of, request, selected }: Wanted, at: Candidate): boolean {
     const known = selected.get(at.id);
     if (known !== undefined) return known;
-    const { selectors } = this.#around;
+    const { selectors, features } = this.#around;
     const found =
-      // One that has to be attached first is nothing that the scheduler waits for yet.
-      !at.device.bindingConditions?.length &&
+      (features.bindingConditions || !at.device.bindingConditions?.length) &&
       selectors.match(of.spec.selectors, at, `class ${of.metadata.name}`) &&
       selectors.match(request.selectors, at, claim);
     selected.set(at.id, found);

@@ -18,6 +18,7 @@ export class Claims {
   /** Devices were chosen for these, by uid, and are not written yet. */
   readonly #pending = new Map<string, Claim>();
   readonly #devices = new Devices();
+  readonly #listeners = new Set<() => void>();
   readonly inUse: InUse = this.#devices;
 
   constructor(lister: Lister<Claim>) {
@@ -37,11 +38,23 @@ export class Claims {
     const assumed = this.#assumed.get(key);
     if (assumed && !(assumed.metadata.uid === claim.metadata.uid && isOlder(claim, assumed))) this.#assumed.delete(key);
     this.#count(claim);
+    for (const listener of this.#listeners) listener();
   }
 
   gone(claim: Claim): void {
     this.#assumed.delete(keyOf(claim));
     this.#devices.set(claim.metadata.uid!, undefined);
+    for (const listener of this.#listeners) listener();
+  }
+
+  inNamespace(namespace: string | undefined): Claim[] {
+    return this.#lister.list(namespace);
+  }
+
+  /** Calls back after each change of a claim. Returns what ends that. */
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
   isPending(uid: string): boolean {

@@ -1,9 +1,12 @@
 // All devices of the cluster, and who has them.
+import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
+import { withRuleTaints } from "../../api/rules/device-taints.ts";
 import type { Lister } from "../../client/store.ts";
 import type { Around } from "./allocator.ts";
 import { Answers } from "./answers.ts";
 import { Claims } from "./claims.ts";
+import { type Provided, providedTo } from "./extended.ts";
 import type { Features } from "./model.ts";
 import { Pools } from "./pools.ts";
 import type { Selectors } from "./selectors.ts";
@@ -12,7 +15,10 @@ export interface DeviceListers {
   readonly claims: Lister<resource.ResourceClaim>;
   readonly classes: Lister<resource.DeviceClass>;
   readonly slices: Lister<resource.ResourceSlice>;
+  readonly taintRules?: Lister<resource.DeviceTaintRule> | undefined;
 }
+
+const none: Provided = new Map();
 
 export class Inventory {
   readonly claims: Claims;
@@ -32,7 +38,13 @@ export class Inventory {
     return this.#listers.classes.get(name) !== undefined;
   }
 
-  /** A driver has published other devices. */
+  /** The extended resources of a pod that DeviceClasses provide. */
+  providedTo(pod: core.Pod): Provided {
+    const { classes } = this.#listers;
+    return this.#features.extendedResources && classes.size > 0 ? providedTo(pod, classes.list()) : none;
+  }
+
+  /** A driver has published other devices, or a DeviceTaintRule has changed. */
   slicesChanged(): void {
     this.#pools = undefined;
     this.#answers.forget();
@@ -50,7 +62,11 @@ export class Inventory {
   async around(): Promise<Around> {
     const { Selectors } = await import("./selectors.ts");
     this.#selectors ??= new Selectors(this.#features.shared);
-    this.#pools ??= new Pools(this.#listers.slices.list(), this.#features);
+    const { slices, taintRules } = this.#listers;
+    this.#pools ??= new Pools(
+      slices.list().map((slice) => withRuleTaints(slice, taintRules?.list() ?? [])),
+      this.#features,
+    );
     return {
       features: this.#features,
       pools: this.#pools,

@@ -21,6 +21,12 @@ export interface Features {
   taints: boolean;
   /** DRAConsumableCapacity: devices for several claims. */
   shared: boolean;
+  /** DRADeviceBindingConditions: devices that must become ready first. */
+  bindingConditions?: boolean;
+  /** DRAExtendedResource */
+  extendedResources?: boolean;
+  /** Since 1.37, a result has each configuration once, and names no requests where it applies to all. */
+  compactConfig?: boolean;
 }
 
 /** A device that a driver offers. */

@@ -2,7 +2,7 @@
 // that reach them.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
-import type { Candidate, Wanted } from "./model.ts";
+import type { Candidate, Features, Wanted } from "./model.ts";
 
 export interface Chosen {
   readonly wanted: Wanted;
@@ -18,8 +18,10 @@ export function resultOf(
   chosen: readonly Chosen[],
   picked: readonly Wanted[],
   node: core.Node,
+  { compactConfig }: Features,
 ): resource.AllocationResult {
-  const config = [...ofClasses(picked), ...ofClaim(spec.devices, picked)];
+  const all = [...ofClasses(picked), ...ofClaim(spec.devices, picked)];
+  const config = compactConfig ? compacted(all, picked) : all;
   const nodeSelector = selectorOf(chosen, node);
   return {
     devices: {
@@ -30,6 +32,9 @@ export function resultOf(
         device: at.device.name,
         ...(admin ? { adminAccess: true } : {}),
         ...(request.tolerations?.length ? { tolerations: request.tolerations } : {}),
+        ...(at.device.bindingConditions?.length
+          ? { bindingConditions: at.device.bindingConditions, bindingFailureConditions: at.device.bindingFailureConditions }
+          : {}),
         ...part,
       })),
       ...(config.length > 0 ? { config } : {}),
@@ -51,10 +56,22 @@ function ofClasses(picked: readonly Wanted[]): resource.DeviceAllocationConfigur
 const ofClaim = (devices: resource.DeviceClaim | undefined, picked: readonly Wanted[]): resource.DeviceAllocationConfiguration[] =>
   (devices?.config ?? []).flatMap((c) => {
     const { requests = [] } = c;
-    const isNamed = ({ name }: Wanted) => requests.includes(name) || requests.includes(name.split("/")[0]!);
-    const times = requests.length === 0 ? 1 : picked.filter(isNamed).length;
-    return Array.from({ length: times }, () => ({ ...c, source: "FromClaim" as const }));
+    const times = requests.length === 0 ? 1 : picked.filter(namedIn(requests)).length;
+    return new Array<resource.DeviceAllocationConfiguration>(times).fill({ ...c, source: "FromClaim" });
   });
+
+const namedIn =
+  (requests: readonly string[]) =>
+  ({ name }: Wanted): boolean =>
+    requests.includes(name) || requests.includes(name.split("/")[0]!);
+
+const compacted = (
+  config: readonly resource.DeviceAllocationConfiguration[],
+  picked: readonly Wanted[],
+): resource.DeviceAllocationConfiguration[] =>
+  [...new Set(config)].map(({ requests = [], ...rest }) =>
+    requests.length === 0 || picked.every(namedIn(requests)) ? rest : { ...rest, requests },
+  );
 
 /** Undefined where every node reaches them. */
 function selectorOf(chosen: readonly Chosen[], node: core.Node): core.NodeSelector | undefined {

@@ -1,9 +1,10 @@
 // What the scheduler writes to ResourceClaims.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
-import { isConflict } from "../../api/status.ts";
-import { resourceClaims } from "../../client/resources.ts";
+import { isConflict, isNotFound } from "../../api/status.ts";
+import { pods, resourceClaims } from "../../client/resources.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
+import type { ExtendedClaim } from "./extended.ts";
 
 type Claim = resource.ResourceClaim;
 
@@ -59,3 +60,29 @@ export function release(api: ApiTransport, claim: Claim, pod: core.Pod): Promise
 /** Takes the devices from a claim that nobody uses, so that it can get others. */
 export const deallocate = (api: ApiTransport, claim: Claim): Promise<Claim> =>
   api.update<Claim>({ ...at(claim), subresource: "status" }, { ...claim, status: {} });
+
+/** Creates the claim for a pod's extended resources, not yet allocated. */
+export function createExtended(api: ApiTransport, { claim }: ExtendedClaim): Promise<Claim> {
+  const { name: _, uid: __, ...metadata } = claim.metadata;
+  return api.create<Claim>({ ...resourceClaims, namespace: metadata.namespace }, { ...claim, metadata });
+}
+
+/** Records which requests of the claim each container gets. The kubelet reads this. */
+export async function recordExtended(api: ApiTransport, pod: core.Pod, claim: Claim, { mappings }: ExtendedClaim): Promise<void> {
+  const { namespace, name = "", uid } = pod.metadata;
+  const extendedResourceClaimStatus = { resourceClaimName: claim.metadata.name, requestMappings: mappings };
+  await api.patch({ ...pods, namespace, name, subresource: "status" }, "strategic", {
+    metadata: { uid },
+    status: { extendedResourceClaimStatus },
+  });
+}
+
+/** Deletes the claim of an attempt that failed, with its devices. */
+export async function discard(api: ApiTransport, claim: Claim): Promise<void> {
+  try {
+    await api.patch(at(claim), "strategic", { metadata: { uid: claim.metadata.uid, "$deleteFromPrimitiveList/finalizers": [FINALIZER] } });
+    await api.delete(at(claim));
+  } catch (error) {
+    if (!isNotFound(error)) throw error;
+  }
+}

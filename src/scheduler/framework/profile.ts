@@ -2,6 +2,7 @@
 // configuration comes to.
 
 import { parseDuration } from "../../api/codec/time.ts";
+import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isBuiltIn, pluginsAt } from "../config/plugins.ts";
 import {
@@ -11,6 +12,7 @@ import {
   points,
   type ResourceSpec,
   type SchedulerConfiguration,
+  type ShapePoint,
 } from "../config/types.ts";
 import { configurationErrors, configurationMisfits } from "../config/validation.ts";
 import type { Handle, PluginFactory, SchedulerPlugin } from "./plugin.ts";
@@ -31,6 +33,7 @@ export interface FitScoring {
 
 export interface Profile {
   readonly schedulerName: string;
+  readonly gates: FeatureGates;
   /** Built-in plugins that filter, gate, preempt and bind. */
   readonly on: Readonly<Record<"preEnqueue" | "filter" | "postFilter" | "bind", ReadonlySet<string>>>;
   /** Weights of the built-in plugins that score; 0 for those that don't. */
@@ -39,6 +42,10 @@ export interface Profile {
   readonly fit: FitScoring | undefined;
   /** Names of resources, where they are not cpu and memory. */
   readonly balanced: readonly string[] | undefined;
+  /** Since 1.36, NodeResourcesBalancedAllocation scores how much a pod changes a node's balance. */
+  readonly scoresBalanceChange: boolean;
+  /** How VolumeBinding scores the utilization of storage. Undefined without StorageCapacityScoring. */
+  readonly storageShape: FitScoring["shape"] | undefined;
   /** Extended resources that NodeResourcesFit does not look at. */
   ignores(resource: string): boolean;
   readonly addedAffinity: core.NodeAffinity | undefined;
@@ -50,6 +57,8 @@ export interface Profile {
   readonly bindTimeout: number;
   /** Milliseconds that devices of one node may be searched; 0 for any. */
   readonly filterTimeout: number;
+  /** Milliseconds that a device may take to meet its binding conditions. */
+  readonly bindingTimeout: number;
   /** Of all nodes, how many are looked at for victims: a part of them, and at least so many. */
   readonly candidates: { readonly percentage: number; readonly absolute: number };
   /** Percent of the nodes; 0 leaves it to their number. */
@@ -76,13 +85,21 @@ function fitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"]): Fit
   const resources = complete(s?.resources);
   const type = (s?.type ?? "LeastAllocated") as FitScoring["type"];
   if (type === usualFit.type && isUsual(resources)) return undefined;
-  // Scores of a shape go to 10, those of plugins to 100.
-  return { type, resources, shape: (s?.requestedToCapacityRatio?.shape ?? []).map((p) => [p.utilization, 10 * p.score] as const) };
+  return { type, resources, shape: curveOf(s?.requestedToCapacityRatio?.shape ?? []) };
 }
+
+/** Scores of a shape go to 10, those of plugins to 100. */
+const curveOf = (shape: readonly ShapePoint[]): FitScoring["shape"] => shape.map((p) => [p.utilization, 10 * p.score]);
+
+const mostFreeStorage: readonly ShapePoint[] = [
+  { utilization: 0, score: 10 },
+  { utilization: 100, score: 0 },
+];
 
 /** `managed`: resources that extenders look after. */
 function profile(
   config: ProfileConfig,
+  gates: FeatureGates,
   percentage: number,
   own: ReadonlyMap<string, SchedulerPlugin>,
   managed: ReadonlySet<string> = new Set(),
@@ -96,6 +113,7 @@ function profile(
   const affinity = args("InterPodAffinity");
   const preemption = args("DefaultPreemption");
   const balanced = complete(args("NodeResourcesBalancedAllocation").resources);
+  const { shape = [] } = args("VolumeBinding");
   const ownAt = Object.fromEntries(
     points.map((point) => [
       point,
@@ -104,10 +122,13 @@ function profile(
   ) as unknown as Profile["own"];
   return {
     schedulerName: config.schedulerName ?? "default-scheduler",
+    gates,
     on: { preEnqueue: names("preEnqueue"), filter: names("filter"), postFilter: names("postFilter"), bind: names("bind") },
     weight: (plugin) => weights.get(plugin) ?? 0,
     fit: fitScoring(args("NodeResourcesFit")),
     balanced: isUsual(balanced) ? undefined : balanced.map((r) => r.name),
+    scoresBalanceChange: gates.atLeast("1.36"),
+    storageShape: gates.enabled("StorageCapacityScoring") ? curveOf(shape.length > 0 ? shape : mostFreeStorage) : undefined,
     ignores: (name) =>
       managed.has(name) || (name.includes("/") && (ignoredResources.includes(name) || ignoredResourceGroups.includes(name.split("/")[0]!))),
     addedAffinity: args("NodeAffinity").addedAffinity,
@@ -116,6 +137,7 @@ function profile(
     ignoresPreferredTermsOfOthers: affinity.ignorePreferredTermsOfExistingPods ?? false,
     bindTimeout: args("VolumeBinding").bindTimeoutSeconds ?? 600,
     filterTimeout: parseDuration(args("DynamicResources").filterTimeout ?? "10s") / 1e6,
+    bindingTimeout: parseDuration(args("DynamicResources").bindingTimeout ?? "10m") / 1e6,
     candidates: { percentage: preemption.minCandidateNodesPercentage ?? 10, absolute: preemption.minCandidateNodesAbsolute ?? 100 },
     percentageOfNodesToScore: config.percentageOfNodesToScore ?? percentage,
     own: ownAt,
@@ -125,12 +147,13 @@ function profile(
 
 const extendsPoint = (plugin: SchedulerPlugin | undefined, point: Point) => plugin && typeof plugin[point] === "function";
 
-export const defaultProfile: Profile = profile({}, 0, new Map());
+export const defaultProfile: Profile = profile({}, defaultGates, 0, new Map());
 
 /** What to make plugins of, and with. */
 export interface Parts {
   plugins: readonly PluginFactory[];
   handle: Handle;
+  gates?: FeatureGates;
 }
 
 /**
@@ -138,7 +161,7 @@ export interface Parts {
  * plugin of the user's takes part.
  * @throws {Error} with everything that is wrong
  */
-export function profilesOf(config: SchedulerConfiguration, { plugins, handle }: Parts): ReadonlyMap<string, Profile> {
+export function profilesOf(config: SchedulerConfiguration, { plugins, handle, gates = defaultGates }: Parts): ReadonlyMap<string, Profile> {
   const unfit = configurationMisfits(config);
   if (unfit.length > 0) throw new Error(unfit.join(", "));
   const all = { plugins: { multiPoint: { enabled: plugins.map(({ name }) => ({ name })) } } };
@@ -161,6 +184,7 @@ export function profilesOf(config: SchedulerConfiguration, { plugins, handle }: 
   const errors = configurationErrors(
     { ...config, profiles },
     made.map((own) => (name, point) => extendsPoint(own.get(name), point)),
+    gates,
   );
   if (errors.length > 0) throw new Error(errors.join(", "));
   const managed = new Set(
@@ -168,7 +192,7 @@ export function profilesOf(config: SchedulerConfiguration, { plugins, handle }: 
   );
   return new Map(
     profiles.map((p, i) => {
-      const compiled = profile(p, config.percentageOfNodesToScore ?? 0, made[i]!, managed);
+      const compiled = profile(p, gates, config.percentageOfNodesToScore ?? 0, made[i]!, managed);
       return [compiled.schedulerName, compiled];
     }),
   );

@@ -1,7 +1,41 @@
 import type * as resource from "../../gen/resource/v1.ts";
+import { dns1123Label } from "../../names.ts";
+import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
+import { timestamp } from "../../rules/time.ts";
+import { conditions } from "../../validation/conditions.ts";
+import { driverName, poolName, taint } from "../../validation/device-slice.ts";
 import type { Rules } from "../model/kind.ts";
+
+const MAX_CONDITIONS = 8;
 
 export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
   gate: "DRADeviceTaintRules",
   storageVersion: "v1beta2",
+  returnsDeleted: true,
+  statusKeeps: "metadata",
+  generation: ["spec"],
+  defaults({ spec }) {
+    spec.taint ??= {} as resource.DeviceTaint;
+    spec.taint.timeAdded ??= timestamp(Date.now());
+  },
+  validate({ spec, status }, errors, _old, door) {
+    if (door === "status") {
+      const count = status?.conditions?.length ?? 0;
+      conditions(status?.conditions, "status.conditions", errors);
+      if (count > MAX_CONDITIONS) errors.tooMany("status.conditions", count, MAX_CONDITIONS);
+      return;
+    }
+    const { driver, pool, device } = spec.deviceSelector ?? {};
+    if (driver !== undefined) driverName(driver, "spec.deviceSelector.driver", errors);
+    if (pool !== undefined) poolName(pool, "spec.deviceSelector.pool", errors);
+    if (device !== undefined) errors.names("spec.deviceSelector.device", device, dns1123Label(device));
+    taint(spec.taint, "spec.taint", errors);
+  },
+  table: {
+    columns: [nameColumn, text("Key"), text("Value"), text("Effect"), text("TimeAdded"), ageColumn],
+    cells(rule) {
+      const { key, value = "", effect, timeAdded } = rule.spec.taint;
+      return [name(rule), key, value, effect, age({ metadata: { creationTimestamp: timeAdded } }), age(rule)];
+    },
+  },
 };

@@ -1,5 +1,6 @@
 import type * as resource from "../../gen/resource/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
+import { timestamp } from "../../rules/time.ts";
 import { deviceSlice, poolName } from "../../validation/device-slice.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
@@ -11,6 +12,9 @@ export const resourceSlice: Rules<resource.ResourceSlice> = {
   fields: {
     "spec.driver": (s) => s.spec?.driver,
     "spec.nodeName": (s) => s.spec?.nodeName,
+  },
+  defaults({ spec }) {
+    for (const taint of (spec?.devices ?? []).flatMap(({ taints = [] }) => taints)) taint.timeAdded ??= timestamp(Date.now());
   },
   validate({ spec }, errors, old) {
     const { name = "", resourceSliceCount: count = 0, generation = 0 } = spec.pool ?? {};

@@ -1,6 +1,10 @@
 // (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/resource_claims.go)
+import type * as core from "../../gen/core/v1.ts";
 import type * as resource from "../../gen/resource/v1.ts";
+import { classProviding, DEVICE_CLASS_PREFIX, EXTENDED_CLAIM } from "../extended-resources.ts";
+import type { Quantities } from "../resources.ts";
 import { type Evaluator, one } from "./evaluator.ts";
+import { pods } from "./pods.ts";
 
 const COUNT = "count/resourceclaims.resource.k8s.io";
 /** "gpu.deviceclass.resource.k8s.io/devices" is how many devices of the class gpu claims may ask for. */
@@ -31,3 +35,48 @@ export const resourceClaims: Evaluator<resource.ResourceClaim> = {
   },
   mayGrow: (_next, _old, subresource) => !subresource,
 };
+
+/** What it takes to count a claim's devices as extended resources too (DRAExtendedResource). */
+export interface DeviceLookup {
+  classes(): readonly resource.DeviceClass[];
+  pods(namespace: string | undefined): readonly core.Pod[];
+  claims(namespace: string | undefined): readonly resource.ResourceClaim[];
+}
+
+const ownerOf = ({ metadata }: resource.ResourceClaim): string | undefined => metadata.ownerReferences?.find((o) => o.controller)?.uid;
+
+/** What the pod that the scheduler made this claim for is charged already. One claim of a pod gets that discount. */
+function chargedToPod(claim: resource.ResourceClaim, lookup: DeviceLookup, now: number): Quantities | undefined {
+  const { namespace, name, annotations } = claim.metadata;
+  if (annotations?.[EXTENDED_CLAIM] !== "true") return undefined;
+  const pod = lookup.pods(namespace).find(({ metadata }) => metadata.uid === ownerOf(claim));
+  if (!pod) return undefined;
+  // A claim that is being created comes after all that are stored.
+  const rank = ({ metadata }: resource.ResourceClaim): string => `${metadata.creationTimestamp} ${metadata.name}`;
+  const siblings = lookup
+    .claims(namespace)
+    .filter((other) => ownerOf(other) === pod.metadata.uid && other.metadata.annotations?.[EXTENDED_CLAIM]);
+  const first = siblings.sort((a, b) => (rank(a) < rank(b) ? -1 : 1))[0] ?? claim;
+  return (pod.status?.extendedResourceClaimStatus?.resourceClaimName ?? first.metadata.name) === name ? pods.usage(pod, now) : undefined;
+}
+
+export const claimsWithExtendedResources = (lookup: DeviceLookup): Evaluator<resource.ResourceClaim> => ({
+  ...resourceClaims,
+  dependsOnOthers: true,
+  counts: (name) =>
+    resourceClaims.counts(name) ||
+    (name.startsWith("requests.") && classProviding(name.slice("requests.".length), lookup.classes()) !== undefined),
+  usage(claim, now) {
+    const usage = resourceClaims.usage(claim, now);
+    const charged = chargedToPod(claim, lookup, now);
+    for (const [limit, amount] of [...usage].filter(([limit]) => limit.endsWith(OF_CLASS))) {
+      const className = limit.slice(0, -OF_CLASS.length);
+      const explicit = lookup.classes().find(({ metadata }) => metadata.name === className)?.spec?.extendedResourceName;
+      for (const name of [DEVICE_CLASS_PREFIX + className, ...(explicit ? [explicit] : [])]) {
+        const nano = amount.nano - (charged?.get(`requests.${name}`)?.nano ?? 0n);
+        if (nano > 0n) usage.set(`requests.${name}`, { ...amount, nano });
+      }
+    }
+    return usage;
+  },
+});

@@ -13,6 +13,8 @@ export interface Evaluator<T = KubeObject> {
   counts(name: string): boolean;
   /** What one uses, by the names of limits. @param now milliseconds since the epoch */
   usage(object: T, now: number): Quantities;
+  /** An object's usage can change while the object does not. */
+  readonly dependsOnOthers?: boolean;
   /** Whether one is in a scope; none is where this is not there. */
   isIn?(scope: Scope, object: T): boolean;
   /** Whether an update may use more. Creating always does. */

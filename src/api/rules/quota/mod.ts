@@ -4,12 +4,13 @@ import type * as core from "../../gen/core/v1.ts";
 import type { KubeObject } from "../../object.ts";
 import { formatQuantity } from "../../quantity.ts";
 import type { Quantities } from "../resources.ts";
-import { resourceClaims } from "./devices.ts";
+import { claimsWithExtendedResources, type DeviceLookup, resourceClaims } from "./devices.ts";
 import { type Evaluator, type GroupResource, one, type Scope } from "./evaluator.ts";
 import { pods } from "./pods.ts";
 import { services } from "./services.ts";
 import { persistentVolumeClaims } from "./storage.ts";
 
+export type { DeviceLookup } from "./devices.ts";
 export type { Evaluator, GroupResource } from "./evaluator.ts";
 
 /** "count/deployments.apps" */
@@ -30,11 +31,11 @@ const special = new Map<string, [GroupResource, Evaluator]>(
 const short = ["configmaps", "resourcequotas", "replicationcontrollers", "secrets"];
 
 /** How objects of a resource count; undefined where no quota holds for them. */
-export function evaluatorOf(of: GroupResource): Evaluator | undefined {
+export function evaluatorOf(of: GroupResource, devices?: DeviceLookup): Evaluator | undefined {
   if (of.resource === "events" && (of.group === "" || of.group === "events.k8s.io")) return undefined;
   const name = countName(of);
   const known = special.get(name);
-  if (known) return known[1];
+  if (known) return devices && known[1] === (resourceClaims as Evaluator) ? (claimsWithExtendedResources(devices) as Evaluator) : known[1];
   const names = of.group === "" && short.includes(of.resource) ? [name, of.resource] : [name];
   const usage: Quantities = new Map(names.map((n) => [n, one]));
   return { counts: (n) => names.includes(n), usage: () => usage };

@@ -1,5 +1,6 @@
 // (k8s.io/kubernetes/pkg/quota/v1/evaluator/core/pods.go)
 import type * as core from "../../gen/core/v1.ts";
+import { DEVICE_CLASS_PREFIX } from "../extended-resources.ts";
 import { isTerminal } from "../pods.ts";
 import { qosClass } from "../qos.ts";
 import { isNative, isPodLevel, type Quantities, taken } from "../resources.ts";
@@ -10,8 +11,6 @@ const computed = ["cpu", "memory", "ephemeral-storage"];
 const names = new Set(["count/pods", "pods", ...computed.flatMap((name) => [name, `requests.${name}`, `limits.${name}`])]);
 /** Limits on these want every container to say what it takes. Upstream regrets it, and adds none. */
 const wanted = new Set(["cpu", "memory"].flatMap((name) => [name, `requests.${name}`, `limits.${name}`]));
-
-const BY_DEVICE_CLASS = "deviceclass.resource.kubernetes.io/";
 
 const hasDeadline = ({ spec }: core.Pod) => (spec.activeDeadlineSeconds ?? -1) >= 0;
 
@@ -38,7 +37,7 @@ function computeUsage(requests: Quantities, limits: Quantities): Quantities {
   const usage: Quantities = new Map([["pods", one]]);
   for (const [name, request] of requests) {
     if (computed.includes(name) || name.startsWith("hugepages-")) usage.set(name, request).set(`requests.${name}`, request);
-    else if (!isNative(name) || name.startsWith(BY_DEVICE_CLASS)) usage.set(`requests.${name}`, request);
+    else if (!isNative(name) || name.startsWith(DEVICE_CLASS_PREFIX)) usage.set(`requests.${name}`, request);
   }
   for (const name of computed) if (limits.has(name)) usage.set(`limits.${name}`, limits.get(name)!);
   return usage;
@@ -48,7 +47,7 @@ export const pods: Evaluator<core.Pod> = {
   counts: (name) =>
     names.has(name) ||
     /^(requests\.)?hugepages-/.test(name) ||
-    (name.startsWith("requests.") && (!isNative(name) || name.startsWith(`requests.${BY_DEVICE_CLASS}`))),
+    (name.startsWith("requests.") && (!isNative(name) || name.startsWith(`requests.${DEVICE_CLASS_PREFIX}`))),
   usage(pod, now) {
     const { requests, limits } = taken(pod);
     return new Map([["count/pods", one], ...(isCharged(pod, now) ? computeUsage(requests, limits) : [])]);

@@ -1,17 +1,27 @@
 // ResourceQuota: what a namespace may hold in all.
 import type * as core from "../../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
-import { evaluatorOf } from "../../../api/rules/quota/mod.ts";
+import { type DeviceLookup, evaluatorOf } from "../../../api/rules/quota/mod.ts";
 import { forbidden } from "../../../api/status.ts";
 import type { AdmissionRequest } from "../../registry/registry.ts";
 import { joinParts, noPart } from "../../storage/txn-part.ts";
-import type { MakePlugin } from "../model/admission.ts";
+import type { AdmissionSource, MakePlugin } from "../model/admission.ts";
 import { type Charged, charge, Exceeded } from "./charge.ts";
 import { uncovered } from "./limited.ts";
 
+function devicesOf(source: AdmissionSource): DeviceLookup | undefined {
+  if (!source.gates.enabled("DRAExtendedResource")) return undefined;
+  const all = <T>(group: string, resource: string, namespace?: string): T[] => [...source.list(group, resource, namespace)] as T[];
+  return {
+    classes: () => all("resource.k8s.io", "deviceclasses"),
+    pods: (namespace) => all("", "pods", namespace),
+    claims: (namespace) => all("resource.k8s.io", "resourceclaims", namespace),
+  };
+}
+
 /** How a write is to be charged; undefined where it can't use more of any quota. */
-function chargedFor({ operation, kind, subresource, object, old }: AdmissionRequest): Charged | undefined {
-  const evaluator = kind.namespaced ? evaluatorOf({ group: kind.group, resource: kind.plural }) : undefined;
+function chargedFor({ operation, kind, subresource, object, old }: AdmissionRequest, source: AdmissionSource): Charged | undefined {
+  const evaluator = kind.namespaced ? evaluatorOf({ group: kind.group, resource: kind.plural }, devicesOf(source)) : undefined;
   if (!evaluator) return undefined;
   const mayGrow =
     operation === "create" ? !subresource : operation === "update" && old && evaluator.mayGrow?.(object, old, subresource ?? "");
@@ -29,7 +39,7 @@ export const resourceQuota: MakePlugin = (source, _settings, { ResourceQuota: li
     const { name = "", namespace = "" } = object.metadata;
     const quotas = () => [...source.list("", "resourcequotas", namespace)];
     const here = limited.filter((l) => l.resource === kind.plural && (l.apiGroup ?? "") === kind.group);
-    const write = quotas().length + here.length > 0 ? chargedFor(request) : undefined;
+    const write = quotas().length + here.length > 0 ? chargedFor(request, source) : undefined;
     if (!write) return;
     const why = here.length && uncovered(here, write.evaluator, object, quotas() as core.ResourceQuota[], write.now);
     if (why) throw forbidden({ group: kind.group, resource: kind.plural }, name, why);

@@ -3,12 +3,17 @@ import { withoutStaleReports } from "../../../api/validation/claim-status.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { checkRequests, checkResults } from "./admin-access.ts";
 import { checkSelectors, selectorsOf } from "./selectors.ts";
+import { checkStatusAccess } from "./status-access.ts";
 
 export const resourceClaim: Strategy<resource.ResourceClaim> = {
   // What it asks for can't be changed.
   validate: ({ spec }, old) => (old ? [] : checkSelectors(selectorsOf(spec?.devices, "spec.devices"))),
   guard: ({ object, old }, parts) => (old ? undefined : checkRequests(object, "ResourceClaim", object.spec?.devices, parts)),
-  guardStatus: ({ object, old }, parts) => checkResults(object, old, parts),
+  async guardStatus({ object, old, context, verb, gates }, parts) {
+    checkResults(object, old, parts);
+    if (gates.enabled("DRAResourceClaimGranularStatusAuthorization"))
+      await checkStatusAccess(object, old?.status ?? {}, { user: context.user, verb }, parts.rights.allowed);
+  },
   prepareStatus(next, old) {
     next.status = withoutStaleReports(next.status ?? {}, old.status ?? {});
   },

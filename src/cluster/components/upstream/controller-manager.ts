@@ -21,7 +21,7 @@ export const unusedManagerFlags: UnusedFlags = {
   "route-reconciliation-period": tunes(NO_CLOUD),
   "cluster-name": tunes(NO_CLOUD, "kubernetes"),
   ...each(
-    ["certificate", "device-taint-eviction", "validating-admission-policy-status"].map((what) => `concurrent-${what}-syncs`).join(" "),
+    ["certificate", "validating-admission-policy-status"].map((what) => `concurrent-${what}-syncs`).join(" "),
     tunes("kubun has no such controller"),
   ),
   "concurrent-service-syncs": tunes("load balancer addresses are assigned one Service at a time", "1"),

@@ -1,0 +1,24 @@
+// Extended resources that a DeviceClass provides (KEP-5004).
+import type * as core from "../gen/core/v1.ts";
+import type * as resource from "../gen/resource/v1.ts";
+import { isNative } from "./resources.ts";
+
+/** Every DeviceClass provides the resource of this prefix and its name. */
+export const DEVICE_CLASS_PREFIX = "deviceclass.resource.kubernetes.io/";
+/** Annotation of the ResourceClaim that the scheduler creates for a pod's extended resources. */
+export const EXTENDED_CLAIM = "resource.kubernetes.io/extended-resource-claim";
+
+export const mayComeFromDevices = (name: string): boolean => !isNative(name) || name.startsWith(DEVICE_CLASS_PREFIX);
+
+/** The name of the DeviceClass that provides a resource. Of several the newest wins, then the first by name. */
+export function classProviding(name: string, classes: readonly resource.DeviceClass[]): string | undefined {
+  const providing = classes.filter(
+    ({ metadata, spec }) => spec?.extendedResourceName === name || DEVICE_CLASS_PREFIX + metadata.name === name,
+  );
+  const createdAt = ({ metadata }: resource.DeviceClass): number => Date.parse(metadata.creationTimestamp ?? "");
+  return providing.sort((a, b) => createdAt(b) - createdAt(a) || (a.metadata.name! < b.metadata.name! ? -1 : 1))[0]?.metadata.name;
+}
+
+/** Whether the scheduler has met a pod's requests of this resource with the devices of a claim. */
+export const comesFromClaim = ({ status }: core.Pod, name: string): boolean =>
+  !!status?.extendedResourceClaimStatus?.requestMappings?.some(({ resourceName }) => resourceName === name);

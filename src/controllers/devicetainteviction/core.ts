@@ -1,0 +1,94 @@
+// When a pod has to go for the NoExecute taints of its devices, and what a DeviceTaintRule reports of that
+// (k8s.io/kubernetes/pkg/controller/devicetainteviction).
+import type * as core from "../../api/gen/core/v1.ts";
+import type * as resource from "../../api/gen/resource/v1.ts";
+import { ruleSelects, tolerates } from "../../api/rules/device-taints.ts";
+
+type Rule = resource.DeviceTaintRule;
+type Result = resource.DeviceRequestAllocationResult;
+
+/** What the cluster says of devices. */
+export interface Devices {
+  /** The allocated claims that are reserved for a pod. */
+  claimsOf(pod: core.Pod): readonly resource.ResourceClaim[];
+  /** The slices of a pool, of any generation. */
+  slicesOf(driver: string, pool: string): readonly resource.ResourceSlice[];
+  readonly rules: readonly Rule[];
+}
+
+export interface Eviction {
+  /** Milliseconds since the epoch. */
+  readonly at: number;
+  /** Those that are among its causes. */
+  readonly rules: readonly Rule[];
+}
+
+export const resultsOf = ({ status }: resource.ResourceClaim): Result[] => status?.allocation?.devices?.results ?? [];
+
+/** The devices of a pool's newest generation. */
+export function currentDevices(slices: readonly resource.ResourceSlice[]): resource.Device[] {
+  const generation = Math.max(...slices.map(({ spec }) => spec.pool.generation));
+  return slices.flatMap(({ spec }) => (spec.pool.generation === generation ? (spec.devices ?? []) : []));
+}
+
+/** Undefined if the taint evicts nobody who has these tolerations. Unlike on nodes, every matching toleration counts. */
+function evictionTime(taint: resource.DeviceTaint, tolerations: readonly resource.DeviceToleration[] = []): number | undefined {
+  const limits = tolerations.filter((one) => one.effect === "NoExecute" && tolerates(one, taint)).map((one) => one.tolerationSeconds);
+  if (taint.effect !== "NoExecute" || limits.includes(undefined)) return undefined;
+  const seconds = limits.length === 0 ? 0 : Math.max(0, Math.min(...(limits as number[])));
+  return (Date.parse(taint.timeAdded ?? "") || 0) + seconds * 1000;
+}
+
+/** Undefined for a pod that may stay, or is being deleted already. */
+export function evictionOf(pod: core.Pod, devices: Devices): Eviction | undefined {
+  if (!pod.spec.nodeName || pod.metadata.deletionTimestamp) return undefined;
+  const causes = devices
+    .claimsOf(pod)
+    .flatMap(resultsOf)
+    .flatMap((result) => {
+      const device = currentDevices(devices.slicesOf(result.driver, result.pool)).find(({ name }) => name === result.device);
+      const taints: { taint: resource.DeviceTaint; rule?: Rule }[] = [
+        ...(device?.taints ?? []).map((taint) => ({ taint })),
+        ...devices.rules.filter((rule) => ruleSelects(rule, result)).map((rule) => ({ taint: rule.spec.taint, rule })),
+      ];
+      return taints.flatMap(({ taint, rule }) => {
+        const at = evictionTime(taint, result.tolerations);
+        return at === undefined ? [] : [{ at, rule }];
+      });
+    });
+  if (causes.length === 0) return undefined;
+  return { at: Math.min(...causes.map(({ at }) => at)), rules: [...new Set(causes.flatMap(({ rule }) => rule ?? []))] };
+}
+
+/** What a rule selects, and would evict if its effect were NoExecute. */
+export interface Impact {
+  readonly publishedDevices: number;
+  readonly allocatedDevices: number;
+  readonly pods: readonly core.Pod[];
+  /** Since the controller started. */
+  readonly evicted: number;
+}
+
+const count = (n: number, one: string, several: string): string => `${n} ${n === 1 ? one : several}`;
+
+/** The rule's condition EvictionInProgress. */
+export function progressOf(effect: string, impact: Impact): { status: "True" | "False"; reason: string; message: string } {
+  const { pods, evicted } = impact;
+  const namespaces = count(new Set(pods.map(({ metadata }) => metadata.namespace)).size, "namespace", "different namespaces");
+  const report = (status: "True" | "False", reason: string, ...sentences: string[]): ReturnType<typeof progressOf> => {
+    const past = evicted > 0 ? [`${count(evicted, "pod", "pods")} evicted since starting the controller.`] : [];
+    return { status, reason, message: [...sentences, ...past].join(" ") };
+  };
+  if (effect === "None")
+    return report(
+      "False",
+      "NoEffect",
+      `${count(impact.publishedDevices, "published device", "published devices")} selected.`,
+      `${count(impact.allocatedDevices, "allocated device", "allocated devices")} selected.`,
+      `${count(pods.length, "pod", "pods")} would be evicted in ${namespaces} if the effect was NoExecute.`,
+      "This information will not be updated again. Recreate the DeviceTaintRule to trigger an update.",
+    );
+  if (effect !== "NoExecute") return report("False", "OtherEffect", "Eviction only happens for the NoExecute effect.");
+  if (pods.length === 0) return report("False", evicted > 0 ? "Completed" : "NotStarted");
+  return report("True", "PodsPendingEviction", `${count(pods.length, "pod needs", "pods need")} to be evicted in ${namespaces}.`);
+}

@@ -1,0 +1,110 @@
+// The ResourceClaim that stands for a pod's extended resources, on a node where no device plugin provides them.
+import type * as core from "../../api/gen/core/v1.ts";
+import type * as resource from "../../api/gen/resource/v1.ts";
+import { toValue } from "../../api/quantity.ts";
+import { classProviding, EXTENDED_CLAIM, mayComeFromDevices } from "../../api/rules/extended-resources.ts";
+import { isSidecar } from "../../api/rules/pods.ts";
+import { podRequests } from "../../api/rules/resources.ts";
+import type { NodeState } from "../framework/plugin.ts";
+
+/** The DeviceClass of each resource, by the resource's name. */
+export type Provided = ReadonlyMap<string, string>;
+
+export interface ExtendedClaim {
+  /** Has a placeholder for a name and a UID until it is created. */
+  claim: resource.ResourceClaim;
+  mappings: core.ContainerExtendedResourceRequest[];
+}
+
+const containersOf = ({ spec }: core.Pod): core.Container[] => [...(spec.initContainers ?? []), ...spec.containers];
+
+/** The resources that the pod requests and a DeviceClass provides. */
+export function providedTo(pod: core.Pod, classes: readonly resource.DeviceClass[]): Provided {
+  const provided = new Map<string, string>();
+  for (const { resources } of containersOf(pod))
+    for (const [name, amount] of Object.entries(resources?.requests ?? {})) {
+      const className = mayComeFromDevices(name) && toValue(amount) > 0 ? classProviding(name, classes) : undefined;
+      if (className) provided.set(name, className);
+    }
+  return provided;
+}
+
+const allocatable = ({ status }: core.Node, name: string): number => toValue(status?.allocatable?.[name] ?? "0");
+
+/** Those that come from devices on this node. */
+export const fromDevicesOn = (node: core.Node, provided: Provided): Provided =>
+  new Map([...provided].filter(([name]) => allocatable(node, name) === 0));
+
+/** One of the others, of which the node's device plugin has too few left. */
+export function exhaustedOn(at: NodeState, pod: core.Pod, provided: Provided): string | undefined {
+  const requested = (name: string): number => [pod, ...at.pods].reduce((sum, { spec }) => sum + (podRequests(spec).get(name) ?? 0), 0);
+  return [...provided.keys()].find((name) => allocatable(at.node, name) > 0 && requested(name) > allocatable(at.node, name));
+}
+
+export const isExtendedClaimOf = ({ metadata }: resource.ResourceClaim, pod: core.Pod): boolean =>
+  metadata.annotations?.[EXTENDED_CLAIM] === "true" && !!metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid);
+
+interface Request {
+  name: string;
+  count: number;
+}
+
+/**
+ * Each long-running container gets devices of its own. An init container borrows those of the containers that
+ * start after it, and all init containers share one more request for what they need beyond that.
+ */
+function requestsFor(pod: core.Pod, resourceName: string): { requests: Request[]; mappings: core.ContainerExtendedResourceRequest[] } {
+  const initCount = pod.spec.initContainers?.length ?? 0;
+  const asking = containersOf(pod).flatMap((container, index) => {
+    const { requests = {} } = container.resources ?? {};
+    const name = `container-${index}-request-${Object.keys(requests).sort().indexOf(resourceName)}`;
+    const count = toValue(requests[resourceName] ?? "0");
+    return count > 0 ? [{ containerName: container.name, index, name, count, isInit: index < initCount && !isSidecar(container) }] : [];
+  });
+  const lasting = asking.filter(({ isInit }) => !isInit);
+  const inits = asking
+    .filter(({ isInit }) => isInit)
+    .map((init) => {
+      let { count } = init;
+      const borrowed: string[] = [];
+      for (const later of lasting) {
+        if (later.index < init.index || count <= 0) continue;
+        count -= later.count;
+        borrowed.push(later.name);
+      }
+      return { ...init, count, borrowed };
+    });
+  const [extra] = inits.filter(({ count }) => count > 0).sort((a, b) => b.count - a.count);
+  const uses = [
+    ...lasting.map(({ containerName, name }) => ({ containerName, names: [name] })),
+    ...inits.map(({ containerName, borrowed, count }) => ({ containerName, names: count > 0 ? [...borrowed, extra!.name] : borrowed })),
+  ];
+  return {
+    requests: extra ? [extra, ...lasting] : lasting,
+    mappings: uses.flatMap(({ containerName, names }) => names.map((requestName) => ({ containerName, resourceName, requestName }))),
+  };
+}
+
+export function extendedClaim(pod: core.Pod, provided: Provided): ExtendedClaim {
+  const { namespace, name = "", uid = "" } = pod.metadata;
+  const parts = [...provided.keys()]
+    .sort()
+    .map((resourceName) => ({ deviceClassName: provided.get(resourceName)!, ...requestsFor(pod, resourceName) }));
+  const requests = parts.flatMap(({ deviceClassName, requests }) =>
+    requests.map(
+      ({ name, count }): resource.DeviceRequest => ({ name, exactly: { deviceClassName, allocationMode: "ExactCount", count } }),
+    ),
+  );
+  const metadata = {
+    namespace,
+    name: "<extended-resources>",
+    uid: `${uid} extended`,
+    generateName: `${name}-extended-resources-`,
+    annotations: { [EXTENDED_CLAIM]: "true" },
+    ownerReferences: [{ apiVersion: "v1", kind: "Pod", name, uid, controller: true }],
+  };
+  return {
+    claim: { metadata, spec: { devices: { requests: requests.sort((a, b) => (a.name < b.name ? -1 : 1)) } } },
+    mappings: parts.flatMap(({ mappings }) => mappings),
+  };
+}

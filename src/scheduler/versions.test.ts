@@ -1,0 +1,25 @@
+// Scores that changed between Kubernetes versions.
+import { expect, test } from "bun:test";
+import { clusterWith, node, pod } from "./testing.ts";
+
+test.each([
+  ["1.35", "even"],
+  ["1.36", "lopsided"],
+] as const)("in %s, the balance of resources puts a pod on the %s node", async (kubernetesVersion, wanted) => {
+  const profiles = [{ plugins: { score: { disabled: [{ name: "NodeResourcesFit" }] } } }];
+  await using c = await clusterWith({ kubernetesVersion, configuration: { profiles } }, node("even"), node("lopsided"));
+  await c.create(pod("hungry", { requests: { memory: "6Gi" }, spec: { nodeName: "lopsided" } }));
+  // With it, "even" has a balance of 87 after 100, and "lopsided" 75 after 62.
+  await c.create(pod("busy", { requests: { cpu: "1" } }));
+  expect(await c.bound("busy")).toBe(wanted);
+});
+
+test.each([
+  ["1.35", "small"],
+  ["1.36", "large"],
+] as const)("in %s, a pod with an image volume goes to the node with the %s image", async (kubernetesVersion, wanted) => {
+  const holding = (name: string, sizeBytes: number) => node(name, { images: [{ names: [`example/${name}:1`], sizeBytes }] });
+  await using c = await clusterWith({ kubernetesVersion }, holding("small", 2e8), holding("large", 2e9));
+  await c.create(pod("p", { image: "example/small:1", spec: { volumes: [{ name: "v", image: { reference: "example/large:1" } }] } }));
+  expect(await c.bound("p")).toBe(wanted);
+});
