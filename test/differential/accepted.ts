@@ -21,7 +21,22 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
 ];
 
-const controllers: readonly Omit<AcceptedDifference, "area">[] = [];
+const controllers: readonly Omit<AcceptedDifference, "area">[] = [
+  {
+    difference: "A DaemonSet's status is updated after every change of a node's labels or taints.",
+    reason: "Upstream leaves it stale until a pod has to be created or deleted.",
+  },
+  {
+    difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
+    reason: "Upstream recreates the one that the garbage collector has just deleted.",
+  },
+  {
+    matches: /^ResourceClaim\.metadata\.ownerReferences\.blockOwnerDeletion$/,
+    difference: "A ResourceClaim does not block the deletion of its pod.",
+    reason: "So it is since 1.35.",
+    onlyAgainst: "1.34",
+  },
+];
 
 const scheduler: readonly Omit<AcceptedDifference, "area">[] = [];
 

@@ -1,0 +1,156 @@
+// Two clusters with kubun's API server. One has kubun's controllers and scheduler, the other upstream's.
+import { writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { KubeObject } from "../../../src/api/object.ts";
+import { InformerFactory } from "../../../src/client/informer.ts";
+import { builtin, type Collection } from "../../../src/client/resources.ts";
+import { Cluster } from "../../../src/library/cluster.ts";
+import { until } from "../../../src/testing/until.ts";
+import { OLDER_UPSTREAM, upstream, type Versions } from "../setup.ts";
+import type { Kind } from "./scenario.ts";
+import { Side } from "./side.ts";
+
+const compared: readonly Kind[] = [
+  "v1/Pod",
+  "v1/Node",
+  "v1/Endpoints",
+  "v1/PersistentVolume",
+  "v1/PersistentVolumeClaim",
+  "v1/ResourceQuota",
+  "apps/v1/ControllerRevision",
+  "apps/v1/DaemonSet",
+  "apps/v1/Deployment",
+  "apps/v1/ReplicaSet",
+  "apps/v1/StatefulSet",
+  "batch/v1/Job",
+  "discovery.k8s.io/v1/EndpointSlice",
+  "policy/v1/PodDisruptionBudget",
+  "resource.k8s.io/v1/ResourceClaim",
+];
+
+const controllers = [
+  "daemonset",
+  "deployment",
+  "device-taint-eviction",
+  "disruption",
+  "endpoints",
+  "endpointslice",
+  "garbage-collector",
+  "job",
+  "persistentvolume-binder",
+  "persistentvolume-protection",
+  "persistentvolumeclaim-protection",
+  "replicaset",
+  "resourceclaim",
+  "resourcequota",
+  "statefulset",
+  "taint-eviction",
+].map((name) => `${name}-controller`);
+
+/** The default weights, times 200, leave TaintToleration only the ties to break. */
+const weights = {
+  TaintToleration: 1,
+  NodeResourcesFit: 200,
+  NodeResourcesBalancedAllocation: 200,
+  NodeAffinity: 400,
+  PodTopologySpread: 400,
+  InterPodAffinity: 400,
+  DynamicResources: 400,
+  VolumeBinding: 200,
+};
+const schedulerConfig = {
+  podMaxBackoffSeconds: 1,
+  profiles: [{ plugins: { multiPoint: { enabled: Object.entries(weights).map(([name, weight]) => ({ name, weight })) } } }],
+};
+
+/** Without the node lifecycle controller, nothing would remove the taint of a new node. */
+const apiServerArgs = ["disable-admission-plugins=TaintNodesByCondition,ServiceAccount"];
+
+export class Pair implements AsyncDisposable {
+  readonly #resources = new AsyncDisposableStack();
+  readonly #clusters: { cluster: Cluster; sides: Map<string, Side> }[] = [];
+  #scopes = 0;
+
+  static async start(versions: Versions): Promise<Pair> {
+    const pair = new Pair();
+    try {
+      await pair.#addCluster(versions, controllers, schedulerConfig);
+      await pair.#runUpstream(await pair.#addCluster(versions, [], { profiles: [{ schedulerName: "unused" }] }), versions);
+    } catch (error) {
+      await pair[Symbol.asyncDispose]();
+      throw error;
+    }
+    return pair;
+  }
+
+  /** A new namespace in each cluster. */
+  async newScope(): Promise<readonly [ours: Side, upstream: Side]> {
+    const name = `scope${String(this.#scopes++).padStart(4, "0")}`;
+    const sides = this.#clusters.map(async ({ cluster, sides }) => {
+      await cluster.in("v1/Namespace").create({ metadata: { name }, spec: {} });
+      return sides.set(name, new Side(cluster.client.transport, name)).get(name)!;
+    });
+    return (await Promise.all(sides)) as [Side, Side];
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#resources.disposeAsync();
+  }
+
+  async #addCluster({ kubun: kubernetesVersion }: Versions, ownControllers: readonly string[], schedulerConfig: object): Promise<Cluster> {
+    const controllerManagerArgs = [`controllers=${["serviceaccount-controller", ...ownControllers].join()}`];
+    const cluster = this.#resources.use(await Cluster.start({ kubernetesVersion, apiServerArgs, controllerManagerArgs, schedulerConfig }));
+    const sides = new Map<string, Side>();
+    const informers = this.#resources.use(new InformerFactory(cluster.client.transport));
+    for (const of of compared.map((kind) => builtin(kind) as Collection<KubeObject>)) {
+      const observe = (object: KubeObject, isDeleted = false): void =>
+        sides.get(object.metadata.namespace ?? object.metadata.name!.split("-")[0]!)?.observe({ ...object, kind: of.kind }, isDeleted);
+      informers
+        .for(of)
+        .on({ add: (object) => observe(object), update: (_, object) => observe(object), delete: (object) => observe(object, true) });
+    }
+    informers.start();
+    this.#clusters.push({ cluster, sides });
+    return cluster;
+  }
+
+  async #runUpstream(cluster: Cluster, versions: Versions): Promise<void> {
+    const kubeconfig = await cluster.kubeconfig();
+    const file = (name: string): string => join(dirname(kubeconfig), name);
+    const header = { apiVersion: "kubescheduler.config.k8s.io/v1", kind: "KubeSchedulerConfiguration" };
+    writeFileSync(file("scheduler.json"), JSON.stringify({ ...header, ...schedulerConfig, clientConnection: { kubeconfig, qps: -1 } }));
+    const gates = versions.upstream === OLDER_UPSTREAM ? ["--feature-gates=DeploymentReplicaSetTerminatingReplicas=true"] : [];
+    const flags = {
+      "kube-scheduler": [`--config=${file("scheduler.json")}`],
+      "kube-controller-manager": [`--kubeconfig=${kubeconfig}`, `--controllers=${controllers.join()}`, "--kube-api-qps=-1"],
+    };
+    const children = Object.entries(flags).map(([program, own]) => {
+      const command = [upstream(program), ...own, ...versions.flags, ...gates, "--leader-elect=false", "--secure-port=0"];
+      const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(file(`${program}.log`)) });
+      this.#resources.defer(async () => {
+        child.kill("SIGKILL");
+        await child.exited;
+      });
+      return { program, child };
+    });
+    // The controllers start one by one, as their informers sync. The Job's pod stays unschedulable.
+    const budgets = cluster.in("policy/v1/PodDisruptionBudget", "default");
+    const volumes = cluster.in("v1/PersistentVolume");
+    await budgets.create({ metadata: { name: "probe" }, spec: {} });
+    await volumes.create({
+      metadata: { name: "probe" },
+      spec: { capacity: { storage: "1" }, accessModes: ["ReadOnlyMany"], hostPath: { path: "/probe" } },
+    });
+    const template = { spec: { restartPolicy: "Never", nodeSelector: { pool: "none" }, containers: [{ name: "c", image: "probe" }] } };
+    await cluster.apply({ apiVersion: "batch/v1", kind: "Job", metadata: { name: "probe" }, spec: { template } } as KubeObject);
+    const bothWork = async (): Promise<boolean> => {
+      const { program } = children.find(({ child }) => child.exitCode !== null) ?? {};
+      if (program) throw new Error(`${program} exited:\n${(await Bun.file(file(`${program}.log`)).text()).slice(-4000)}`);
+      await Bun.sleep(200);
+      if (!(await budgets.get("probe")).status?.observedGeneration || (await volumes.get("probe")).status?.phase !== "Available")
+        return false;
+      return (await cluster.in("v1/Pod", "default").list()).items.some((pod) => pod.status?.conditions?.length);
+    };
+    await until("upstream's controller manager and scheduler", bothWork, 180_000);
+  }
+}

@@ -1,0 +1,153 @@
+// One scenario in one cluster: takes its steps, and keeps what became of its objects.
+import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
+import type { KubeObject } from "../../../src/api/object.ts";
+import { isTerminal } from "../../../src/api/rules/pods.ts";
+import { StatusError } from "../../../src/api/status.ts";
+import { builtin } from "../../../src/client/resources.ts";
+import type { ApiTransport, Target } from "../../../src/client/transport.ts";
+import { exited, nextMove, running } from "./kubelet.ts";
+import { type Kind, SCOPE, type Step } from "./scenario.ts";
+import { Describer } from "./snapshot.ts";
+
+type SingleStep = Exclude<Step, { do: "runKubelets" }>;
+
+export class Side {
+  /** Counts the changes of the scenario's objects. */
+  changes = 0;
+  readonly #api: ApiTransport;
+  readonly #scope: string;
+  readonly #describer: Describer;
+  readonly #objects = new Map<string, KubeObject>();
+  readonly #deletedPods: object[] = [];
+  readonly #refusals: { code: number }[] = [];
+  #snapshot: Record<string, unknown> | undefined;
+  #started = 0;
+
+  constructor(api: ApiTransport, scope: string) {
+    this.#api = api;
+    this.#scope = scope;
+    this.#describer = new Describer(scope);
+  }
+
+  observe(object: KubeObject, isDeleted: boolean): void {
+    this.#touch();
+    this.#describer.learn(object);
+    if (!isDeleted) return void this.#objects.set(object.metadata.uid!, object);
+    this.#objects.delete(object.metadata.uid!);
+    if (object.kind !== "Pod") return;
+    const { metadata, spec, status } = object as coreV1.Pod;
+    const reason = status?.conditions?.find(({ type }) => type === "DisruptionTarget")?.reason;
+    this.#deletedPods.push({ name: metadata.name, image: spec.containers[0]!.image, node: spec.nodeName, reason });
+  }
+
+  /** By kind. It is the same object until something changes. */
+  snapshot(): Record<string, unknown> {
+    // See the accepted differences.
+    const isCompared = ({ kind, metadata }: KubeObject): boolean =>
+      kind !== "ControllerRevision" || !this.#objects.get(metadata.ownerReferences?.[0]?.uid ?? "")?.metadata.deletionTimestamp;
+    const byKind = (): object => Object.groupBy(this.#objects.values().filter(isCompared), ({ kind }) => kind!);
+    this.#snapshot ??= Object.fromEntries(
+      Object.entries({ ...byKind(), deletedPods: this.#deletedPods, refusals: this.#refusals }).map(([kind, all]) => [
+        kind,
+        this.#describer.inOrder(all).map(({ description }) => description),
+      ]),
+    );
+    return this.#snapshot;
+  }
+
+  async take(step: SingleStep): Promise<void> {
+    try {
+      await this.#take(JSON.parse(JSON.stringify(step).replaceAll(SCOPE, this.#scope)));
+    } catch (error) {
+      if (!(error instanceof StatusError) || step.do === "create") throw error;
+      this.#refusals.push({ code: error.code });
+    }
+    this.#touch();
+  }
+
+  /** Makes one move for each pod. Returns whether there was any. */
+  async runKubelets(): Promise<boolean> {
+    const moves = this.#pods().map((pod) => ({ pod, move: nextMove(pod, ++this.#started) }));
+    // At once, so that controllers rarely act on a part of them.
+    await Promise.all(
+      moves
+        .map(async ({ pod, move }) => {
+          if (move?.status) await this.#setStatus(pod, move.status);
+          if (move?.removes)
+            await this.#api.delete(this.#podTarget(pod), { gracePeriodSeconds: 0, preconditions: { uid: pod.metadata.uid } });
+        })
+        .map((done) => done.catch(ignoreGone)),
+    );
+    return moves.some(({ move }) => move);
+  }
+
+  async #take(step: SingleStep): Promise<unknown> {
+    const api = this.#api;
+    switch (step.do) {
+      case "create": {
+        const { name, ...collection } = this.#target(step.kind, step.name);
+        const { metadata } = step.body as Partial<KubeObject>;
+        return api.create(collection, { ...step.body, metadata: { ...metadata, name } });
+      }
+      case "patch":
+        return api.patch({ ...this.#target(step.kind, step.name), subresource: step.subresource }, "merge", step.patch);
+      case "delete":
+        return api.delete(this.#target(step.kind, step.name), { propagationPolicy: step.propagation });
+      case "all":
+        for (const part of step.steps) await this.#take(part as SingleStep);
+        return undefined;
+      case "deletePendingPods":
+        return Promise.all(this.#pods().map((pod) => pod.spec.nodeName || api.delete(this.#podTarget(pod))));
+    }
+    const candidates = this.#pods().filter((pod) => pod.spec.nodeName && !isTerminal(pod) && !pod.metadata.deletionTimestamp);
+    const pod = candidates[step.nth % candidates.length];
+    if (!pod) return undefined;
+    const target = this.#podTarget(pod);
+    switch (step.do) {
+      case "deletePod":
+        return api.delete(target);
+      case "evictPod":
+        return api.create(
+          { ...target, subresource: "eviction" },
+          { apiVersion: "policy/v1", kind: "Eviction", metadata: { name: target.name } },
+        );
+      case "failPod":
+        return this.#setStatus(pod, exited(pod, 1));
+      case "unreadyPod":
+        return pod.status?.phase === "Running" && this.#setStatus(pod, running(pod, false));
+      case "relabelPod":
+        return api.patch(target, "merge", { metadata: { labels: { app: null } } });
+    }
+  }
+
+  #touch(): void {
+    this.changes++;
+    this.#snapshot = undefined;
+  }
+
+  #pods(): coreV1.Pod[] {
+    const pods = [...this.#objects.values()].filter((object): object is coreV1.Pod => object.kind === "Pod");
+    return this.#describer.inOrder(pods).map(({ object }) => object);
+  }
+
+  #setStatus(pod: coreV1.Pod, status: object): Promise<unknown> {
+    return this.#api.patch({ ...this.#podTarget(pod), subresource: "status" }, "strategic", {
+      metadata: { uid: pod.metadata.uid },
+      status,
+    });
+  }
+
+  #podTarget(pod: coreV1.Pod): Target & { name: string } {
+    return this.#target("v1/Pod", pod.metadata.name!);
+  }
+
+  #target(kind: Kind, name: string): Target & { name: string } {
+    const { group, version, resource } = builtin(kind);
+    return { group, version, resource, name, namespace: name.startsWith(this.#scope) ? undefined : this.#scope };
+  }
+}
+
+/** A pod that has exited can be removed, and replaced under its name, before the kubelet's next request. */
+function ignoreGone(error: unknown): void {
+  if (!(error instanceof StatusError && [404, 409, 422].includes(error.code))) throw error;
+}
