@@ -7,7 +7,7 @@ import { enabled, missing, table } from "./table.ts";
 const upstream = (
   "bootstrap-signer-controller certificatesigningrequest-approving-controller certificatesigningrequest-cleaner-controller " +
   "certificatesigningrequest-signing-controller cloud-node-lifecycle-controller clusterrole-aggregation-controller cronjob-controller " +
-  "daemonset-controller deployment-controller podgroup-protection-controller disruption-controller endpoints-controller " +
+  "daemonset-controller deployment-controller device-taint-eviction-controller disruption-controller endpoints-controller " +
   "endpointslice-controller endpointslice-mirroring-controller ephemeral-volume-controller garbage-collector-controller " +
   "horizontal-pod-autoscaler-controller job-controller kube-apiserver-serving-clustertrustbundle-publisher-controller " +
   "legacy-serviceaccount-token-cleaner-controller namespace-controller node-ipam-controller node-lifecycle-controller " +

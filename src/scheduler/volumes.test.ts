@@ -152,8 +152,8 @@ test("a claim of ReadWriteOncePod is for one pod at a time", async () => {
   expect(await c.nodeOf("first")).toBe("b");
   await c.pod("second", "data");
   expect(await c.why("second")).toStartWith(
-    "0/2 nodes are available: 1 node(s) didn't match PersistentVolume's node affinity, " +
-      "1 node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod.",
+    "0/2 nodes are available: " +
+      "2 node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod.",
   );
   await c.remove("first");
   expect(await c.nodeOf("second")).toBe("b");
