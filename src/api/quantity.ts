@@ -162,3 +162,7 @@ export const fromValue = (value: number | bigint, format: QuantityFormat = "Deci
 /** A canonical quantity from thousandths. */
 export const fromMilli = (milli: number | bigint, format: QuantityFormat = "DecimalSI"): string =>
   formatQuantity({ nano: BigInt(milli) * 1_000_000n, format });
+
+/** A canonical quantity without fractions of a thousandth, rounded away from zero. */
+export const roundedUpToMilli = (text: string): string =>
+  /[nu]$|e-/.test(text) ? fromMilli(thousandths(parseQuantity(text)), parseQuantity(text).format) : text;

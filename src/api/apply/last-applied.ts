@@ -1,6 +1,8 @@
 // Switching between kubectl's client-side and server-side apply
 // (apimachinery's lastAppliedManager and lastAppliedUpdater).
+
 import { parseExact } from "../codec/exact.ts";
+import { goJson } from "../codec/go-json.ts";
 import { parseJsonStrict } from "../codec/strict.ts";
 import type { MergeType } from "../merge-type.ts";
 import { ANNOTATION_BYTES } from "../validation/meta.ts";
@@ -31,6 +33,17 @@ export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string
   }
 }
 
+/** Go writes the members of untyped objects in alphabetical order. */
+function sorted(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sorted);
+  if (typeof value !== "object" || value === null || Object.getPrototypeOf(value) !== Object.prototype) return value;
+  return Object.fromEntries(
+    Object.entries(value)
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([key, member]) => [key, sorted(member)]),
+  );
+}
+
 /**
  * Updates the annotation, if the object has one, so that a later client-side apply computes the right patch.
  * @param metadata of the object after the apply; changed in place
@@ -39,7 +52,11 @@ export function syncLastApplied(config: Json, metadata: Json): void {
   const { [LAST_APPLIED]: before, ...others } = annotationsOf(metadata);
   if (!before) return;
   const { [LAST_APPLIED]: _, ...annotations } = annotationsOf(config.metadata);
-  const text = `${JSON.stringify({ ...config, metadata: { ...(config.metadata as Json), annotations } })}\n`;
+  const applied = {
+    ...(config.metadata as Json),
+    annotations: (config.metadata as Json | undefined)?.annotations ? annotations : undefined,
+  };
+  const text = `${goJson(sorted({ ...config, metadata: applied }))}\n`;
   const updated = { ...others, [LAST_APPLIED]: text };
   const bytes = Object.entries(updated).reduce((sum, [key, value]) => sum + Buffer.byteLength(`${key}${value}`), 0);
   // Objects that outgrow the annotation are the usual reason to switch to server-side apply.

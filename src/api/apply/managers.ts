@@ -2,7 +2,7 @@
 
 import { sharedFields } from "../codec/raw-json.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
-import { emptySet, type FieldSet, isEmpty, isFieldSet, union } from "./sets.ts";
+import { emptySet, type FieldSet, isEmpty, readFieldSet, union } from "./sets.ts";
 import { jsonOf } from "./types.ts";
 
 export interface Manager {
@@ -31,8 +31,8 @@ export function decodeManagers(entries: readonly ManagedFieldsEntry[] | null | u
   for (const e of entries ?? []) {
     if (e.operation !== "Apply" && e.operation !== "Update") return undefined;
     if (e.fieldsType !== "FieldsV1" || !e.apiVersion) return undefined;
-    const set = e.fieldsV1 ?? emptySet;
-    if (!isFieldSet(set)) return undefined;
+    const set = readFieldSet(e.fieldsV1 ?? emptySet);
+    if (!set) return undefined;
     const m: Manager = {
       manager: e.manager ?? "",
       operation: e.operation as "Apply" | "Update",

@@ -228,13 +228,14 @@ export function apply(live: object | undefined, config: object, options: ApplyOp
   const merged = merge(type, base, patch) as Json;
   const object = prune(type, merged, managers, last && recursiveDifference(last.set, ignored), configured) as Json;
 
-  const c = exclude(compare(type, base, object), ignored);
+  const whole = compare(type, base, object);
+  const c = exclude(whole, ignored);
   const changes = union(c.added, c.modified);
   if (!options.force) refuseConflicts(type, base, managers, id, changes, options);
   takeFrom(managers, union(changes, c.removed), id);
-  const isSame = isEmpty(changes) && isEmpty(c.removed);
+  const isSame = isEmpty(whole.added) && isEmpty(whole.modified) && isEmpty(whole.removed);
   if (isEmpty(set)) managers.delete(id);
-  else managers.set(id, { ...applier, time: isSame ? (last?.time ?? options.time) : options.time });
+  else managers.set(id, { ...applier, time: isSame ? last?.time : options.time });
   capManagers(managers);
 
   const metadata: Json = { ...(object.metadata as Json) };

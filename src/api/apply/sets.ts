@@ -2,6 +2,7 @@
 // whose members are path elements ("f:name", `k:{"name":"a"}`, `v:"x"`, "i:0").
 // An element belongs to the set itself when its object is empty or holds ".".
 // Sets are never changed once built; operations share what stays the same.
+import { goEscaped } from "../codec/go-json.ts";
 import { isShared } from "../codec/raw-json.ts";
 
 export interface FieldSet {
@@ -20,14 +21,27 @@ export function isEmpty(set: FieldSet): boolean {
 const sets = new Set<object>();
 const MOST_KNOWN = 2000;
 
-/** Whether it is a set as far as its form goes: clients may send anything as fields. */
-export function isFieldSet(value: unknown): value is FieldSet {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return false;
-  if (sets.has(value)) return true;
-  for (const element in value) if (!isFieldSet((value as Record<string, unknown>)[element])) return false;
+/**
+ * The set that a value stands for, which is usually the value itself; undefined if it is none, as clients may send anything.
+ * Older versions of kubun wrote keys without Go's escapes.
+ */
+export function readFieldSet(value: unknown): FieldSet | undefined {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return undefined;
+  const given = value as FieldSet;
+  if (sets.has(given)) return given;
+  let set = given;
+  for (const element in given) {
+    const child = readFieldSet(given[element]);
+    if (!child) return undefined;
+    const spelled = element.startsWith("f:") ? element : goEscaped(element);
+    if (child === given[element] && spelled === element) continue;
+    if (set === given) set = { ...given };
+    delete (set as Record<string, FieldSet>)[element];
+    (set as Record<string, FieldSet>)[spelled] = child;
+  }
   if (sets.size >= MOST_KNOWN) sets.clear();
-  if (isShared(value)) sets.add(value);
-  return true;
+  if (set === given && isShared(given)) sets.add(given);
+  return set;
 }
 
 const isMember = (node: FieldSet): boolean => "." in node || isEmpty(node);

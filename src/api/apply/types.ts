@@ -1,6 +1,7 @@
 // How values merge, by type: what structured-merge-diff's schema says of the
 // Kubernetes API, taken from the schema table.
 
+import { goJson } from "../codec/go-json.ts";
 import { memo } from "../memo.ts";
 import { type LeafType, type ListType, type MergeType, type SetType, type StructType, untyped } from "../merge-type.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
@@ -48,6 +49,12 @@ function valueType(f: FieldSchema): MergeType {
   return json.startsWith("SCHEMA_OR") ? untyped : leaf;
 }
 
+/** As in OpenAPI, a field that Go always writes has its zero value as its default. */
+function keyDefault(f: FieldSchema | undefined): unknown {
+  if (f?.default !== undefined || !f?.type || f.pointer || f.omitEmpty) return f?.default;
+  return f.type === "string" ? "" : 0;
+}
+
 function fieldType(f: FieldSchema): MergeType {
   const element = valueType(f);
   if (f.list) {
@@ -55,7 +62,7 @@ function fieldType(f: FieldSchema): MergeType {
     if (f.listType === "map" || (merges && f.patchMergeKey !== undefined)) {
       const keys = [...(f.listMapKeys ?? [f.patchMergeKey!])].sort();
       const fields = f.message!.byJsonName;
-      const defaults = Object.fromEntries(keys.flatMap((k) => (fields.get(k)?.default === undefined ? [] : [[k, fields.get(k)!.default]])));
+      const defaults = Object.fromEntries(keys.map((key) => [key, keyDefault(fields.get(key))]));
       // Elements that are atomic have an owner each, and their fields none.
       return { kind: "list", keys, defaults, element: f.message!.structType === "atomic" ? leaf : element };
     }
@@ -77,15 +84,18 @@ type Json = Record<string, unknown>;
 /** A text as JSON. The names of containers, ports and variables come again with every pod. */
 export const jsonOf = memo((text) => JSON.stringify(text));
 
+/** Path elements are compared as text, so they are spelled as upstream spells them. */
+const keyText = memo((text) => goJson(text));
+
 /** The path element that tells an element of a list apart; undefined when it lacks all keys. */
 export function keyOf(type: ListType | SetType, element: unknown): string | undefined {
-  if (type.kind === "set") return `v:${JSON.stringify(element)}`;
+  if (type.kind === "set") return `v:${goJson(element)}`;
   if (typeof element !== "object" || element === null) return undefined;
   let text = "";
   for (const k of type.keys) {
     const value = (element as Json)[k] ?? type.defaults[k];
     if (value === undefined) continue;
-    text += `${text === "" ? "" : ","}${jsonOf(k)}:${typeof value === "string" ? jsonOf(value) : JSON.stringify(value)}`;
+    text += `${text === "" ? "" : ","}${jsonOf(k)}:${typeof value === "string" ? keyText(value) : JSON.stringify(value)}`;
   }
   return text === "" ? undefined : `k:{${text}}`;
 }

@@ -15,5 +15,8 @@ function written(value: unknown): string {
   return `{${members.map(([key, member]) => `${JSON.stringify(key)}:${written(member)}`).join()}}`;
 }
 
+/** JSON text with the characters escaped that Go escapes and JavaScript does not. */
+export const goEscaped = (json: string): string => json.replace(ESCAPES, escaped);
+
 /** The members of a map stand in their order; those of other objects as they came. */
-export const goJson = (value: unknown): string => written(value).replace(ESCAPES, escaped);
+export const goJson = (value: unknown): string => goEscaped(written(value));

@@ -6,7 +6,7 @@
 import type { Decoded, DecodeOptions } from "../decoded.ts";
 import { copy, setKey } from "../equal.ts";
 import { MAX_STRICT_ERRORS } from "../limits.ts";
-import { canonicalQuantity } from "../quantity.ts";
+import { canonicalQuantity, roundedUpToMilli } from "../quantity.ts";
 import { type FieldSchema, type MessageSchema, messageSchema } from "../schema.ts";
 import { isShared } from "./raw-json.ts";
 import { canonicalOnce } from "./shared-messages.ts";
@@ -196,7 +196,13 @@ const forms: Record<string, { decode: Decode; zero: unknown }> = {
 /** "k8s.io.api.core.v1.Container" is v1.Container in Go. */
 const goName = ({ name }: { name: string }) => name.split(".").slice(-2).join(".");
 
-function planField(f: FieldSchema): FieldPlan {
+/** Every map of quantities in the core group is a ResourceList, which upstream's defaulting rounds up to thousandths. */
+const isResourceList = (owner: MessageSchema, f: FieldSchema): boolean =>
+  f.map === true && f.message?.json === "QUANTITY" && owner.name.startsWith("k8s.io.api.core.");
+
+const resourceQuantity: Decode = (d, v, f) => roundedUpToMilli(quantity(d, v, f) as string);
+
+function planField(owner: MessageSchema, f: FieldSchema): FieldPlan {
   const form = f.message === undefined ? undefined : f.message.json;
   const shape = f.list ? "list" : f.map ? "map" : "one";
   const scalar = f.type === undefined ? undefined : scalars[f.type]!;
@@ -207,7 +213,7 @@ function planField(f: FieldSchema): FieldPlan {
     name: f.json,
     go,
     shape,
-    decode: f.any ? raw : scalar ? scalar.decode : special ? special.decode : message,
+    decode: f.any ? raw : scalar ? scalar.decode : isResourceList(owner, f) ? resourceQuantity : special ? special.decode : message,
     absent: Absent.Omit,
     zero: undefined,
     dropZero: false,
@@ -257,7 +263,7 @@ function planOf(schema: MessageSchema): MessagePlan {
     known: new Set(schema.byJsonName.keys()),
   };
   plans.set(schema, plan);
-  plan.fields = schema.jsonFields.map(planField);
+  plan.fields = schema.jsonFields.map((field) => planField(schema, field));
   if (schema.isKind) plan.known.add("kind").add("apiVersion");
   if (schema.isKind && plan.name.endsWith("List")) {
     const items = plan.fields.find((f) => f.name === "items");

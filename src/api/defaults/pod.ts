@@ -5,6 +5,7 @@ import { memo } from "../memo.ts";
 import { formatQuantity, parseQuantity, type Quantity } from "../quantity.ts";
 import { InvalidReference, parseReference } from "../rules/image-reference.ts";
 import { containerLimits, containerRequests, isPodLevel } from "../rules/resources.ts";
+import { defaultVolumeSource } from "./volume.ts";
 
 /** Always for a tag of latest, or none; IfNotPresent for any other, for digests, and for what is no image. */
 const pullPolicy = memo((image): core.PullPolicy => {
@@ -46,7 +47,10 @@ function container(c: AnyContainer): void {
   for (const p of [c.livenessProbe, c.readinessProbe, c.startupProbe]) probe(p);
   httpGet(c.lifecycle?.postStart?.httpGet);
   httpGet(c.lifecycle?.preStop?.httpGet);
-  for (const e of c.env ?? []) fieldRef(e.valueFrom?.fieldRef);
+  for (const { valueFrom } of c.env ?? []) {
+    fieldRef(valueFrom?.fieldRef);
+    if (valueFrom?.fileKeyRef) valueFrom.fileKeyRef.optional ??= false;
+  }
 }
 
 const MODE = 0o644;
@@ -68,8 +72,7 @@ function volume(v: core.Volume): void {
     v.projected.defaultMode ??= MODE;
     v.projected.sources?.forEach(projection);
   }
-  if (v.hostPath) v.hostPath.type ??= "";
-  if (v.iscsi) v.iscsi.iscsiInterface ||= "default";
+  defaultVolumeSource(v);
   if (v.image) v.image.pullPolicy ||= pullPolicy(v.image.reference ?? "");
   if (v.ephemeral?.volumeClaimTemplate) v.ephemeral.volumeClaimTemplate.spec.volumeMode ??= "Filesystem";
 }

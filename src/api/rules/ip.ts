@@ -57,6 +57,12 @@ export function parseAddress(text: string): Address | undefined {
   return value === undefined ? undefined : { family, value };
 }
 
+/** Whether it is an IPv4 address written as IPv6, such as ::ffff:192.0.2.1. */
+export const isMapped = ({ family, value }: Address): boolean => family === "IPv6" && value >> 32n === 0xffffn;
+
+export const unmapped = (address: Address): Address =>
+  isMapped(address) ? { family: "IPv4", value: address.value & 0xffffffffn } : address;
+
 /** In its canonical form (RFC 5952). */
 export function formatAddress({ family, value }: Address): string {
   if (family === "IPv4") return [24n, 16n, 8n, 0n].map((s) => String((value >> s) & 255n)).join(".");

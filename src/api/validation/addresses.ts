@@ -1,9 +1,9 @@
-// Addresses and ranges, as upstream's errors speak of them.
-import { formatNetwork, parseAddress, parseNetwork } from "../rules/ip.ts";
+// IP addresses and CIDRs (k8s.io/apimachinery/pkg/util/validation, ip.go). Leading zeros are always rejected,
+// because programs disagree on whether they mean octal. Upstream accepts them without StrictIPCIDRValidation.
+import { contains, formatAddress, formatNetwork, isMapped, parseAddress, parseNetwork, unmapped } from "../rules/ip.ts";
 import type { Errors } from "./errors.ts";
 
 export const isAddress = (text: string): boolean => parseAddress(text) !== undefined;
-export const ADDRESS = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 
 export function isRange(text: string): boolean {
   try {
@@ -15,29 +15,67 @@ export function isRange(text: string): boolean {
   }
 }
 
-export function address(value: string, field: string, errors: Errors): void {
-  if (!isAddress(value)) errors.invalid(field, value, ADDRESS);
+const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(?=\d)/g, "");
+
+/** What is wrong with an IP address, in upstream's words. */
+export function addressProblem(text: string, isStrict: boolean): string | undefined {
+  const parsed = parseAddress(text);
+  if (parsed) return isStrict && isMapped(parsed) ? "must not be an IPv4-mapped IPv6 address" : undefined;
+  return isAddress(withoutLeadingZeros(text))
+    ? "must not have leading 0s"
+    : "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
+}
+
+/** The same for a field that has always required the canonical form. */
+export function canonicalAddressProblem(text: string): string | undefined {
+  const problem = addressProblem(text, true);
+  if (problem) return problem;
+  const canonical = formatAddress(parseAddress(text)!);
+  return canonical === text ? undefined : `must be in canonical form (${JSON.stringify(canonical)})`;
+}
+
+function rangeProblem(text: string, isStrict: boolean): string | undefined {
+  if (!isRange(text))
+    return isRange(withoutLeadingZeros(text))
+      ? "must not have leading 0s in IP or prefix length"
+      : "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
+  if (!isStrict) return undefined;
+  const first = parseAddress(text.split("/")[0]!)!;
+  if (isMapped(first)) return "must not have an IPv4-mapped IPv6 address";
+  return first.value === parseNetwork(text).base ? undefined : "must not have bits set beyond the prefix length";
+}
+
+/** Returns whether it is valid. */
+export function address(value: string, field: string, errors: Errors): boolean {
+  const problem = addressProblem(value, errors.gates.enabled("StrictIPCIDRValidation"));
+  if (problem) errors.invalid(field, value, problem);
+  return !problem;
 }
 
 export function range(value: string, field: string, errors: Errors): void {
-  if (!isRange(value)) errors.invalid(field, value, "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)");
+  const problem = rangeProblem(value, errors.gates.enabled("StrictIPCIDRValidation"));
+  if (problem) errors.invalid(field, value, problem);
 }
 
-/** A range that begins with its first address, in its canonical form. */
+/** A CIDR that begins with its first address, in its canonical form. */
 export function strictRange(value: string, field: string, errors: Errors): void {
-  if (!isRange(value)) return range(value, field, errors);
-  const network = parseNetwork(value);
-  const address = parseAddress(value.split("/")[0]!);
-  if (address?.value !== network.base) errors.invalid(field, value, "must not have bits set beyond the prefix length");
-  else if (formatNetwork(network) !== value)
-    errors.invalid(field, value, `must be in canonical form (${JSON.stringify(formatNetwork(network))})`);
+  const problem = rangeProblem(value, true);
+  if (problem) return errors.invalid(field, value, problem);
+  const canonical = formatNetwork(parseNetwork(value));
+  if (canonical !== value) errors.invalid(field, value, `must be in canonical form (${JSON.stringify(canonical)})`);
 }
 
-/** An address that something outside of its own node can have. */
+const unroutable: readonly [name: string, cidrs: readonly string[]][] = [
+  ["loopback range (127.0.0.0/8, ::1/128)", ["127.0.0.0/8", "::1/128"]],
+  ["link-local range (169.254.0.0/16, fe80::/10)", ["169.254.0.0/16", "fe80::/10"]],
+  ["link-local multicast range (224.0.0.0/24, ff02::/10)", ["224.0.0.0/24", "ff02::/16"]],
+];
+const unroutableNetworks = unroutable.flatMap(([name, cidrs]) => cidrs.map((cidr) => [name, parseNetwork(cidr)] as const));
+
+/** An address that other nodes can reach. */
 export function endpointAddress(ip: string, field: string, errors: Errors): void {
-  if (!isAddress(ip)) errors.invalid(field, ip, ADDRESS);
-  else if (ip.startsWith("127.") || ip === "::1") errors.invalid(field, ip, "may not be in the loopback range (127.0.0.0/8, ::1/128)");
-  else if (ip.startsWith("169.254.") || /^fe[89ab][0-9a-f]:/i.test(ip))
-    errors.invalid(field, ip, "may not be in the link-local range (169.254.0.0/16, fe80::/10)");
-  else if (ip === "0.0.0.0" || ip === "::") errors.invalid(field, ip, `may not be unspecified (${ip})`);
+  if (!address(ip, field, errors)) return;
+  const parsed = unmapped(parseAddress(ip)!);
+  if (parsed.value === 0n) errors.invalid(field, ip, `may not be unspecified (${ip})`);
+  for (const [name, network] of unroutableNetworks) if (contains(network, parsed)) errors.invalid(field, ip, `may not be in the ${name}`);
 }

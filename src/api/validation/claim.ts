@@ -1,7 +1,7 @@
 // What a volume is asked to be (pkg/apis/core/validation, ValidatePersistentVolumeClaimSpec).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
-import { compareQuantity, toMilli } from "../quantity.ts";
+import { compareQuantity } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
 import { labelSelector } from "./meta.ts";
 
@@ -13,10 +13,8 @@ export function accessModes(list: readonly string[] | undefined, field: string, 
     errors.forbidden(field, "may not use ReadWriteOncePod with other access modes");
 }
 
-/** More than nothing, and whole. */
 export function positiveQuantity(quantity: string, field: string, errors: Errors): void {
   if (compareQuantity(quantity, "0") <= 0) errors.invalid(field, quantity, "must be greater than zero");
-  else if (toMilli(quantity) % 1000 !== 0) errors.invalid(field, quantity, "must be an integer");
 }
 
 function source(ref: core.TypedObjectReference | core.TypedLocalObjectReference, at: string, errors: Errors): void {
@@ -30,7 +28,7 @@ function source(ref: core.TypedObjectReference | core.TypedLocalObjectReference,
 }
 
 export const isSameSource = (a: core.TypedLocalObjectReference, b: core.TypedObjectReference): boolean =>
-  (["apiGroup", "kind", "name"] as const).every((key) => (a[key] ?? "") === (b[key] ?? ""));
+  (["apiGroup", "kind", "name"] as const).every((key) => (a[key] ?? undefined) === (b[key] ?? undefined));
 
 export function claimSpec(spec: core.PersistentVolumeClaimSpec, field: string, errors: Errors): void {
   if (!spec.accessModes?.length) errors.required(`${field}.accessModes`, "at least 1 access mode is required");
@@ -38,7 +36,7 @@ export function claimSpec(spec: core.PersistentVolumeClaimSpec, field: string, e
   accessModes(spec.accessModes, `${field}.accessModes`, errors);
   const storage = spec.resources?.requests?.storage;
   if (storage === undefined) errors.required(`${field}.resources[storage]`);
-  else if (compareQuantity(storage, "0") <= 0) errors.invalid(`${field}.resources[storage]`, storage, "must be greater than zero");
+  else positiveQuantity(storage, `${field}.resources[storage]`, errors);
   for (const key of ["storageClassName", "volumeAttributesClassName"] as const)
     if (spec[key]) errors.names(`${field}.${key}`, spec[key], dns1123Subdomain(spec[key]));
   const { dataSource, dataSourceRef } = spec;

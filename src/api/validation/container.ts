@@ -4,6 +4,7 @@ import { dns1123Label } from "../names.ts";
 import type { Errors } from "./errors.ts";
 import { requirements } from "./quantities.ts";
 import { envFrom, fieldRef, isVariable, keyRef, resourceFieldRef, VARIABLE } from "./references.ts";
+import { containerSecurityContext } from "./security-context.ts";
 import { volumeDevices, volumeMounts } from "./volume.ts";
 
 /** A port's name: IANA_SVC_NAME (RFC 6335). */
@@ -42,11 +43,10 @@ function fileKeyRef(ref: core.FileKeySelector, volumes: ReadonlyMap<string, core
   for (const key of ["key", "volumeName", "path"] as const) if (!ref[key]) errors.required(`${field}.${key}`);
   if (ref.key && !isVariable(ref.key)) errors.invalid(`${field}.key`, ref.key, VARIABLE);
   if (ref.path?.split("/").includes("..")) errors.invalid(`${field}.path`, ref.path, "must not contain '..'");
-  if (!ref.volumeName) return;
+  if (ref.volumeName) errors.names(`${field}.volumeName`, ref.volumeName, dns1123Label(ref.volumeName));
   const volume = volumes.get(ref.volumeName);
   if (!volume) errors.notFound(`${field}.volumeName`, ref.volumeName);
-  else if (!volume.emptyDir)
-    errors.invalid(`${field}.volumeName`, ref.volumeName, "referenced volume for fileKeyRef must be of type emptyDir");
+  else if (!volume.emptyDir) errors.invalid(`${field}.volumeName`, ref.volumeName, "referenced volume must be of type emptyDir");
 }
 
 function env(list: readonly core.EnvVar[] | undefined, volumes: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
@@ -88,10 +88,10 @@ function handler(h: Handler, field: string, errors: Errors): void {
 function action(h: Handler, field: string, errors: Errors): void {
   if (h.exec && !h.exec.command?.length) errors.required(`${field}.exec.command`);
   if (h.httpGet) intOrPort(h.httpGet.port, `${field}.httpGet.port`, errors);
-  (h.httpGet?.httpHeaders ?? []).forEach((header, i) => {
+  (h.httpGet?.httpHeaders ?? []).forEach((header) => {
     if (!/^[-A-Za-z0-9]+$/.test(header.name))
       errors.invalid(
-        `${field}.httpGet.httpHeaders[${i}]`,
+        `${field}.httpGet.httpHeaders`,
         header.name,
         "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. 'X-Header-Name', regex used for validation is '[-A-Za-z0-9]+')",
       );
@@ -111,16 +111,6 @@ function probe(p: core.Probe | undefined, field: string, errors: Errors, once: b
   if (p.terminationGracePeriodSeconds !== undefined && p.terminationGracePeriodSeconds <= 0) {
     errors.invalid(`${field}.terminationGracePeriodSeconds`, p.terminationGracePeriodSeconds, "must be greater than 0");
   }
-}
-
-function securityContext(s: core.SecurityContext | undefined, field: string, errors: Errors): void {
-  if (!s) return;
-  errors.nonNegative(`${field}.runAsUser`, s.runAsUser);
-  errors.nonNegative(`${field}.runAsGroup`, s.runAsGroup);
-  if (s.allowPrivilegeEscalation !== false) return;
-  if (s.privileged) errors.invalid(field, s, "cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
-  if (s.capabilities?.add?.includes("CAP_SYS_ADMIN"))
-    errors.invalid(field, s, "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN");
 }
 
 const resizable = ["cpu", "memory"];
@@ -151,6 +141,8 @@ export interface ContainerContext {
   ownUsers: boolean;
   /** The pod's. */
   restartPolicy: string;
+  /** The pod's terminationGracePeriodSeconds. */
+  gracePeriod: number;
   /** Names that are taken; each container adds its own. */
   names: Set<string>;
 }
@@ -166,19 +158,31 @@ export function container(c: core.Container, field: string, context: ContainerCo
   ports(c.ports, `${field}.ports`, errors);
   env(c.env, context.volumes, `${field}.env`, errors);
   envFrom(c.envFrom, `${field}.envFrom`, errors);
-  volumeMounts(c.volumeMounts, context.volumes, `${field}.volumeMounts`, errors, c.securityContext?.privileged);
+  volumeMounts(c, context.volumes, `${field}.volumeMounts`, errors);
   volumeDevices(c, context.volumes, `${field}.volumeDevices`, errors);
   resizePolicy(c.resizePolicy, context.restartPolicy, `${field}.resizePolicy`, errors);
+  requirements(c.resources, `${field}.resources`, errors);
+  if (c.securityContext) containerSecurityContext(c.securityContext, context.ownUsers, `${field}.securityContext`, errors);
+}
+
+/** Of the containers that may have them: regular ones and sidecars. */
+export function probesAndHooks(c: core.Container, field: string, { gracePeriod }: ContainerContext, errors: Errors): void {
   probe(c.livenessProbe, `${field}.livenessProbe`, errors, true);
   probe(c.readinessProbe, `${field}.readinessProbe`, errors, false);
   probe(c.startupProbe, `${field}.startupProbe`, errors, true);
   const grace = c.readinessProbe?.terminationGracePeriodSeconds;
   if (grace !== undefined)
     errors.invalid(`${field}.readinessProbe.terminationGracePeriodSeconds`, grace, "must not be set for readinessProbes");
-  if (c.lifecycle?.postStart) handler(c.lifecycle.postStart, `${field}.lifecycle.postStart`, errors);
-  if (c.lifecycle?.preStop) handler(c.lifecycle.preStop, `${field}.lifecycle.preStop`, errors);
-  requirements(c.resources, `${field}.resources`, errors);
-  securityContext(c.securityContext, `${field}.securityContext`, errors);
-  if (c.securityContext?.procMount === "Unmasked" && !context.ownUsers)
-    errors.invalid(`${field}.securityContext.procMount`, "Unmasked", "`hostUsers` must be false to use `Unmasked`");
+  for (const key of ["postStart", "preStop"] as const) {
+    const hook = c.lifecycle?.[key];
+    if (!hook) continue;
+    handler(hook, `${field}.lifecycle.${key}`, errors);
+    const seconds = hook.sleep?.seconds;
+    if (seconds !== undefined && (seconds < 0 || seconds > gracePeriod))
+      errors.invalid(
+        `${field}.lifecycle.${key}.sleep`,
+        seconds,
+        `must be non-negative and less than terminationGracePeriodSeconds (${gracePeriod})`,
+      );
+  }
 }

@@ -20,18 +20,23 @@ const toldElsewhere = new Set([
   "DaemonSetUpdateStrategy.type",
   "StatefulSetUpdateStrategy.type",
   "ContainerResizePolicy.restartPolicy",
+  "NamespaceStatus.phase",
   "NodeSelectorRequirement.operator",
   "PersistentVolumeClaimSpec.accessModes",
+  "PersistentVolumeClaimStatus.allocatedResourceStatuses",
   "PersistentVolumeSpec.accessModes",
   "ResourceQuotaSpec.scopes",
   "ScopedResourceSelectorRequirement.operator",
   "ScopedResourceSelectorRequirement.scopeName",
   "Taint.effect",
+  "VolumeMount.mountPropagation",
 ]);
 
 /** Upstream stores whatever is written there, and tests of controllers make use of that. */
 const unchecked = new Set([
   "NodeStatus.phase",
+  "ModifyVolumeStatus.status",
+  "PersistentVolumeClaimStatus.accessModes",
   "PersistentVolumeClaimStatus.phase",
   "PersistentVolumeStatus.phase",
   "PodStatus.phase",

@@ -9,6 +9,7 @@ const forbidden = [
   "resources",
   "resizePolicy",
   "restartPolicy",
+  "restartPolicyRules",
   "livenessProbe",
   "readinessProbe",
   "startupProbe",
@@ -30,6 +31,7 @@ export function ephemeralContainers(
   (list ?? []).forEach((c, i) => {
     const at = `${field}[${i}]`;
     container(c as core.Container, at, context, errors);
+    if (c.image && c.image !== c.image.trim()) errors.invalid(`${at}.image`, c.image, "must not have leading or trailing whitespace");
     if (c.targetContainerName && !others.has(c.targetContainerName)) errors.notFound(`${at}.targetContainerName`, c.targetContainerName);
     for (const key of forbidden) if (!isEmpty(key, c[key])) errors.forbidden(`${at}.${key}`, "cannot be set for an Ephemeral Container");
     (c.volumeMounts ?? []).forEach((m, j) => {

@@ -1,4 +1,5 @@
 // What FlowSchemas and PriorityLevelConfigurations may say (pkg/apis/flowcontrol/validation).
+import { repeatedIndexes } from "../equal.ts";
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
@@ -148,4 +149,13 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
 function unknownType(type: string | undefined, field: string, supported: readonly string[], errors: Errors): void {
   if (!type && errors.gates.atLeast("1.36")) errors.required(field);
   else errors.notSupported(field, type ?? "", supported);
+}
+
+/** The status of either kind. */
+export function flowControlStatus(conditions: readonly { type?: string }[] = [], errors: Errors): void {
+  const repeated = repeatedIndexes(conditions.map(({ type = "" }) => type));
+  conditions.forEach(({ type }, i) => {
+    if (repeated.has(i)) errors.duplicate(`status.conditions[${i}].type`, type);
+    if (!type) errors.required(`status.conditions[${i}].type`);
+  });
 }

@@ -1,4 +1,5 @@
 // What holds for the metadata of every object (k8s.io/apimachinery/pkg/api/validation).
+import type { FeatureGates } from "../features/gates.ts";
 import type * as metaV1 from "../gen/meta/v1.ts";
 import { dns1123Label, labelValue, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
@@ -16,7 +17,7 @@ export function annotations(map: Record<string, string> | undefined, field: stri
   let size = 0;
   for (const key in map) {
     errors.names(field, key, qualifiedName(key.toLowerCase()));
-    size += key.length + map[key]!.length;
+    size += Buffer.byteLength(key) + Buffer.byteLength(map[key]!);
   }
   if (size > ANNOTATION_BYTES) errors.tooLong(field, ANNOTATION_BYTES);
 }
@@ -71,17 +72,17 @@ export const isQualified = (finalizer: string): boolean =>
 export interface NamingRules {
   readonly namespaced: boolean;
   readonly anyFinalizer?: boolean;
-  nameErrors(name: string): string[];
+  nameErrors(name: string, gates: FeatureGates): string[];
 }
 
 /** Checks the metadata of an object about to be stored. */
 export function objectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: Errors): void {
   if (meta.generateName) {
     const prefix = meta.generateName.endsWith("-") ? meta.generateName.replace(/-+$/, "a") : meta.generateName;
-    errors.names("metadata.generateName", meta.generateName, kind.nameErrors(prefix));
+    errors.names("metadata.generateName", meta.generateName, kind.nameErrors(prefix, errors.gates));
   }
   if (!meta.name) errors.required("metadata.name", "name or generateName is required");
-  else errors.names("metadata.name", meta.name, kind.nameErrors(meta.name));
+  else errors.names("metadata.name", meta.name, kind.nameErrors(meta.name, errors.gates));
   if (kind.namespaced) {
     if (!meta.namespace) errors.required("metadata.namespace");
     else errors.names("metadata.namespace", meta.namespace, dns1123Label(meta.namespace));
@@ -92,6 +93,8 @@ export function objectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: E
   labels(meta.labels, "metadata.labels", errors);
   annotations(meta.annotations, "metadata.annotations", errors);
   ownerReferences(meta.ownerReferences, errors);
+  if (meta.finalizers?.includes("orphan") && meta.finalizers.includes("foregroundDeletion"))
+    errors.invalid("metadata.finalizers", meta.finalizers, "finalizer orphan and foregroundDeletion cannot be both set");
   (meta.finalizers ?? []).forEach((f, i) => {
     errors.names("metadata.finalizers", f, qualifiedName(f));
     if (!kind.anyFinalizer && !isQualified(f)) {

@@ -4,58 +4,53 @@ import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import { address } from "./addresses.ts";
 import type { Errors } from "./errors.ts";
+import { containersWithPaths } from "./paths.ts";
+import { podSecurityContext } from "./security-context.ts";
 
-const MAX_ID = 2 ** 31 - 1;
 /** Of all search paths together. */
 const MAX_SEARCHES = 2048;
-const SYSCTL = /^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$/;
 
-/** Seconds that a pod has to end; Go's default where it is left out. */
-const graceOf = (spec: core.PodSpec) => spec.terminationGracePeriodSeconds ?? 30;
-
-function hostPorts(spec: core.PodSpec, field: string, errors: Errors): void {
+/** @param containers run at the same time */
+function uniqueHostPorts(containers: readonly core.Container[], field: string, errors: Errors): void {
   const taken = new Set<string>();
-  (spec.containers ?? []).forEach((c, i) =>
-    (c.ports ?? []).forEach((p, j) => {
+  containers.forEach((c, i) =>
+    c.ports?.forEach((p, j) => {
       if (!p.hostPort) return;
-      const at = `${field}.containers[${i}].ports[${j}]`;
       const key = `${p.protocol ?? "TCP"}/${p.hostIP ?? ""}/${p.hostPort}`;
-      if (taken.has(key)) errors.duplicate(`${at}.hostPort`, key);
+      if (taken.has(key)) errors.duplicate(`${field}[${i}].ports[${j}].hostPort`, key);
       taken.add(key);
-      if (spec.hostNetwork && p.hostPort !== p.containerPort)
-        errors.invalid(`${at}.containerPort`, p.containerPort, "must match `hostPort` when `hostNetwork` is true");
     }),
   );
 }
 
-function hooks(spec: core.PodSpec, field: string, errors: Errors): void {
-  const grace = graceOf(spec);
-  (spec.containers ?? []).forEach((c, i) => {
-    for (const key of ["postStart", "preStop"] as const) {
-      const seconds = c.lifecycle?.[key]?.sleep?.seconds;
-      if (seconds !== undefined && (seconds < 0 || seconds > grace))
-        errors.invalid(
-          `${field}.containers[${i}].lifecycle.${key}.sleep.seconds`,
-          seconds,
-          `must be non-negative and less than terminationGracePeriodSeconds (${grace})`,
-        );
-    }
-  });
+function hostPorts(spec: core.PodSpec, field: string, errors: Errors): void {
+  uniqueHostPorts(spec.containers ?? [], `${field}.containers`, errors);
+  for (const c of spec.initContainers ?? []) uniqueHostPorts([c], `${field}.initContainers`, errors);
+  if (!spec.hostNetwork) return;
+  spec.containers?.forEach((c, i) =>
+    c.ports?.forEach(({ hostPort, containerPort }, j) => {
+      if (hostPort && hostPort !== containerPort)
+        errors.invalid(`${field}.containers[${i}].ports[${j}].hostPort`, hostPort, "must match `containerPort` when `hostNetwork` is true");
+    }),
+  );
 }
 
 function claims(spec: core.PodSpec, field: string, errors: Errors): void {
   const declared = new Set<string>();
   (spec.resourceClaims ?? []).forEach((c, i) => {
     const at = `${field}.resourceClaims[${i}]`;
-    if (declared.has(c.name)) errors.duplicate(`${at}.name`, c.name);
+    if (!c.name) errors.required(`${at}.name`);
+    else if (declared.has(c.name)) errors.duplicate(`${at}.name`, c.name);
+    else errors.names(`${at}.name`, c.name, dns1123Label(c.name));
     declared.add(c.name);
     for (const key of ["resourceClaimName", "resourceClaimTemplateName"] as const)
       if (c[key] !== undefined) errors.names(`${at}.${key}`, c[key], dns1123Subdomain(c[key]));
-    if ((c.resourceClaimName === undefined) === (c.resourceClaimTemplateName === undefined))
+    if (c.resourceClaimName === undefined && c.resourceClaimTemplateName === undefined)
       errors.invalid(at, c, "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`");
+    if (c.resourceClaimName !== undefined && c.resourceClaimTemplateName !== undefined)
+      errors.invalid(at, c, "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified");
   });
-  for (const key of ["containers", "initContainers", "ephemeralContainers"] as const)
-    (spec[key] ?? []).forEach((c, i) => usedClaims(c.resources?.claims, declared, `${field}.${key}[${i}].resources.claims`, errors));
+  for (const [c, at] of containersWithPaths(spec, field)) usedClaims(c.resources?.claims, declared, `${at}.resources.claims`, errors);
   usedClaims(spec.resources?.claims, declared, `${field}.resources.claims`, errors);
 }
 
@@ -77,8 +72,11 @@ function usedClaims(list: readonly core.ResourceClaim[] | undefined, declared: R
   });
 }
 
-function dns(config: core.PodDNSConfig | undefined, field: string, errors: Errors): void {
-  const { nameservers = [], searches = [], options = [] } = config ?? {};
+function dns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Errors): void {
+  const { nameservers = [], searches = [], options = [] } = dnsConfig ?? {};
+  if (dnsPolicy === "None" && !dnsConfig) return errors.required(field, "must provide `dnsConfig` when `dnsPolicy` is None");
+  if (dnsPolicy === "None" && nameservers.length === 0)
+    return errors.required(`${field}.nameservers`, "must provide at least one DNS nameserver when `dnsPolicy` is None");
   if (nameservers.length > 3) errors.invalid(`${field}.nameservers`, nameservers, "must not have more than 3 nameservers");
   nameservers.forEach((server, i) => address(server, `${field}.nameservers[${i}]`, errors));
   if (searches.length > 32) errors.invalid(`${field}.searches`, searches, "must not have more than 32 search paths");
@@ -106,12 +104,10 @@ function scheduling(spec: core.PodSpec, field: string, errors: Errors): void {
     gates.add(g.name);
     errors.names(at, g.name, qualifiedName(g.name));
   });
-  if (gates.size && spec.nodeName) errors.forbidden(`${field}.nodeName`, "cannot be set until all schedulingGates have been cleared");
-  const seen = new Set<string>();
-  (spec.topologySpreadConstraints ?? []).forEach((c, i) => {
-    const key = `{${c.topologyKey}, ${c.whenUnsatisfiable}}`;
-    if (seen.has(key)) errors.duplicate(`${field}.topologySpreadConstraints[${i}].{topologyKey, whenUnsatisfiable}`, key);
-    seen.add(key);
+  const constraints = (spec.topologySpreadConstraints ?? []).map((c) => `{${c.topologyKey}, ${c.whenUnsatisfiable}}`);
+  const last = new Map(constraints.map((key, i) => [key, i]));
+  constraints.forEach((key, i) => {
+    if (last.get(key) !== i) errors.duplicate(`${field}.topologySpreadConstraints[${i}].{topologyKey, whenUnsatisfiable}`, key);
   });
   const preferred = (weight: number, at: string) => {
     if (!(weight >= 1 && weight <= 100)) errors.invalid(`${at}.weight`, weight, "must be in the range 1-100");
@@ -122,63 +118,28 @@ function scheduling(spec: core.PodSpec, field: string, errors: Errors): void {
     (spec.affinity?.[kind]?.[list] ?? []).forEach((t, i) => preferred(t.weight, `${field}.affinity.${kind}.${list}[${i}]`));
 }
 
-function security(spec: core.PodSpec, field: string, errors: Errors): void {
-  const { securityContext: s = {} } = spec;
-  const at = `${field}.securityContext`;
-  const id = (value: unknown, name: string) => {
-    if (value !== undefined && !(Number(value) >= 0 && Number(value) <= MAX_ID))
-      errors.invalid(`${at}.${name}`, value, `must be between 0 and ${MAX_ID}, inclusive`);
-  };
-  for (const name of ["fsGroup", "runAsUser", "runAsGroup"] as const) id(s[name], name);
-  (s.supplementalGroups ?? []).forEach((group, i) => id(group, `supplementalGroups[${i}]`));
-  const names = new Set<string>();
-  (s.sysctls ?? []).forEach(({ name = "" }, i) => {
-    if (!name) errors.required(`${at}.sysctls[${i}].name`);
-    else if (name.length > 253 || !SYSCTL.test(name))
-      errors.invalid(`${at}.sysctls[${i}].name`, name, `must have at most 253 characters and match regex ${SYSCTL.source}`);
-    else if (names.has(name)) errors.duplicate(`${at}.sysctls[${i}].name`, name);
-    names.add(name);
-  });
+/** Which of the node's namespaces a pod can share. */
+function namespaces(spec: core.PodSpec, field: string, errors: Errors): void {
   if (spec.shareProcessNamespace && spec.hostPID)
-    errors.invalid(`${at}.shareProcessNamespace`, true, "ShareProcessNamespace and HostPID cannot both be enabled");
-  if (spec.hostUsers === false)
-    for (const name of ["hostNetwork", "hostPID", "hostIPC"] as const)
-      if (spec[name] && !(name === "hostNetwork" && errors.gates.enabled("UserNamespacesHostNetworkSupport")))
-        errors.forbidden(`${at}.${name}`, "when `hostUsers` is false");
-  const os = spec.os?.name;
-  if (spec.os && !os) errors.required(`${field}.os.name`);
-  if (os && os !== "linux" && os !== "windows") errors.notSupported(`${field}.os.name`, os, ["linux", "windows"]);
-  const change = s.seLinuxChangePolicy;
-  if (change !== undefined && change !== "Recursive") errors.notSupported(`${at}.seLinuxChangePolicy`, change, ["Recursive"]);
-}
-
-/** Seccomp and AppArmor name a profile of the node's where they are "Localhost", and only there. */
-function profiles(spec: core.PodSpec, field: string, errors: Errors): void {
-  const check = (s: core.SecurityContext | core.PodSecurityContext | undefined, at: string) => {
-    for (const key of ["seccompProfile", "appArmorProfile"] as const) {
-      const profile = s?.[key];
-      if (!profile) continue;
-      if (!profile.type) errors.required(`${at}.${key}.type`, `type is required when ${key} is set`);
-      const what = key === "seccompProfile" ? "seccomp type" : "AppArmor type";
-      if (profile.type === "Localhost" && !profile.localhostProfile)
-        errors.required(`${at}.${key}.localhostProfile`, `must be set when ${what} is Localhost`);
-      if (profile.type !== "Localhost" && profile.localhostProfile !== undefined)
-        errors.invalid(`${at}.${key}.localhostProfile`, profile.localhostProfile, `can only be set when ${what} is Localhost`);
-    }
-  };
-  check(spec.securityContext, `${field}.securityContext`);
-  for (const key of ["containers", "initContainers"] as const)
-    (spec[key] ?? []).forEach((c, i) => check(c.securityContext, `${field}.${key}[${i}].securityContext`));
+    errors.invalid(`${field}.securityContext.shareProcessNamespace`, true, "ShareProcessNamespace and HostPID cannot both be enabled");
+  if (spec.hostUsers !== false) return;
+  const forbid = (at: string): void => errors.forbidden(at, "when `hostUsers` is false");
+  if (spec.hostNetwork && !errors.gates.enabled("UserNamespacesHostNetworkSupport")) forbid(`${field}.hostNetwork`);
+  // Upstream spells these two as in Go.
+  if (spec.hostPID) forbid(`${field}.HostPID`);
+  if (spec.hostIPC) forbid(`${field}.HostIPC`);
+  for (const [c, at] of containersWithPaths(spec, field)) if (c.volumeDevices?.length) forbid(`${at}.volumeDevices`);
 }
 
 export function podRules(spec: core.PodSpec, field: string, errors: Errors): void {
   hostPorts(spec, field, errors);
-  hooks(spec, field, errors);
   claims(spec, field, errors);
-  dns(spec.dnsConfig, `${field}.dnsConfig`, errors);
+  dns(spec, `${field}.dnsConfig`, errors);
   scheduling(spec, field, errors);
-  security(spec, field, errors);
-  profiles(spec, field, errors);
+  podSecurityContext(spec, `${field}.securityContext`, errors);
+  namespaces(spec, field, errors);
+  if (spec.os && !spec.os.name) errors.required(`${field}.os.name`);
+  else if (spec.os && !["linux", "windows"].includes(spec.os.name)) errors.notSupported(`${field}.os`, spec.os.name, ["linux", "windows"]);
   (spec.hostAliases ?? []).forEach((a, i) => {
     address(a.ip, `${field}.hostAliases[${i}].ip`, errors);
     (a.hostnames ?? []).forEach((name, j) => errors.names(`${field}.hostAliases[${i}].hostnames[${j}]`, name, dns1123Subdomain(name)));

@@ -4,6 +4,7 @@ import { dns1123Subdomain, qualifiedName } from "../names.ts";
 import { revived, statusLists } from "../rules/restarts.ts";
 import { address } from "./addresses.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
+import { unixId } from "./security-context.ts";
 
 function generation(value: number | undefined, field: string, errors: Errors): void {
   if (value !== undefined && value < 0) errors.invalid(`${field}.observedGeneration`, value, "must be a non-negative integer");
@@ -35,11 +36,22 @@ function claims({ spec, status }: core.Pod, errors: Errors): void {
   });
 }
 
+function users({ spec, status = {} }: core.Pod, errors: Errors): void {
+  for (const list of statusLists)
+    status[list]?.forEach(({ user }, i) => {
+      const at = `status.${list}[${i}].user.linux`;
+      if (!user?.linux) return;
+      if (spec.os?.name === "windows") return errors.forbidden(at, "cannot be set for a windows pod");
+      for (const key of ["uid", "gid"] as const) unixId(user.linux[key], `${at}.${key}`, errors);
+      user.linux.supplementalGroups?.forEach((group, j) => unixId(group, `${at}.supplementalGroups[${j}]`, errors));
+    });
+}
+
 export function podStatusUpdate(pod: core.Pod, old: core.Pod, errors: Errors): void {
   const [status, before] = [pod.status ?? {}, old.status ?? {}];
   status.conditions?.forEach(({ type, observedGeneration }, i) => {
     generation(observedGeneration, `status.conditions[${i}]`, errors);
-    errors.names(`status.conditions[${i}].type`, type, qualifiedName(type));
+    errors.names(`status.conditions[${i}].Type`, type, qualifiedName(type));
   });
   nomination(pod, old, errors);
   generation(status.observedGeneration, "status", errors);
@@ -48,6 +60,7 @@ export function podStatusUpdate(pod: core.Pod, old: core.Pod, errors: Errors): v
     for (const ended of before[list] ? revived(old.spec, list, before, status) : [])
       errors.forbidden(`status.${list}[${before[list]!.indexOf(ended)}].state`, "may not be transitioned to non-terminated state");
   claims(pod, errors);
+  users(pod, errors);
   addresses(status.podIPs ?? (status.podIP ? [{ ip: status.podIP }] : undefined), "status.podIPs", errors);
   const [first] = status.hostIPs ?? [];
   if (first && first.ip !== status.hostIP) errors.invalid("status.hostIPs[0].ip", first.ip, "must be equal to `hostIP`");

@@ -29,7 +29,10 @@ type Term = core.NodeSelectorTerm;
 
 /** Whether a term asks for all that another one does, in the same order, and maybe more. */
 const narrows = (term: Term, old: Term): boolean =>
-  (["matchExpressions", "matchFields"] as const).every((key) => (old[key] ?? []).every((e, i) => deepEqual(e, term[key]?.[i])));
+  // An empty term matches no node, so any addition widens it.
+  Object.keys(old).length === 0
+    ? Object.keys(term).length === 0
+    : (["matchExpressions", "matchFields"] as const).every((key) => (old[key] ?? []).every((e, i) => deepEqual(e, term[key]?.[i])));
 
 /** A pod that nobody may schedule yet can be kept to fewer nodes, and not to others. */
 function narrower(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
@@ -43,7 +46,7 @@ function narrower(pod: core.PodSpec, old: core.PodSpec, errors: Errors): void {
   const field = "spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
   if (terms.length !== before.length)
     errors.invalid(field, terms, "no additions/deletions to non-empty NodeSelectorTerms list are allowed");
-  else if (!terms.every((t, i) => narrows(t, before[i]!))) errors.invalid(field, terms, ONLY_ADDITIONS);
+  else for (const [i, term] of terms.entries()) if (!narrows(term, before[i]!)) errors.invalid(`${field}[${i}]`, term, ONLY_ADDITIONS);
 }
 
 /** Without what keeps it to some nodes. */
@@ -55,10 +58,9 @@ export const withoutPlace = (s: core.PodSpec): core.PodSpec => ({
 
 /** An ordinary update. */
 export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: Errors): void {
-  if ((spec.containers?.length ?? 0) !== (old.containers?.length ?? 0)) {
-    errors.forbidden("spec.containers", "pod updates may not add or remove containers");
-    return;
-  }
+  for (const list of ["containers", "initContainers"] as const)
+    if ((spec[list]?.length ?? 0) !== (old[list]?.length ?? 0))
+      return errors.forbidden(`spec.${list}`, "pod updates may not add or remove containers");
   const gated = (old.schedulingGates?.length ?? 0) > 0;
   if (gated) narrower(spec, old, errors);
   const relaxed = gated ? withoutPlace : (s: core.PodSpec) => s;
@@ -73,8 +75,10 @@ export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: E
   }
   deadline(spec.activeDeadlineSeconds, old.activeDeadlineSeconds, errors);
   const gates = new Set(old.schedulingGates?.map((g) => g.name));
-  const added = (spec.schedulingGates ?? []).some((g) => !gates.has(g.name));
-  if (added) errors.forbidden("spec.schedulingGates", "only deletion is allowed, but found new scheduling gate");
+  spec.schedulingGates?.forEach(({ name }, i) => {
+    if (!gates.has(name))
+      errors.forbidden(`spec.schedulingGates[${i}].name`, `only deletion is allowed, but found new scheduling gate '${name}'`);
+  });
 }
 
 /** Through /ephemeralcontainers: what was added stays as it is. */

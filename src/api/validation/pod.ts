@@ -2,10 +2,11 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { ContainerContext } from "./container.ts";
-import { container } from "./container.ts";
+import { container, probesAndHooks } from "./container.ts";
 import { ephemeralContainers } from "./ephemeral.ts";
 import type { Errors } from "./errors.ts";
 import { annotations, labels } from "./meta.ts";
+import { annotationsMatchFields, podAnnotations } from "./pod-annotations.ts";
 import { podResources } from "./pod-resources.ts";
 import { podRules } from "./pod-rules.ts";
 import { overhead } from "./quantities.ts";
@@ -22,13 +23,17 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
     names: new Set(),
     ownUsers: spec.hostUsers === false,
     restartPolicy: spec.restartPolicy ?? "Always",
+    gracePeriod: spec.terminationGracePeriodSeconds ?? 30,
   };
   if (!spec.containers?.length) errors.required(`${field}.containers`);
-  (spec.containers ?? []).forEach((c, i) => container(c, `${field}.containers[${i}]`, context, errors));
+  (spec.containers ?? []).forEach((c, i) => {
+    container(c, `${field}.containers[${i}]`, context, errors);
+    probesAndHooks(c, `${field}.containers[${i}]`, context, errors);
+  });
   (spec.initContainers ?? []).forEach((c, i) => {
     const at = `${field}.initContainers[${i}]`;
     container(c, at, context, errors);
-    if (c.restartPolicy === "Always") return;
+    if (c.restartPolicy === "Always") return probesAndHooks(c, at, context, errors);
     // Only those that keep running beside the others can be probed or hooked.
     for (const key of ["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"] as const) {
       if (c[key]) errors.forbidden(`${at}.${key}`, "may not be set for init containers without restartPolicy=Always");
@@ -42,13 +47,11 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
   if (spec.hostname) errors.names(`${field}.hostname`, spec.hostname, dns1123Label(spec.hostname));
   if (spec.subdomain) errors.names(`${field}.subdomain`, spec.subdomain, dns1123Label(spec.subdomain));
   hostnameOverride(spec, `${field}.hostnameOverride`, errors);
-  if (spec.runtimeClassName) errors.names(`${field}.runtimeClassName`, spec.runtimeClassName, dns1123Subdomain(spec.runtimeClassName));
+  if (spec.runtimeClassName !== undefined)
+    errors.names(`${field}.runtimeClassName`, spec.runtimeClassName, dns1123Subdomain(spec.runtimeClassName));
   if (spec.priorityClassName) errors.names(`${field}.priorityClassName`, spec.priorityClassName, dns1123Subdomain(spec.priorityClassName));
   if (spec.activeDeadlineSeconds !== undefined && (spec.activeDeadlineSeconds < 1 || spec.activeDeadlineSeconds > 2 ** 31 - 1)) {
     errors.invalid(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, "must be between 1 and 2147483647, inclusive");
-  }
-  if (spec.dnsPolicy === "None" && !spec.dnsConfig?.nameservers?.length) {
-    errors.required(`${field}.dnsConfig.nameservers`, "must provide at least one DNS nameserver when `dnsPolicy` is None");
   }
   if (spec.overhead) overhead(spec.overhead, `${field}.overhead`, errors);
   podResources(spec, `${field}.resources`, errors);
@@ -77,6 +80,8 @@ export function podTemplate(t: core.PodTemplateSpec | undefined, field: string, 
   annotations(t.metadata?.annotations, `${field}.annotations`, errors);
   if (t.spec?.ephemeralContainers?.length)
     errors.forbidden(`${field}.spec.ephemeralContainers`, "ephemeral containers not allowed in pod template");
-  if (t.spec) podSpec(t.spec, `${field}.spec`, errors, t.spec.ephemeralContainers);
-  else errors.required(`${field}.spec.containers`);
+  if (!t.spec) return errors.required(`${field}.spec.containers`);
+  podAnnotations(t.metadata?.annotations, t.spec, `${field}.annotations`, errors);
+  podSpec(t.spec, `${field}.spec`, errors, t.spec.ephemeralContainers);
+  annotationsMatchFields(t.metadata?.annotations, t.spec, `${field}.spec`, errors);
 }

@@ -1,17 +1,13 @@
 // Resource names, requests and limits.
 import type * as core from "../gen/core/v1.ts";
 import { compareQuantity, toMilli, toValue } from "../quantity.ts";
-import { isNative } from "../rules/resources.ts";
 import type { Errors } from "./errors.ts";
-import { containerResourceName, isHugePages, mayOvercommit } from "./resource-names.ts";
+import { containerResourceName, isHugePages, isWhole, mayOvercommit } from "./resource-names.ts";
 
-/** What a node says it has, by whatever name: attachable volumes, for one, can't be asked for. */
-export function nodeResources(list: Record<string, string> | undefined, field: string, errors: Errors): void {
-  for (const name in list) {
-    const quantity = list[name]!;
-    if (compareQuantity(quantity, "0") < 0) errors.invalid(`${field}[${name}]`, quantity, "must be greater than or equal to 0");
-    else if (!isNative(name) && toMilli(quantity) % 1000 !== 0) errors.invalid(`${field}[${name}]`, quantity, "must be an integer");
-  }
+/** @param name of the resource, which decides whether fractions are allowed */
+export function resourceQuantity(name: string, quantity: string, field: string, errors: Errors): void {
+  if (compareQuantity(quantity, "0") < 0) errors.invalid(field, quantity, "must be greater than or equal to 0");
+  if (isWhole(name) && toMilli(quantity) % 1000 !== 0) errors.invalid(field, quantity, "must be an integer");
 }
 
 export function resourceList(
@@ -20,8 +16,10 @@ export function resourceList(
   errors: Errors,
   checkName: (name: string, field: string, errors: Errors) => void = containerResourceName,
 ): void {
-  for (const name of Object.keys(list ?? {})) checkName(name, `${field}[${name}]`, errors);
-  nodeResources(list, field, errors);
+  for (const name in list) {
+    checkName(name, `${field}[${name}]`, errors);
+    resourceQuantity(name, list[name]!, `${field}[${name}]`, errors);
+  }
 }
 
 /** Huge pages come whole, and beside some of what every process needs. */

@@ -18,16 +18,22 @@ const forVariables = [
 ];
 /** What a file can hold. */
 const forFiles = [...names, "metadata.annotations", "metadata.labels"];
-const ONE_OF_MAP = /^metadata\.(?:annotations|labels)\['([^']*)'\]$/;
+const ONE_OF_MAP = /^metadata\.(annotations|labels)\['(.*)'\]$/s;
+/** Other fields of a pod that upstream's conversion knows. */
+const unsupported = ["spec.restartPolicy", "spec.schedulerName", "status.phase"];
 const amounts = ["cpu", "memory", "ephemeral-storage"].flatMap((name) => [`limits.${name}`, `requests.${name}`]);
 
 export function fieldRef(ref: core.ObjectFieldSelector, field: string, errors: Errors, file = false): void {
-  const { fieldPath: path = "" } = ref;
-  if (!path) return errors.required(`${field}.fieldPath`);
-  const key = ONE_OF_MAP.exec(path)?.[1];
-  if (key !== undefined) return errors.names(field, path, qualifiedName(key.toLowerCase()));
+  const { apiVersion = "v1", fieldPath: given = "" } = ref;
+  if (!given) return errors.required(`${field}.fieldPath`);
+  if (apiVersion !== "v1")
+    return errors.invalid(`${field}.fieldPath`, given, `error converting fieldPath: unsupported pod version: ${apiVersion}`);
+  const [, map, key] = ONE_OF_MAP.exec(given) ?? [];
+  if (key !== undefined) return errors.names(field, key, qualifiedName(map === "annotations" ? key.toLowerCase() : key));
+  const path = given === "spec.host" ? "spec.nodeName" : given;
   if ((file ? forFiles : forVariables).includes(path)) return;
-  if ([...forFiles, ...forVariables].includes(path)) errors.notSupported(`${field}.fieldPath`, path, file ? forFiles : forVariables);
+  if ([...forFiles, ...forVariables, ...unsupported].includes(path))
+    errors.notSupported(`${field}.fieldPath`, path, file ? forFiles : forVariables);
   else errors.invalid(`${field}.fieldPath`, path, `error converting fieldPath: field label not supported: ${path}`);
 }
 
@@ -74,7 +80,7 @@ function divisor({ resource, divisor: unit = "0" }: core.ResourceFieldSelector, 
 /** @param file a file names the container too, as it has none of its own */
 export function resourceFieldRef(ref: core.ResourceFieldSelector, field: string, errors: Errors, file = false): void {
   if (file && !ref.containerName) errors.required(`${field}.containerName`);
-  if (!ref.resource) errors.required(`${field}.resource`);
+  else if (!ref.resource) errors.required(`${field}.resource`);
   else if (!amounts.includes(ref.resource) && !/^(limits|requests)\.hugepages-/.test(ref.resource))
     errors.notSupported(`${field}.resource`, ref.resource, amounts);
   else divisor(ref, field, errors);

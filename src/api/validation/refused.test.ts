@@ -33,7 +33,7 @@ test("pods and their containers", () => {
   const constraint = { maxSkew: 1, topologyKey: "zone", whenUnsatisfiable: "DoNotSchedule" };
   const rows: [spec: Loose, field: string][] = [
     [{ spec: { containers: [c({ ports: [port] }), c({ name: "d", ports: [port] })] } }, "spec.containers[1].ports[0].hostPort"],
-    [{ spec: { hostNetwork: true, containers: [c({ ports: [port] })] } }, `${IN_CONTAINER}.ports[0].containerPort`],
+    [{ spec: { hostNetwork: true, containers: [c({ ports: [port] })] } }, `${IN_CONTAINER}.ports[0].hostPort`],
     [
       pod({ affinity: { podAffinity: { [preferred]: [{ weight: 0, podAffinityTerm: term }] } } }),
       `spec.affinity.podAffinity.${preferred}[0].weight`,
@@ -42,16 +42,16 @@ test("pods and their containers", () => {
       pod({ affinity: { podAntiAffinity: { [preferred]: [{ weight: 1, podAffinityTerm: {} }] } } }),
       `spec.affinity.podAntiAffinity.${preferred}[0].podAffinityTerm.topologyKey`,
     ],
-    [pod({ topologySpreadConstraints: [constraint, constraint] }), "spec.topologySpreadConstraints[1].{topologyKey, whenUnsatisfiable}"],
+    [pod({ topologySpreadConstraints: [constraint, constraint] }), "spec.topologySpreadConstraints[0].{topologyKey, whenUnsatisfiable}"],
     [pod({ schedulingGates: [{ name: "a.b/c" }, { name: "a.b/c" }] }), "spec.schedulingGates[1]"],
     [pod({ schedulingGates: [{ name: "a.b/c" }], nodeName: "n" }), "spec.nodeName"],
     [pod({ tolerations: [{ key: "a", operator: "Gt", value: "1" }] }), "spec.tolerations[0].operator"],
     [pod({ securityContext: { fsGroup: -1 } }), "spec.securityContext.fsGroup"],
     [pod({ securityContext: { sysctls: [{ name: "bad name", value: "1" }] } }), "spec.securityContext.sysctls[0].name"],
     [pod({ hostPID: true, shareProcessNamespace: true }), "spec.securityContext.shareProcessNamespace"],
-    [pod({ hostUsers: false, hostNetwork: true }), "spec.securityContext.hostNetwork"],
+    [pod({ hostUsers: false, hostNetwork: true }), "spec.hostNetwork"],
     [of({ securityContext: { seccompProfile: { type: "Localhost" } } }), `${IN_CONTAINER}.securityContext.seccompProfile.localhostProfile`],
-    [pod({ os: { name: "beos" } }), "spec.os.name"],
+    [pod({ os: { name: "beos" } }), "spec.os"],
     [pod({ os: { name: "windows" }, securityContext: { runAsUser: 1 } }), "spec.securityContext.runAsUser"],
     [pod({ dnsConfig: { nameservers: ["10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4"] } }), "spec.dnsConfig.nameservers"],
     [pod({ hostAliases: [{ ip: "999.2.3.4" }] }), "spec.hostAliases[0].ip"],
@@ -74,10 +74,10 @@ test("pods and their containers", () => {
       pod({ initContainers: [{ name: "i", image: "i", restartPolicy: "Always", restartPolicyRules: [{ action: "Restart" }] }] }),
       "spec.initContainers[0].restartPolicyRules",
     ],
-    [of({ lifecycle: { preStop: { sleep: { seconds: 31 } } } }), `${IN_CONTAINER}.lifecycle.preStop.sleep.seconds`],
+    [of({ lifecycle: { preStop: { sleep: { seconds: 31 } } } }), `${IN_CONTAINER}.lifecycle.preStop.sleep`],
     [
       of({ livenessProbe: { httpGet: { port: 80, httpHeaders: [{ name: "a b", value: "" }] } } }),
-      `${IN_CONTAINER}.livenessProbe.httpGet.httpHeaders[0]`,
+      `${IN_CONTAINER}.livenessProbe.httpGet.httpHeaders`,
     ],
     [
       of({ env: [{ name: "A", valueFrom: { fieldRef: { fieldPath: "spec.nope" } } }] }),
@@ -93,9 +93,9 @@ test("pods and their containers", () => {
     [volume({ configMap: { name: "m", items: [{ key: "a", path: "..data" }] } }), "spec.volumes[0].configMap.items[0].path"],
     [
       volume({ downwardAPI: { items: [{ path: "a", fieldRef: { fieldPath: "spec.nodeName" } }] } }),
-      "spec.volumes[0].downwardAPI.items[0].fieldRef.fieldPath",
+      "spec.volumes[0].downwardAPI.fieldRef.fieldPath",
     ],
-    [volume({ emptyDir: {} }, { mountPropagation: "Bidirectional" }), `${IN_CONTAINER}.volumeMounts[0].mountPropagation`],
+    [volume({ emptyDir: {} }, { mountPropagation: "Bidirectional" }), `${IN_CONTAINER}.volumeMounts.mountPropagation`],
     [volume({ emptyDir: {} }, { recursiveReadOnly: "Enabled" }), `${IN_CONTAINER}.volumeMounts.recursiveReadOnly`],
   ];
   // A volume that is wrong can't be mounted either.
@@ -117,15 +117,15 @@ test("what leads traffic", () => {
   const rows: [kind: string, object: Loose, field: string][] = [
     ["Service", service({ clusterIP: "10.96.0.5", clusterIPs: ["10.96.0.6"] }), "spec.clusterIPs"],
     ["Service", service({ clusterIP: "10.96.0.5", clusterIPs: ["10.96.0.5", "10.96.0.6"] }), "spec.clusterIPs"],
-    ["Service", service({ type: "LoadBalancer", loadBalancerSourceRanges: ["xx"] }), "spec.loadBalancerSourceRanges[0]"],
-    ["Service", service({ loadBalancerSourceRanges: ["10.0.0.0/8"] }), "spec.loadBalancerSourceRanges"],
+    ["Service", service({ type: "LoadBalancer", loadBalancerSourceRanges: ["xx"] }), "spec.LoadBalancerSourceRanges[0]"],
+    ["Service", service({ loadBalancerSourceRanges: ["10.0.0.0/8"] }), "spec.LoadBalancerSourceRanges"],
     ["Service", service({ allocateLoadBalancerNodePorts: true }), "spec.allocateLoadBalancerNodePorts"],
     ["Service", service({ type: "LoadBalancer", loadBalancerClass: "a b" }), "spec.loadBalancerClass"],
     ["Service", service({ type: "LoadBalancer", healthCheckNodePort: 30000 }), "spec.healthCheckNodePort"],
     ["Service", service({ externalIPs: ["127.0.0.1"] }), "spec.externalIPs[0]"],
     ["Service", service({ trafficDistribution: "Zzz" }), "spec.trafficDistribution"],
     ["Service", service({ ports: [{ port: 80, appProtocol: "a b" }] }), "spec.ports[0].appProtocol"],
-    ["EndpointSlice", { addressType: "IPv4", endpoints: [{ addresses: ["::5"] }] }, "endpoints[0].addresses[0]"],
+    ["EndpointSlice", { addressType: "IPv4", endpoints: [{ addresses: ["::5"] }] }, "endpoints[0].addresses"],
     ["EndpointSlice", { addressType: "IPv9", endpoints: [] }, "addressType"],
     ["EndpointSlice", { addressType: "IPv4", endpoints: [{ addresses: ["10.0.0.1"], hostname: "a_b" }] }, "endpoints[0].hostname"],
     [

@@ -35,7 +35,7 @@ function podAffinityTerm(term: core.PodAffinityTerm | undefined, field: string, 
   for (const name of term?.namespaces ?? []) errors.names(`${field}.namespace`, name, dns1123Label(name));
   labelKeys(term ?? {}, term?.labelSelector, field, errors);
   if (!term?.topologyKey) errors.required(`${field}.topologyKey`, "can not be empty");
-  else errors.names(`${field}.topologyKey`, term.topologyKey, qualifiedName(term.topologyKey));
+  errors.names(`${field}.topologyKey`, term?.topologyKey ?? "", qualifiedName(term?.topologyKey ?? ""));
 }
 
 export function affinity(a: core.Affinity | undefined, field: string, errors: Errors): void {

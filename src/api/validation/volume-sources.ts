@@ -1,4 +1,4 @@
-// What volumes of a type have to hold besides being complete
+// The source of a volume in a pod or of a PersistentVolume
 // (pkg/apis/core/validation, validateVolumeSource).
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
@@ -7,9 +7,49 @@ import type { Errors } from "./errors.ts";
 import { templateMeta } from "./meta.ts";
 import { relativePath } from "./paths.ts";
 
-type Rule<T> = (source: T, field: string, errors: Errors) => void;
+/** @param isPersistent whether it is the source of a PersistentVolume, which has no namespace and must name that of each Secret */
+type Rule<T> = (source: T, field: string, errors: Errors, isPersistent: boolean) => void;
 /** Each type's source, as pods and PersistentVolumes have it. */
-type Sources = { [K in keyof core.Volume]-?: NonNullable<core.Volume[K]> };
+type Sources = { [K in keyof core.Volume]-?: NonNullable<core.Volume[K]> } & { local: core.LocalVolumeSource };
+
+/** Types in the order in which upstream looks at them: it validates the first, and rejects the others. */
+const inlineTypes: readonly string[] =
+  "emptyDir hostPath gitRepo gcePersistentDisk awsElasticBlockStore secret nfs iscsi glusterfs flocker persistentVolumeClaim rbd cinder cephfs quobyte downwardAPI fc flexVolume configMap azureFile vsphereVolume photonPersistentDisk portworxVolume azureDisk storageos projected scaleIO csi ephemeral image".split(
+    " ",
+  );
+export const persistentTypes: readonly string[] =
+  "hostPath gcePersistentDisk awsElasticBlockStore glusterfs flocker nfs rbd quobyte cephfs iscsi cinder fc flexVolume azureFile vsphereVolume photonPersistentDisk portworxVolume azureDisk scaleIO local storageos csi".split(
+    " ",
+  );
+
+/** How upstream spells a type in the error for a second type, and in errors about its fields. */
+const namesAsSecond: Readonly<Record<string, string>> = { cephfs: "cephFS", downwardAPI: "downwarAPI" };
+const namesAsFirst: Readonly<Record<string, string>> = { gcePersistentDisk: "persistentDisk" };
+
+const requiredFields: Readonly<Record<string, readonly string[]>> = {
+  awsElasticBlockStore: ["volumeID"],
+  azureDisk: ["diskName", "diskURI"],
+  azureFile: ["secretName", "shareName"],
+  cephfs: ["monitors"],
+  cinder: ["volumeID"],
+  csi: ["driver"],
+  flexVolume: ["driver"],
+  gcePersistentDisk: ["pdName"],
+  gitRepo: ["repository"],
+  glusterfs: ["endpoints", "path"],
+  hostPath: ["path"],
+  iscsi: ["targetPortal", "iqn"],
+  local: ["path"],
+  nfs: ["server", "path"],
+  persistentVolumeClaim: ["claimName"],
+  photonPersistentDisk: ["pdID"],
+  portworxVolume: ["volumeID"],
+  quobyte: ["registry", "volume"],
+  rbd: ["monitors", "image"],
+  scaleIO: ["gateway", "system", "volumeName"],
+  storageos: ["volumeName"],
+  vsphereVolume: ["volumePath"],
+};
 
 /** Names of SCSI nodes (RFC 3720, 3.2.6.3). */
 const scsiNames: Readonly<Record<string, RegExp>> = {
@@ -36,12 +76,47 @@ export function csiDriverName(name: string, field: string, errors: Errors): void
 
 const partition = (s: { partition?: number }, field: string, errors: Errors) => unit(s.partition, `${field}.partition`, errors);
 
+const noBacksteps: Rule<{ path: string }> = ({ path }, field, errors) => {
+  if (path?.split("/").includes("..")) errors.invalid(`${field}.path`, path, "must not contain '..'");
+};
+
+const secretRef: Rule<{ secretRef?: core.SecretReference }> = ({ secretRef: ref }, field, errors, isPersistent) => {
+  if (ref && !ref.name) errors.required(`${field}.secretRef.name`);
+  if (ref && isPersistent && !ref.namespace) errors.required(`${field}.secretRef.namespace`);
+};
+
+/** Upstream leaves the Secret for staging unchecked. */
+function persistentCsi(csi: core.CSIPersistentVolumeSource, field: string, errors: Errors): void {
+  if (!csi.volumeHandle) errors.required(`${field}.volumeHandle`);
+  for (const key of ["controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"] as const) {
+    if (!csi[key]) continue;
+    const { name, namespace } = csi[key];
+    if (name) errors.names(`${field}.${key}.name`, name, dns1123Subdomain(name));
+    else errors.required(`${field}.${key}.name`);
+    if (namespace) errors.names(`${field}.${key}.namespace`, namespace, dns1123Label(namespace));
+    else errors.required(`${field}.${key}.namespace`);
+  }
+}
+
 const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   awsElasticBlockStore: partition,
-  gcePersistentDisk: partition,
-  csi(s, field, errors) {
+  azureDisk({ kind, diskURI = "" }, field, errors) {
+    const [prefix, form] =
+      kind === "Managed"
+        ? ["/subscriptions/", "{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/{disk-id}"]
+        : ["https://", "{account-name}.blob.windows.net/{container-name}/{disk-name}.vhd"];
+    if (!diskURI.startsWith(prefix)) errors.notSupported(`${field}.diskURI`, diskURI, [prefix + form]);
+  },
+  azureFile(s: core.AzureFilePersistentVolumeSource, field, errors) {
+    if (s.secretNamespace === "") errors.required(`${field}.secretNamespace`);
+  },
+  cinder: secretRef,
+  csi(s, field, errors, isPersistent) {
     if (s.driver) csiDriverName(s.driver, `${field}.driver`, errors);
-    if (s.nodePublishSecretRef && !s.nodePublishSecretRef.name) errors.required(`${field}.nodePublishSecretRef.name`);
+    if (isPersistent) return persistentCsi(s as core.CSIPersistentVolumeSource, field, errors);
+    const name = s.nodePublishSecretRef?.name;
+    if (name) errors.names(`${field}.name`, name, dns1123Subdomain(name));
+    else if (s.nodePublishSecretRef) errors.required(`${field}.nodePublishSecretRef.name`);
   },
   ephemeral(s, field, errors) {
     const at = `${field}.volumeClaimTemplate`;
@@ -58,22 +133,31 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     if (names && s.lun === undefined) errors.required(`${field}.lun`, "lun is required if targetWWNs is specified");
     if (names) unit(s.lun, `${field}.lun`, errors);
   },
+  flexVolume({ options }, field, errors) {
+    for (const key in options)
+      if (/(^|\.)(kubernetes|k8s)\.io$/i.test(key.split("/")[0]!))
+        errors.invalid(`${field}.options[${key}]`, key, "kubernetes.io and k8s.io namespaces are reserved");
+  },
   flocker(s, field, errors) {
     if (!s.datasetName && !s.datasetUUID) errors.required(field, "one of datasetName and datasetUUID is required");
     if (s.datasetName && s.datasetUUID)
       errors.invalid(field, "resource", "datasetName and datasetUUID can not be specified simultaneously");
     if (s.datasetName?.includes("/")) errors.invalid(`${field}.datasetName`, s.datasetName, "must not contain '/'");
   },
+  gcePersistentDisk: partition,
   gitRepo: (s, field, errors) => relativePath(s.directory ?? "", `${field}.directory`, errors),
-  hostPath({ path }, field, errors) {
-    if (path?.split("/").includes("..")) errors.invalid(`${field}.path`, path, "must not contain '..'");
+  glusterfs({ endpointsNamespace: name }: core.GlusterfsPersistentVolumeSource, field, errors) {
+    if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
   },
-  iscsi(s, field, errors) {
+  hostPath: noBacksteps,
+  iscsi(s, field, errors, isPersistent) {
+    if (isPersistent) secretRef(s, field, errors, false);
     if (s.iqn) scsiName(s.iqn, `${field}.iqn`, errors);
     unit(s.lun, `${field}.lun`, errors);
     if ((s.chapAuthDiscovery || s.chapAuthSession) && !s.secretRef) errors.required(`${field}.secretRef`);
     if (s.initiatorName !== undefined) scsiName(s.initiatorName, `${field}.initiatorname`, errors);
   },
+  local: noBacksteps,
   nfs(s, field, errors) {
     if (!s.path?.startsWith("/")) errors.invalid(`${field}.path`, s.path ?? "", "must be an absolute path");
   },
@@ -83,11 +167,40 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     else if (!s.registry.split(",").every((pair) => /^(\[[^\]]*\]|[^:]*):[^:]*$/.test(pair)))
       errors.invalid(`${field}.registry`, s.registry, "must be a host:port pair or multiple pairs separated by commas");
   },
-  storageos(s, field, errors) {
+  storageos(s, field, errors, isPersistent) {
     for (const key of ["volumeName", "volumeNamespace"] as const) if (s[key]) errors.names(`${field}.${key}`, s[key], dns1123Label(s[key]));
-    if (s.secretRef && !s.secretRef.name) errors.required(`${field}.secretRef.name`);
+    secretRef(s, field, errors, isPersistent);
   },
 };
 
-/** By the name of the type's field. */
-export const sourceRules = rules as Readonly<Record<string, Rule<never> | undefined>>;
+/** Exactly one type is set, and its fields are valid. */
+function source(volume: object, types: readonly string[], field: string, errors: Errors): void {
+  const [type, ...others] = Object.keys(volume)
+    .filter((key) => types.includes(key))
+    .sort((a, b) => types.indexOf(a) - types.indexOf(b));
+  if (!type) return errors.required(field, "must specify a volume type");
+  const given = (volume as Record<string, Record<string, unknown>>)[type]!;
+  const at = `${field}.${namesAsFirst[type] ?? type}`;
+  for (const key of requiredFields[type] ?? [])
+    if (!(given[key] as string | unknown[] | null | undefined)?.length) errors.required(`${at}.${key}`);
+  rules[type as keyof Sources]?.(given as never, at, errors, types === persistentTypes);
+  for (const other of others) errors.forbidden(`${field}.${namesAsSecond[other] ?? other}`, "may not specify more than 1 volume type");
+}
+
+const MAX_ISCSI_INTERFACE = 64;
+const LONG_INTERFACE =
+  "Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is specified.";
+
+/** The kubelet names the interface that it creates for an initiator after the volume and the portal. */
+const isInterfaceTooLong = (name: string, iscsi: core.ISCSIVolumeSource | undefined): boolean =>
+  iscsi?.initiatorName !== undefined && Buffer.byteLength(`${name}:${iscsi.targetPortal}`) > MAX_ISCSI_INTERFACE;
+
+export function inlineVolumeSource(volume: core.Volume, field: string, errors: Errors): void {
+  source(volume, inlineTypes, field, errors);
+  if (isInterfaceTooLong(volume.name, volume.iscsi)) errors.invalid(`${field}.name`, volume.name, LONG_INTERFACE);
+}
+
+export function persistentVolumeSource(name: string, spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
+  source(spec, persistentTypes, field, errors);
+  if (isInterfaceTooLong(name, spec.iscsi)) errors.invalid(`${field}.iscsi.targetportal`, spec.iscsi!.targetPortal, LONG_INTERFACE);
+}

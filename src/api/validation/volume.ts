@@ -5,7 +5,7 @@ import { compareQuantity } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
 import { relativePath } from "./paths.ts";
 import { fieldRef, resourceFieldRef } from "./references.ts";
-import { sourceRules } from "./volume-sources.ts";
+import { inlineVolumeSource } from "./volume-sources.ts";
 
 /** A file that is written for the pod; what begins with two dots is how it is replaced. */
 function ownPath(path: string, field: string, errors: Errors): void {
@@ -13,51 +13,10 @@ function ownPath(path: string, field: string, errors: Errors): void {
   if (path.startsWith("..") && path !== ".." && !path.startsWith("../")) errors.invalid(field, path, "must not start with '..'");
 }
 
-/** What a volume of each type can't do without. */
-const needed: Readonly<Record<string, readonly string[]>> = {
-  local: ["path"],
-  awsElasticBlockStore: ["volumeID"],
-  azureDisk: ["diskName", "diskURI"],
-  azureFile: ["secretName", "shareName"],
-  cephfs: ["monitors"],
-  cinder: ["volumeID"],
-  csi: ["driver"],
-  flexVolume: ["driver"],
-  gcePersistentDisk: ["pdName"],
-  gitRepo: ["repository"],
-  glusterfs: ["endpoints", "path"],
-  hostPath: ["path"],
-  iscsi: ["targetPortal", "iqn"],
-  nfs: ["server", "path"],
-  persistentVolumeClaim: ["claimName"],
-  photonPersistentDisk: ["pdID"],
-  portworxVolume: ["volumeID"],
-  quobyte: ["registry", "volume"],
-  rbd: ["monitors", "image"],
-  scaleIO: ["gateway", "system", "volumeName"],
-  storageos: ["volumeName"],
-  vsphereVolume: ["volumePath"],
-};
-
-/** Types of volumes that a PersistentVolume can be of, in upstream's order. */
-export const volumeTypes: readonly string[] =
-  "hostPath gcePersistentDisk awsElasticBlockStore glusterfs flocker nfs rbd quobyte cephfs iscsi cinder fc flexVolume azureFile vsphereVolume photonPersistentDisk portworxVolume azureDisk scaleIO local storageos csi".split(
-    " ",
-  );
-
-/** What a volume of a type lacks. */
-export function missingParts(type: string, source: Record<string, unknown> | undefined, at: string, errors: Errors): void {
-  const parts = type === "csi" && source && "volumeHandle" in source ? ["driver", "volumeHandle"] : (needed[type] ?? []);
-  for (const key of parts) {
-    const value = source?.[key];
-    if (!value || (Array.isArray(value) && !value.length)) errors.required(`${at}.${key}`);
-  }
-  if (source) sourceRules[type]?.(source as never, at, errors);
-}
-
 function downwardFiles(list: readonly core.DownwardAPIVolumeFile[] | undefined, field: string, errors: Errors): void {
-  (list ?? []).forEach((item, i) => {
-    const at = `${field}[${i}]`;
+  // Upstream names the volume source, not the item.
+  const at = field.replace(/\.items$/, "");
+  list?.forEach((item) => {
     if (!item.path) errors.required(`${at}.path`);
     else ownPath(item.path, `${at}.path`, errors);
     mode(item.mode, `${at}.mode`, errors);
@@ -104,10 +63,6 @@ function projected(source: core.ProjectedVolumeSource, field: string, errors: Er
   });
 }
 
-/** What upstream calls a type in errors. */
-export const typeName = (type: string): string => (type === "cephfs" ? "cephFS" : type);
-export const MORE_TYPES = "may not specify more than 1 volume type";
-
 /** Checks the volumes; returns those without faults by name. */
 export function volumes(list: readonly core.Volume[] | undefined, field: string, errors: Errors): Map<string, core.Volume> {
   const names = new Map<string, core.Volume>();
@@ -119,11 +74,7 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
       errors.names(`${at}.name`, v.name, dns1123Label(v.name));
       if (names.has(v.name)) errors.duplicate(`${at}.name`, v.name);
     }
-    const [first, ...others] = Object.keys(v).filter((k) => k !== "name");
-    if (first === undefined) errors.required(at, "must specify a volume type");
-    for (const other of others) errors.forbidden(`${at}.${typeName(other)}`, MORE_TYPES);
-    const source = first === undefined ? undefined : (v as unknown as Record<string, Record<string, unknown> | undefined>)[first];
-    if (first) missingParts(first, source, `${at}.${first}`, errors);
+    inlineVolumeSource(v, at, errors);
     mode(v.downwardAPI?.defaultMode, `${at}.downwardAPI.defaultMode`, errors);
     downwardFiles(v.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
     if (v.emptyDir?.sizeLimit !== undefined && compareQuantity(v.emptyDir.sizeLimit, "0") < 0)
@@ -145,33 +96,37 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
   return names;
 }
 
-export function volumeMounts(
-  list: readonly core.VolumeMount[] | undefined,
-  known: ReadonlyMap<string, core.Volume>,
-  field: string,
-  errors: Errors,
-  privileged = false,
-): void {
+const propagations = ["Bidirectional", "HostToContainer", "None"];
+
+export function volumeMounts(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   const paths = new Set<string>();
-  (list ?? []).forEach((m, i) => {
+  const privileged = c.securityContext?.privileged;
+  c.volumeMounts?.forEach((m, i) => {
     const at = `${field}[${i}]`;
     if (!m.name) errors.required(`${at}.name`);
-    else if (!known.has(m.name)) errors.notFound(`${at}.name`, m.name);
+    if (!known.has(m.name)) errors.notFound(`${at}.name`, m.name);
     if (!m.mountPath) errors.required(`${at}.mountPath`);
     else if (paths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must be unique");
     paths.add(m.mountPath);
+    if (c.volumeDevices?.some(({ name }) => name === m.name))
+      errors.invalid(`${at}.name`, m.name, "must not already exist in volumeDevices");
+    if (c.volumeDevices?.some(({ devicePath }) => devicePath === m.mountPath))
+      errors.invalid(`${at}.mountPath`, m.mountPath, "must not already exist as a path in volumeDevices");
     if (m.subPath && m.subPathExpr) errors.invalid(`${at}.subPathExpr`, m.subPathExpr, "subPathExpr and subPath are mutually exclusive");
+    // Upstream leaves out the index from here on.
+    if (m.mountPropagation !== undefined && !propagations.includes(m.mountPropagation))
+      errors.notSupported(`${field}.mountPropagation`, m.mountPropagation, propagations);
     if (m.mountPropagation === "Bidirectional" && !privileged)
-      errors.forbidden(`${at}.mountPropagation`, "Bidirectional mount propagation is available only to privileged containers");
+      errors.forbidden(`${field}.mountPropagation`, "Bidirectional mount propagation is available only to privileged containers");
     const recursive = ["Disabled", "Enabled", "IfPossible"];
     if (m.recursiveReadOnly !== undefined && !recursive.includes(m.recursiveReadOnly))
-      errors.notSupported(`${at}.recursiveReadOnly`, m.recursiveReadOnly, recursive);
+      errors.notSupported(`${field}.recursiveReadOnly`, m.recursiveReadOnly, recursive);
     else if (m.recursiveReadOnly !== undefined && m.recursiveReadOnly !== "Disabled") {
       if (!m.readOnly) errors.forbidden(`${field}.recursiveReadOnly`, "may only be specified when readOnly is true");
       if (m.mountPropagation && m.mountPropagation !== "None")
         errors.forbidden(`${field}.recursiveReadOnly`, "may only be specified when mountPropagation is None or not specified");
     }
-    for (const key of ["subPath", "subPathExpr"] as const) if (m[key]) relativePath(m[key], `${at}.${key}`, errors);
+    for (const key of ["subPath", "subPathExpr"] as const) if (m[key]) relativePath(m[key], `${field}.${key}`, errors);
   });
 }
 

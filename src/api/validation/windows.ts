@@ -1,7 +1,9 @@
 // Settings that only one operating system's containers have
 // (pkg/apis/core/validation, validateLinux, validateWindows and validateWindowsHostProcessPod).
 import type * as core from "../gen/core/v1.ts";
+import { dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
+import { containersWithPaths } from "./paths.ts";
 
 const ofPods = [
   ...(["appArmorProfile", "seLinuxOptions", "seccompProfile", "fsGroup", "fsGroupChangePolicy", "sysctls"] as const),
@@ -11,7 +13,39 @@ const ofContainers = [
   ...(["appArmorProfile", "seLinuxOptions", "seccompProfile", "capabilities", "readOnlyRootFilesystem", "privileged"] as const),
   ...(["allowPrivilegeEscalation", "procMount", "runAsUser", "runAsGroup"] as const),
 ];
-const ofNamespaces = ["hostPID", "hostIPC", "shareProcessNamespace"] as const;
+
+const MAX_CREDENTIAL_SPEC = 64 * 1024;
+const MAX_DOMAIN = 255;
+const MAX_USER = 104;
+const NETBIOS_NAME = /^[^\\/:*?"<>|.][^\\/:*?"<>|]{0,14}$/;
+const DNS_LABEL = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/i;
+
+/** Of "user" or "domain\\user". */
+function userNameProblems(name: string): string[] {
+  if (name === "") return ["runAsUserName cannot be an empty string"];
+  if ([...name].some((c) => c < " " || c === "\x7f")) return ["runAsUserName cannot contain control characters"];
+  const [user = "", domain, extra] = name.split("\\").reverse();
+  if (extra !== undefined) return ["runAsUserName cannot contain more than one backslash"];
+  const isDomain = domain === undefined || NETBIOS_NAME.test(domain) || domain.split(".").every((label) => DNS_LABEL.test(label));
+  const problems: [isWrong: boolean, text: string][] = [
+    [Buffer.byteLength(domain ?? "") > MAX_DOMAIN, `Domain length must be under ${MAX_DOMAIN + 1} characters`],
+    [!isDomain, "Domain doesn't match the NetBios nor the DNS format"],
+    [user === "", "User cannot be empty"],
+    [Buffer.byteLength(user) > MAX_USER, `User length must not be longer than ${MAX_USER} characters`],
+    [/^[. ]+$/.test(user), "User cannot contain only periods or spaces"],
+    [/["/:;|=,+*?<>@[\]]/.test(user), 'User cannot contain the following characters: "/\\:;|=,+*?<>@[]'],
+  ];
+  return problems.flatMap(([isWrong, text]) => (isWrong ? [`runAsUserName's ${text}`] : []));
+}
+
+export function windowsOptions(options: core.WindowsSecurityContextOptions, field: string, errors: Errors): void {
+  const { gmsaCredentialSpecName: name, gmsaCredentialSpec: spec, runAsUserName: user } = options;
+  if (name !== undefined) errors.names(`${field}.gmsaCredentialSpecName`, name, dns1123Subdomain(name));
+  if (spec === "") errors.invalid(`${field}.gmsaCredentialSpec`, spec, "gmsaCredentialSpec cannot be an empty string");
+  else if (Buffer.byteLength(spec ?? "") > MAX_CREDENTIAL_SPEC)
+    errors.invalid(`${field}.gmsaCredentialSpec`, spec, "gmsaCredentialSpec size must be under 64 KiB");
+  if (user !== undefined) errors.names(`${field}.runAsUserName`, user, userNameProblems(user));
+}
 
 type Containers = readonly (readonly [container: core.Container, field: string])[];
 
@@ -37,8 +71,7 @@ function hostProcesses(spec: core.PodSpec, containers: Containers, field: string
 }
 
 export function windows(spec: core.PodSpec, field: string, errors: Errors): void {
-  const containers: [core.Container, string][] = [];
-  for (const key of ["containers", "initContainers"] as const) spec[key]?.forEach((c, i) => containers.push([c, `${field}.${key}[${i}]`]));
+  const containers = containersWithPaths(spec, field);
   hostProcesses(spec, containers, field, errors);
   const os = spec.os?.name;
   const at = `${field}.securityContext`;
@@ -49,8 +82,8 @@ export function windows(spec: core.PodSpec, field: string, errors: Errors): void
   }
   if (os !== "windows") return;
   const no = (where: string) => errors.forbidden(where, "cannot be set for a windows pod");
-  if (spec.hostUsers !== undefined) no(`${field}.hostUsers`);
-  for (const name of ofNamespaces) if (spec[name]) no(`${field}.${name}`);
+  for (const name of ["hostUsers", "shareProcessNamespace"] as const) if (spec[name] !== undefined) no(`${field}.${name}`);
+  for (const name of ["hostPID", "hostIPC"] as const) if (spec[name]) no(`${field}.${name}`);
   for (const name of ofPods) if (spec.securityContext?.[name] !== undefined) no(`${at}.${name}`);
   for (const [c, where] of containers)
     for (const name of ofContainers) if (c.securityContext?.[name] !== undefined) no(`${where}.securityContext.${name}`);

@@ -1,17 +1,11 @@
 // Addresses and ranges that are understood and better written otherwise
 // (k8s.io/apimachinery/pkg/util/validation, GetWarningsForIP and …CIDR).
-import { type Address, type Family, formatAddress, formatNetwork, parseAddress, parseNetwork, widthOf } from "../rules/ip.ts";
-
-const MAPPED = 0xffffn;
-
-/** An address of IPv4 in the clothes of one of IPv6. */
-const isMapped = ({ family, value }: Address) => family === "IPv6" && value >> 32n === MAPPED;
-const plain = (a: Address): Address => (isMapped(a) ? { family: "IPv4", value: a.value & 0xffffffffn } : a);
+import { type Family, formatAddress, formatNetwork, isMapped, parseAddress, parseNetwork, unmapped, widthOf } from "../rules/ip.ts";
 
 export function ipWarnings(field: string, text: string): string[] {
   const address = parseAddress(text);
   if (!address) return [];
-  const canonical = formatAddress(plain(address));
+  const canonical = formatAddress(unmapped(address));
   if (isMapped(address))
     return [
       `${field}: non-standard IP address ${JSON.stringify(text)} will be considered invalid in a future Kubernetes release: use ${JSON.stringify(canonical)}`,
@@ -34,7 +28,7 @@ export function cidrWarnings(field: string, text: string): string[] {
   }
   if (isMapped(address))
     found.push(
-      `${field}: non-standard CIDR value ${value} will be considered invalid in a future Kubernetes release: use ${JSON.stringify(`${formatAddress(plain(address))}/${network.prefix - 96}`)}`,
+      `${field}: non-standard CIDR value ${value} will be considered invalid in a future Kubernetes release: use ${JSON.stringify(`${formatAddress(unmapped(address))}/${network.prefix - 96}`)}`,
     );
   if (found.length === 0 && isV6(address.family) && value !== canonical)
     found.push(`${field}: IPv6 CIDR value ${value} should be in RFC 5952 canonical format (${canonical})`);

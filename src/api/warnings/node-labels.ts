@@ -19,6 +19,9 @@ const deprecated: Readonly<Record<string, string>> = {
 /** What to use instead of a label; undefined where that is fine. */
 export const deprecatedLabel = (key: string): string | undefined => (Object.hasOwn(deprecated, key) ? deprecated[key] : undefined);
 
+/** The name that has replaced a beta label; other labels are returned as they are. */
+export const stableLabel = (key: string): string => (key.includes("beta.") && /use "(.+)"/.exec(deprecatedLabel(key) ?? "")?.[1]) || key;
+
 const ofExpressions = (list: readonly { key: string }[] | undefined, field: string): string[] =>
   (list ?? []).flatMap(({ key }, i) => {
     const why = deprecatedLabel(key);

@@ -36,6 +36,7 @@ export function check(checker: Checker, checked: Checked): Promise<void> | void 
         object.metadata.name ?? "",
         info.definition ? errors : declarative(info.kind, errors, gates),
       );
+    if (subresource === "status" && context.warn) for (const text of info.statusWarnings?.(object) ?? []) context.warn(text);
     if (!subresource && context.warn) for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(text);
   };
   let found: ReturnType<typeof problems> | readonly FieldError[];
@@ -65,5 +66,9 @@ function problems(
   const sent = (stored: Fresh | Stored) => strategy.conversion?.fromStored(stored) ?? stored;
   const errors = new Errors(gates);
   info.validate(sent(object), errors, old && sent(old), subresource);
-  return [...found, ...errors.list];
+  const fieldAsSent = (error: FieldError): FieldError => ({
+    ...error,
+    field: strategy.conversion?.errorFields?.[error.field] ?? error.field,
+  });
+  return [...found.map(fieldAsSent), ...errors.list];
 }

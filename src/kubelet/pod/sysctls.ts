@@ -1,6 +1,8 @@
 // Which kernel parameters pods may set on a node (Kubernetes documentation,
 // "Using sysctls in a Kubernetes Cluster"; upstream's pkg/kubelet/sysctl).
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { sysctlNamespace } from "../../api/rules/sysctls.ts";
 import { dottedSysctl } from "../../platform/linux/sysctl.ts";
 
 /** Those that belong to a namespace of the pod's and touch no other pod. */
@@ -19,12 +21,6 @@ const allowedPattern = new RegExp(PATTERN_FORMAT);
 
 type Namespace = "ipc" | "net";
 
-/** Of a name or of the beginning of names; undefined where nobody knows of one. */
-function namespaceOf(name: string): Namespace | undefined {
-  if (name.startsWith("net.")) return "net";
-  return name === "kernel.sem" || /^(kernel\.shm|kernel\.msg|fs\.mqueue\.)/.test(name) ? "ipc" : undefined;
-}
-
 export class SysctlAllowlist {
   readonly #names = new Set<string>();
   readonly #prefixes: string[] = [];
@@ -36,7 +32,7 @@ export class SysctlAllowlist {
         throw new Error(`sysctl ${JSON.stringify(given)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`);
       const pattern = dottedSysctl(given);
       const name = pattern.replace(/\*$/, "");
-      if (namespaceOf(name) === undefined) {
+      if (sysctlNamespace(name) === undefined) {
         const what = name === pattern ? "the sysctl" : "the sysctls";
         throw new Error(`${what} ${JSON.stringify(given)} are not known to be namespaced`);
       }
@@ -52,7 +48,7 @@ export class SysctlAllowlist {
       const name = dottedSysctl(given);
       const allowed = namePattern.test(given) && (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
       if (!allowed) return `forbidden sysctl: ${JSON.stringify(given)} not allowlisted`;
-      const namespace = namespaceOf(name)!;
+      const namespace = sysctlNamespace(name)!;
       if (host[namespace]) return `forbidden sysctl: ${JSON.stringify(given)} not allowed with host ${namespace} enabled`;
     }
     return undefined;

@@ -5,6 +5,7 @@ import { matchDefaults } from "./webhook.ts";
 
 export const validatingAdmissionPolicyBinding: Rules<admissionregistration.ValidatingAdmissionPolicyBinding> = {
   unconditionalUpdate: false,
+  anyFinalizer: true,
   generation: ["spec"],
   defaults: ({ spec }) => matchDefaults(spec.matchResources),
   table: bindingTable,

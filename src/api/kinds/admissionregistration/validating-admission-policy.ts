@@ -7,6 +7,7 @@ import { matchDefaults } from "./webhook.ts";
 
 export const validatingAdmissionPolicy: Rules<admissionregistration.ValidatingAdmissionPolicy> = {
   unconditionalUpdate: false,
+  anyFinalizer: true,
   generation: ["spec"],
   defaults({ spec }) {
     spec.failurePolicy ??= "Fail";

@@ -33,6 +33,7 @@ export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinit
   storedAsJson: true,
   storageVersion: "v1beta1",
   unconditionalUpdate: false,
+  anyFinalizer: true,
   generation: ["spec"],
   statusKeeps: "metadata",
   table: {

@@ -7,6 +7,7 @@ export const apiService: Rules<apiregistration.APIService> = {
   collection: "apiregistration.k8s.io/apiservices",
   storedAsJson: true,
   unconditionalUpdate: false,
+  anyFinalizer: true,
   statusKeeps: "metadata",
   nameErrors: pathSegment,
   defaults({ spec }) {

@@ -4,10 +4,11 @@ import type { Rules } from "../model/kind.ts";
 
 export const controllerRevision: Rules<apps.ControllerRevision> = {
   immutable: ["data"],
-  validate(r, errors) {
+  validate(r, errors, old) {
+    errors.nonNegative("revision", r.revision);
+    if (old) return;
     if (r.data === undefined || r.data === null) errors.required("data", "data is mandatory");
     else if (typeof r.data !== "object" || Array.isArray(r.data)) errors.required("data", "data must be a valid JSON object");
-    errors.nonNegative("revision", r.revision);
   },
   table: {
     columns: [nameColumn, text("Controller"), text("Revision"), ageColumn],

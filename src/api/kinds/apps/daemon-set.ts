@@ -8,10 +8,15 @@ import { numberOf, part } from "../../validation/shares.ts";
 import { shared } from "../../validation/workload.ts";
 import type { Rules } from "../model/kind.ts";
 
+/** Counts the changes of the template alone, for clients that know DaemonSets of before 1.9. */
+export const TEMPLATE_GENERATION = "deprecated.daemonset.template.generation";
+
 export const daemonSet: Rules<apps.DaemonSet> = {
   generation: ["spec"],
   podTemplate: (s) => s.spec?.template,
   defaults(d) {
+    // Upstream's conversion always writes it, before the field manager compares. The strategy sets the real value.
+    d.metadata.annotations = { [TEMPLATE_GENERATION]: "0", ...d.metadata.annotations };
     d.spec.updateStrategy ??= {};
     d.spec.updateStrategy.type ||= "RollingUpdate";
     if (d.spec.updateStrategy.type === "RollingUpdate") {

@@ -3,6 +3,7 @@ import type * as certificates from "../../gen/certificates/v1.ts";
 import { dns1123Subdomain, pathSegment } from "../../names.ts";
 import { age, ageColumn, humanDuration, name, nameColumn, text } from "../../printers/column.ts";
 import { allUsages } from "../../rules/certificate-usages.ts";
+import { conditionStatuses } from "../../validation/conditions.ts";
 import type { Errors } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -44,12 +45,13 @@ function conditions(list: readonly Condition[], errors: Errors): void {
   list.forEach((c, i) => {
     const at = `status.conditions[${i}]`;
     if (!c.type) errors.required(`${at}.type`);
-    if (["Approved", "Denied", "Failed"].includes(c.type) && c.status !== "True")
-      errors.notSupported(`${at}.status`, c.status ?? "", ["True"]);
+    const statuses = ["Approved", "Denied", "Failed"].includes(c.type) ? ["True"] : conditionStatuses;
+    if (!c.status) errors.required(`${at}.status`);
+    else if (!statuses.includes(c.status)) errors.notSupported(`${at}.status`, c.status, statuses);
     if (seen.has(c.type)) errors.duplicate(`${at}.type`, c.type);
     seen.add(c.type);
     if (decisions.includes(c.type) && decisions.every((d) => seen.has(d)))
-      errors.invalid(`${at}.type`, c.type, "Approved and Denied conditions are mutually exclusive");
+      errors.invalid("status.conditions", c.type, "Approved and Denied conditions are mutually exclusive");
   });
 }
 
@@ -74,7 +76,7 @@ function update(
   if (door !== "status") errors.forbidden("status.certificate", "updates may not set certificate content");
   else if (issued) errors.forbidden("status.certificate", "updates may not modify existing certificate content");
   else if (!isPem(certificate ?? "", "CERTIFICATE"))
-    errors.invalid("status.certificate", "<certificate data>", "must contain one or more PEM blocks");
+    errors.invalid("status.certificate", "<certificate data>", "must contain at least one CERTIFICATE PEM block");
 }
 
 function requestCondition(c: certificates.CertificateSigningRequest): string {
@@ -86,7 +88,7 @@ function requestCondition(c: certificates.CertificateSigningRequest): string {
 export const certificateSigningRequest: Rules<certificates.CertificateSigningRequest> = {
   // A new kubelet names its request after the hash of its key, in Base64.
   nameErrors: pathSegment,
-  specIsManaged: false,
+  resetFields: { "": ["spec", "status"], status: ["spec", "status.conditions"], approval: ["spec", "status.certificate"] },
   fields: {
     "spec.signerName": (c) => c.spec?.signerName,
   },

@@ -37,8 +37,6 @@ export const event: Rules<core.Event> = {
   nameErrors: pathSegment,
   anyFinalizer: true,
   ttl: 3600,
-  // Written too often to keep managers of.
-  managed: false,
   createOnUpdate: true,
   dependents: "None",
   fields: eventFields,

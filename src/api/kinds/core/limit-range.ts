@@ -70,8 +70,8 @@ export const limitRange: Rules<core.LimitRange> = {
     for (const item of l.spec.limits ?? []) {
       if (item.type !== "Container") continue;
       // What is not given follows from what is stricter: max → default → defaultRequest → min.
-      item.default = { ...item.max, ...item.default };
-      item.defaultRequest = { ...item.min, ...item.default, ...item.defaultRequest };
+      if (item.max) item.default = { ...item.max, ...item.default };
+      if (item.min || item.default) item.defaultRequest = { ...item.min, ...item.default, ...item.defaultRequest };
     }
   },
   validate({ spec }, errors) {

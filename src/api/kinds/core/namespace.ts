@@ -7,6 +7,7 @@ import type { Rules } from "../model/kind.ts";
 export const namespace: Rules<core.Namespace> = {
   deleteCollection: false,
   nameErrors: dns1123Label,
+  resetFields: { finalize: ["status"] },
   fields: {
     "status.phase": (n) => n.status?.phase,
     name: (n) => n.metadata.name,
@@ -20,9 +21,10 @@ export const namespace: Rules<core.Namespace> = {
     const [phase, when] = n.metadata.deletionTimestamp ? ["Terminating", "not empty"] : ["Active", "empty"];
     if (door === "status" && n.status?.phase !== phase)
       errors.invalid("status.Phase", n.status?.phase, `may only be '${phase}' if \`deletionTimestamp\` is ${when}`);
-    (n.spec?.finalizers ?? []).forEach((f) => {
-      errors.names("spec.finalizers", f, qualifiedName(f));
-      if (!isQualified(f)) errors.invalid("spec.finalizers", f, "name is neither a standard finalizer name nor is it fully qualified");
+    (n.spec?.finalizers ?? []).forEach((f, i) => {
+      const at = door === "finalize" ? `spec.finalizers[${i}]` : "spec.finalizers";
+      errors.names(at, f, qualifiedName(f));
+      if (!isQualified(f)) errors.invalid(at, f, "name is neither a standard finalizer name nor is it fully qualified");
     });
   },
   table: {

@@ -1,9 +1,10 @@
+import { deepEqual, repeatedIndexes } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { labelValue, qualifiedName } from "../../names.ts";
 import { age, ageColumn, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { range } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { nodeResources } from "../../validation/quantities.ts";
+import { resourceQuantity } from "../../validation/quantities.ts";
 import { cidrWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -71,17 +72,26 @@ export const node: Rules<core.Node> = {
     else if (spec?.podCIDRs?.length) spec.podCIDR = spec.podCIDRs[0];
     if (status?.capacity) status.allocatable ??= { ...status.capacity };
   },
-  validate(n, errors, old) {
+  validate(n, errors, old, door) {
     (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) => range(cidr, `spec.podCIDRs[${i}]`, errors));
     const families = (n.spec.podCIDRs ?? []).map((cidr) => cidr.includes(":"));
     if (new Set(families).size !== families.length)
       errors.invalid("spec.podCIDRs", n.spec.podCIDRs, "may specify no more than one CIDR for each IP family");
     taints(n.spec.taints, errors);
-    nodeResources(n.status?.capacity, "status.capacity", errors);
-    nodeResources(n.status?.allocatable, "status.allocatable", errors);
-    if (old?.spec.podCIDR && n.spec.podCIDR !== old.spec.podCIDR)
+    for (const key of ["capacity", "allocatable"] as const)
+      for (const [name, quantity] of Object.entries(n.status?.[key] ?? {}))
+        resourceQuantity(name, quantity, `status.${key}.${name}`, errors);
+    const swap = n.status?.nodeInfo?.swap?.capacity;
+    if (door !== "status" && swap !== undefined && swap <= 0)
+      errors.invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero");
+    if (!old) return;
+    const addresses = n.status?.addresses ?? [];
+    for (const i of repeatedIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))
+      errors.duplicate(`status.addresses[${i}]`, addresses[i]);
+    if (n.spec.externalID !== old.spec.externalID) errors.forbidden("spec.externalID", "may not be updated");
+    if (old.spec.podCIDR && !deepEqual(n.spec.podCIDRs, old.spec.podCIDRs ?? [old.spec.podCIDR]))
       errors.forbidden("spec.podCIDRs", 'node updates may not change podCIDR except from "" to valid');
-    if (old?.spec.providerID && n.spec.providerID !== old.spec.providerID) {
+    if (old.spec.providerID && n.spec.providerID !== old.spec.providerID) {
       if (errors.gates.atLeast("1.37"))
         errors.invalid("spec.providerID", null, `field cannot be ${n.spec.providerID ? "modified" : "cleared"} once set`);
       else errors.forbidden("spec.providerID", 'node updates may not change providerID except from "" to valid');

@@ -1,8 +1,12 @@
 import { deepEqual } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
+import { qualifiedName } from "../../names.ts";
 import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
+import { compareQuantity, toValue } from "../../quantity.ts";
+import { isNative } from "../../rules/resources.ts";
 import { storageClassOf } from "../../rules/volumes.ts";
 import { claimSpec } from "../../validation/claim.ts";
+import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { claimWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -16,26 +20,70 @@ export function claimDefaults(c: core.PersistentVolumeClaim): void {
   c.spec.volumeMode ??= "Filesystem";
 }
 
+/** Binding names the volume and the default class. A bound claim can ask for another size and other attributes. */
+function update({ metadata, spec }: core.PersistentVolumeClaim, old: core.PersistentVolumeClaim, errors: Errors): void {
+  const [annotation, oldAnnotation] = [metadata, old.metadata].map(({ annotations }) => annotations?.[STORAGE_CLASS_ANNOTATION]);
+  const getsClass =
+    old.spec.storageClassName === undefined &&
+    spec.storageClassName !== undefined &&
+    (oldAnnotation ?? spec.storageClassName) === spec.storageClassName;
+  if ((annotation ?? "") !== (oldAnnotation ?? "") && !(getsClass && annotation === undefined))
+    errors.invalid(`metadata.annotations.${STORAGE_CLASS_ANNOTATION}`, annotation ?? "", IMMUTABLE);
+  const fixed = (spec: core.PersistentVolumeClaimSpec): object => ({
+    ...spec,
+    ...(!old.spec.volumeName && { volumeName: undefined }),
+    ...(getsClass && { storageClassName: undefined }),
+    ...(old.status?.phase === "Bound" && {
+      volumeAttributesClassName: undefined,
+      resources: { ...spec.resources, requests: { ...spec.resources?.requests, storage: undefined } },
+    }),
+  });
+  if (!deepEqual(fixed(spec), fixed(old.spec)))
+    errors.forbidden("spec", "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims");
+  // A request can be lowered after an expansion has failed, but a volume never shrinks.
+  const size = spec.resources?.requests?.storage ?? "0";
+  if (
+    compareQuantity(size, old.spec.resources?.requests?.storage ?? "0") < 0 &&
+    compareQuantity(size, old.status?.capacity?.storage ?? "0") <= 0
+  )
+    errors.forbidden("spec.resources.requests.storage", "field can not be less than status.capacity");
+  if (spec.volumeMode !== old.spec.volumeMode) errors.invalid("volumeMode", spec.volumeMode, IMMUTABLE);
+  const attributes = spec.volumeAttributesClassName;
+  if (!attributes && attributes !== old.spec.volumeAttributesClassName && old.status?.currentVolumeAttributesClassName !== undefined)
+    errors.forbidden(
+      "spec.volumeAttributesClassName",
+      `update to ${attributes === "" ? "empty string" : "nil"} is forbidden when status.currentVolumeAttributesClassName is not nil`,
+    );
+}
+
+const resizeStatuses = [
+  "ControllerResizeInProgress",
+  "ControllerResizeInfeasible",
+  "NodeResizePending",
+  "NodeResizeInProgress",
+  "NodeResizeInfeasible",
+];
+
+function status(given: core.PersistentVolumeClaimStatus, errors: Errors): void {
+  for (const key of ["allocatedResources", "allocatedResourceStatuses"] as const)
+    for (const name in given[key]) {
+      errors.names(`status.${key}`, name, qualifiedName(name));
+      if (qualifiedName(name).length === 0 && isNative(name) && name !== "storage") errors.notSupported(`status.${key}`, name, ["storage"]);
+    }
+  for (const [name, value] of Object.entries(given.allocatedResourceStatuses ?? {}))
+    if (!resizeStatuses.includes(value)) errors.notSupported("status.allocatedResourceStatuses", name, resizeStatuses);
+  for (const key of ["capacity", "allocatedResources"] as const)
+    for (const [name, quantity] of Object.entries(given[key] ?? {}))
+      if (toValue(quantity) < 0) errors.invalid(`status.${key}[${name}]`, toValue(quantity), "must be a valid resource quantity");
+}
+
 export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
   returnsDeleted: true,
   defaults: claimDefaults,
-  /** Of a claim that is bound more can be asked for; and binding names the volume. */
-  validate(claim, errors, old) {
+  validate(claim, errors, old, door) {
+    if (door === "status") return status(claim.status ?? {}, errors);
     claimSpec(claim.spec, "spec", errors);
-    if (!old) return;
-    const fixed = ({ spec }: core.PersistentVolumeClaim) => ({
-      ...spec,
-      ...(old.spec.volumeName ? {} : { volumeName: undefined }),
-      ...(old.spec.storageClassName === undefined ? { storageClassName: undefined } : {}),
-      ...(old.status?.phase === "Bound"
-        ? {
-            volumeAttributesClassName: undefined,
-            resources: { ...spec.resources, requests: { ...spec.resources?.requests, storage: undefined } },
-          }
-        : {}),
-    });
-    if (!deepEqual(fixed(claim), fixed(old)))
-      errors.forbidden("spec", "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims");
+    if (old) update(claim, old, errors);
   },
   warnings: ({ metadata, spec }) => [
     ...(metadata.annotations?.[STORAGE_CLASS_ANNOTATION] === undefined

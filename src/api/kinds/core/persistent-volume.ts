@@ -1,26 +1,39 @@
+import { defaultVolumeSource } from "../../defaults/volume.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { storageClassOf } from "../../rules/volumes.ts";
-import { IMMUTABLE } from "../../validation/errors.ts";
+import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { volumeSpec } from "../../validation/persistent-volume.ts";
-import { nodeSelectorTerm } from "../../warnings/node-labels.ts";
+import { persistentTypes } from "../../validation/volume-sources.ts";
+import { nodeSelectorTerm, stableLabel } from "../../warnings/node-labels.ts";
 import { pluginWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
 import { STORAGE_CLASS_ANNOTATION } from "./persistent-volume-claim.ts";
 
-/** Everything else of a PersistentVolume says where its data is. */
-const ofVolume = [
-  "accessModes",
-  "capacity",
-  "claimRef",
-  "mountOptions",
-  "nodeAffinity",
-  "persistentVolumeReclaimPolicy",
-  "storageClassName",
-  "volumeAttributesClassName",
-  "volumeMode",
-];
+const sourceOf = (spec: core.PersistentVolumeSpec): object =>
+  Object.fromEntries(Object.entries(spec).filter(([key]) => persistentTypes.includes(key)));
+
+/** A volume that has no Secret for expansion can be given one. */
+const withoutNewExpandSecret = (spec: core.PersistentVolumeSpec, old: core.PersistentVolumeSpec): core.PersistentVolumeSpec =>
+  spec.csi && !old.csi?.controllerExpandSecretRef ? { ...spec, csi: { ...spec.csi, controllerExpandSecretRef: undefined } } : spec;
+
+const withStableLabels = (affinity: core.VolumeNodeAffinity | undefined): unknown =>
+  affinity?.required?.nodeSelectorTerms?.map((term) => ({
+    ...term,
+    matchExpressions: term.matchExpressions?.map((requirement) => ({ ...requirement, key: stableLabel(requirement.key) })),
+  }));
+
+function update({ spec }: core.PersistentVolume, { spec: old }: core.PersistentVolume, errors: Errors): void {
+  if (!deepEqual(sourceOf(withoutNewExpandSecret(spec, old)), sourceOf(old)))
+    errors.forbidden("spec.persistentvolumesource", "spec.persistentvolumesource is immutable after creation");
+  if (spec.volumeMode !== old.volumeMode) errors.invalid("volumeMode", spec.volumeMode, IMMUTABLE);
+  const isMutable = !old.nodeAffinity || errors.gates.enabled("MutablePVNodeAffinity");
+  if (!isMutable && !deepEqual(withStableLabels(spec.nodeAffinity), withStableLabels(old.nodeAffinity)))
+    errors.invalid("nodeAffinity", spec.nodeAffinity, `${IMMUTABLE}, except for updating from beta label to GA`);
+  if (old.volumeAttributesClassName !== undefined && spec.volumeAttributesClassName === undefined)
+    errors.forbidden("spec.volumeAttributesClassName", "update from non-nil value to nil is forbidden");
+}
 
 const annotations: Readonly<Record<string, string>> = {
   [STORAGE_CLASS_ANNOTATION]: 'deprecated since v1.8; use "storageClassName" attribute instead',
@@ -37,17 +50,11 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
     v.status.phase ||= "Pending";
     v.spec.persistentVolumeReclaimPolicy ||= "Retain";
     v.spec.volumeMode ??= "Filesystem";
-    if (v.spec.hostPath) v.spec.hostPath.type ??= "";
+    defaultVolumeSource(v.spec);
   },
   validate(volume, errors, old) {
-    volumeSpec(volume.spec, "spec", errors);
-    if (!old) return;
-    const source = ({ spec }: core.PersistentVolume) => Object.fromEntries(Object.entries(spec).filter(([key]) => !ofVolume.includes(key)));
-    if (!deepEqual(source(volume), source(old)))
-      errors.forbidden("spec.persistentvolumesource", "spec.persistentvolumesource is immutable after creation");
-    if (volume.spec.volumeMode !== old.spec.volumeMode) errors.invalid("spec.volumeMode", volume.spec.volumeMode, IMMUTABLE);
-    if (old.spec.nodeAffinity && !deepEqual(volume.spec.nodeAffinity, old.spec.nodeAffinity))
-      errors.invalid("spec.nodeAffinity", volume.spec.nodeAffinity, IMMUTABLE);
+    volumeSpec(volume.spec, volume.metadata.name ?? "", "spec", errors);
+    if (old) update(volume, old, errors);
   },
   warnings: ({ metadata, spec }) => [
     ...Object.entries(annotations).flatMap(([key, why]) =>

@@ -1,10 +1,14 @@
 import { pod as podDefaults } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
+import { dns1123Subdomain } from "../../names.ts";
 import { pod as podTable } from "../../printers/pod.ts";
+import { isMirrorPod } from "../../rules/pods.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { podSpec } from "../../validation/pod.ts";
+import { annotationsMatchFields, podAnnotations, podAnnotationsUpdate } from "../../validation/pod-annotations.ts";
 import { podStatusUpdate } from "../../validation/pod-status.ts";
 import { ephemeralUpdate, podUpdate, resizeUpdate } from "../../validation/pod-update.ts";
+import { ipWarnings } from "../../warnings/addresses.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import { podWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
@@ -18,6 +22,23 @@ function images(spec: core.PodSpec, errors: Errors): void {
     (spec[key] ?? []).forEach(({ image = "" }, i) => {
       if (image !== image.trim()) errors.invalid(`spec.${key}[${i}].image`, image, "must not have leading or trailing whitespace");
     });
+}
+
+/** The claim of an ephemeral volume is named after the pod and the volume. */
+function ephemeralClaims({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
+  const claimOf = ({ name }: core.Volume): string => `${metadata.name}-${name}`;
+  const generated = new Set(volumes.filter(({ ephemeral }) => ephemeral).map(claimOf));
+  volumes.forEach((volume, i) => {
+    for (const problem of volume.ephemeral && volume.name ? dns1123Subdomain(claimOf(volume)) : [])
+      errors.invalid(`spec.volumes[${i}].name`, volume.name, `PVC name ${JSON.stringify(claimOf(volume))}: ${problem}`);
+    const claim = volume.persistentVolumeClaim?.claimName;
+    if (claim && generated.has(claim))
+      errors.invalid(
+        `spec.volumes[${i}].persistentVolumeClaim.claimName`,
+        claim,
+        "must not reference a PVC that gets created for an ephemeral volume",
+      );
+  });
 }
 
 export const pod: Rules<core.Pod> = {
@@ -36,13 +57,18 @@ export const pod: Rules<core.Pod> = {
     "status.nominatedNodeName": (p) => p.status?.nominatedNodeName,
   },
   indexes: ["spec.nodeName"],
+  resetFields: { status: ["spec", "metadata.deletionTimestamp", "metadata.ownerReferences"] },
   defaults: podDefaults,
   validate(p, errors, old, door) {
     // Of these only the status changes, or what the registry itself writes.
     if (door === "binding") return;
+    podAnnotations(p.metadata.annotations, p.spec, "metadata.annotations", errors);
+    if (old && door !== "resize") podAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
     if (door === "status") return podStatusUpdate(p, old!, errors);
     podSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
     images(p.spec, errors);
+    ephemeralClaims(p, errors);
+    if (p.spec.resourceClaims?.length && isMirrorPod(p)) errors.forbidden("[]", "static pods do not support resource claims");
     if (!p.spec.serviceAccountName)
       (p.spec.volumes ?? []).forEach((v, i) => {
         (v.projected?.sources ?? []).forEach((s, j) => {
@@ -55,11 +81,18 @@ export const pod: Rules<core.Pod> = {
       });
     if (!old) {
       if (p.spec.ephemeralContainers?.length) errors.forbidden("spec.ephemeralContainers", "cannot be set on create");
+      if (p.spec.nodeName && p.spec.schedulingGates?.length)
+        errors.forbidden("spec.nodeName", "cannot be set until all schedulingGates have been cleared");
+      annotationsMatchFields(p.metadata.annotations, p.spec, "spec", errors);
     } else if (door === "ephemeralcontainers") ephemeralUpdate(p, old, errors);
     else if (door === "resize") resizeUpdate(p, old, errors);
     else podUpdate(p, old, errors);
   },
   // Programs change pods, and often.
   warnings: (p, old) => (old ? [] : [...nameWarnings(p, "the Pod's hostname"), ...podWarnings(p.spec, p.metadata)]),
+  statusWarnings: ({ status }) =>
+    (["podIPs", "hostIPs"] as const).flatMap(
+      (list) => status?.[list]?.flatMap(({ ip }, i) => ipWarnings(`status.${list}[${i}].ip`, ip)) ?? [],
+    ),
   table: podTable,
 };

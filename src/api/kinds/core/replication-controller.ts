@@ -34,7 +34,7 @@ export const replicationController: Rules<core.ReplicationController> = {
     errors.nonNegative("spec.minReadySeconds", r.spec.minReadySeconds);
     errors.nonNegative("spec.replicas", r.spec.replicas);
     if (!Object.keys(r.spec.selector ?? {}).length) errors.required("spec.selector");
-    if (!r.spec.template) errors.required("spec.template");
+    if (!r.spec.template) return errors.required("spec.template");
     podTemplate(r.spec.template, "spec.template", errors);
     staysUp("ReplicationController", r.spec.template, errors);
     if (!selectorFromSet(r.spec.selector).matches(r.spec.template?.metadata?.labels)) {

@@ -1,8 +1,9 @@
 import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { compareQuantity, toMilli } from "../../quantity.ts";
-import type { Errors } from "../../validation/errors.ts";
-import { isStandardForQuota, isWhole, quotaResourceName } from "../../validation/resource-names.ts";
+import { compareQuantity } from "../../quantity.ts";
+import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
+import { resourceQuantity } from "../../validation/quantities.ts";
+import { isStandardForQuota, quotaResourceName } from "../../validation/resource-names.ts";
 import type { Rules } from "../model/kind.ts";
 
 const ofPods = ["pods", "cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory"];
@@ -62,15 +63,24 @@ function limits(list: Record<string, string> | undefined, field: string, errors:
   for (const [name, value] of Object.entries(list ?? {})) {
     const at = `${field}[${name}]`;
     quotaResourceName(name, at, errors);
-    if (compareQuantity(value, "0") < 0) errors.invalid(at, value, "must be greater than or equal to 0");
-    if (isWhole(name) && toMilli(value) % 1000 !== 0) errors.invalid(at, value, "must be an integer");
+    resourceQuantity(name, value, at, errors);
   }
+}
+
+function requestsAboveLimits(hard: Record<string, string>): string[] {
+  return ["cpu", "memory", "storage", "ephemeral-storage"].flatMap((resource) => {
+    const name = hard[`requests.${resource}`] === undefined && !resource.endsWith("storage") ? resource : `requests.${resource}`;
+    const [request, limit] = [hard[name], hard[`limits.${resource}`]];
+    const isAbove = request !== undefined && limit !== undefined && compareQuantity(request, limit) > 0;
+    return isAbove ? [`ResourceQuota ${name} (${request}) should be less than limits.${resource} (${limit})`] : [];
+  });
 }
 
 export const resourceQuota: Rules<core.ResourceQuota> = {
   returnsDeleted: true,
-  immutable: ["spec.scopes"],
-  validate({ spec, status }, errors, _old, door) {
+  validate({ spec, status }, errors, old, door) {
+    if (old && new Set(spec?.scopes).symmetricDifference(new Set(old.spec?.scopes)).size > 0)
+      errors.invalid("spec.scopes", spec?.scopes, IMMUTABLE);
     if (door !== "status") {
       limits(spec?.hard, "spec.hard", errors);
       checkScopes(spec ?? {}, errors);
@@ -78,6 +88,7 @@ export const resourceQuota: Rules<core.ResourceQuota> = {
     limits(status?.hard, "status.hard", errors);
     limits(status?.used, "status.used", errors);
   },
+  warnings: ({ spec }, old) => (old ? [] : requestsAboveLimits(spec?.hard ?? {})),
   table: {
     columns: [nameColumn, text("Request"), text("Limit"), ageColumn],
     cells(q) {

@@ -2,6 +2,7 @@ import type * as core from "../../gen/core/v1.ts";
 import { age, ageColumn, count, name, nameColumn, text } from "../../printers/column.ts";
 import { dataKey, decodedSize, MAX_DATA, sealed } from "../../validation/data.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
+import { keyPairWarnings } from "../../warnings/key-pair.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** Keys that a secret of a type has to have. */
@@ -55,6 +56,8 @@ export const secret: Rules<core.Secret> = {
     if (old && s.type !== old.type) errors.invalid("type", s.type, IMMUTABLE);
     sealed(s, old, ["data"], errors);
   },
+  warnings: ({ type, data }) =>
+    type === "kubernetes.io/tls" ? keyPairWarnings(atob(data?.["tls.crt"] ?? ""), atob(data?.["tls.key"] ?? "")) : [],
   table: {
     columns: [nameColumn, text("Type"), text("Data"), ageColumn],
     cells: (s) => [name(s), s.type ?? "", count(s.data), age(s)],

@@ -3,7 +3,7 @@
 import type * as core from "../../gen/core/v1.ts";
 import { parseAddress } from "../../rules/ip.ts";
 import { clusterIPsOf } from "../../rules/services.ts";
-import { ADDRESS, isAddress } from "../../validation/addresses.ts";
+import { address } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
 
 const knownFamilies = ["IPv4", "IPv6"];
@@ -26,8 +26,7 @@ export function serviceAddresses(spec: core.ServiceSpec, errors: Errors): void {
     if (ips.length > 1) errors.invalid(all, ips, "'None' must be the first and only value");
     return;
   }
-  const wrong = ips.flatMap((ip, i) => (isAddress(ip) ? [] : [i]));
-  for (const i of wrong) errors.invalid(`${all}[${i}]`, ips[i], ADDRESS);
+  const wrong = ips.filter((ip, i) => !address(ip, `${all}[${i}]`, errors));
   if (ips.length > 2) errors.invalid(all, ips, "may only hold up to 2 values");
   if (wrong.length > 0) return;
   const families = ips.map((ip) => parseAddress(ip)!.family);
@@ -47,5 +46,6 @@ export function serviceAddressesKept(spec: core.ServiceSpec, old: core.ServiceSp
   const changed = (before: readonly string[], after: readonly string[]) =>
     before.flatMap((value, i) => (after[i] !== undefined && after[i] !== value ? [i] : []));
   for (const i of changed(old.clusterIP === "None" ? ["None"] : clusterIPsOf(old), ips)) errors.invalid(`spec.clusterIPs[${i}]`, ips, ONCE);
-  if (changed(old.ipFamilies ?? [], spec.ipFamilies ?? []).length > 0) errors.invalid("spec.ipFamilies[0]", spec.ipFamilies, ONCE);
+  if ((old.clusterIP === "None") === (spec.clusterIP === "None") && changed(old.ipFamilies ?? [], spec.ipFamilies ?? []).length > 0)
+    errors.invalid("spec.ipFamilies[0]", spec.ipFamilies, ONCE);
 }

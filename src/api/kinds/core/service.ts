@@ -1,6 +1,6 @@
 import type { FeatureGates } from "../../features/gates.ts";
 import type * as core from "../../gen/core/v1.ts";
-import { dns1035Label, dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
+import { dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
 import { age, ageColumn, balancerAddresses, count, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { selectorFromSet } from "../../rules/selectors.ts";
 import { endpointAddress, range } from "../../validation/addresses.ts";
@@ -8,6 +8,7 @@ import { intOrPort } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { INGRESS_FIELD, loadBalancerStatus } from "../../validation/load-balancer.ts";
 import { labels } from "../../validation/meta.ts";
+import { serviceName } from "../../validation/service-name.ts";
 import { cidrWarnings, ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 import { serviceAddresses, serviceAddressesKept } from "./service-addresses.ts";
@@ -40,6 +41,29 @@ function ports(s: core.Service, errors: Errors): void {
   });
 }
 
+const SOURCE_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges";
+const TOPOLOGY_HINTS = "service.kubernetes.io/topology-aware-hints";
+const TOPOLOGY_MODE = "service.kubernetes.io/topology-mode";
+
+/** Whether it takes traffic from outside the cluster. */
+export const isExternal = ({ type, externalIPs }: core.ServiceSpec): boolean =>
+  type === "NodePort" || type === "LoadBalancer" || (type === "ClusterIP" && !!externalIPs?.length);
+
+export const hasHealthCheck = ({ type, externalTrafficPolicy }: core.ServiceSpec): boolean =>
+  type === "LoadBalancer" && externalTrafficPolicy === "Local";
+
+/** The annotation counts only without the field. */
+function sourceRanges({ metadata, spec }: core.Service, errors: Errors): void {
+  const annotation = metadata.annotations?.[SOURCE_RANGES]?.trim();
+  const listed = spec.loadBalancerSourceRanges;
+  if (!listed?.length && annotation === undefined) return;
+  // Upstream spells the field as in Go.
+  const field = listed?.length ? "spec.LoadBalancerSourceRanges" : `metadata.annotations[${SOURCE_RANGES}]`;
+  if (spec.type !== "LoadBalancer") errors.forbidden(field, "may only be used when `type` is 'LoadBalancer'");
+  if (listed?.length) listed.forEach((cidr, i) => range(cidr.trim(), `${field}[${i}]`, errors));
+  else if (annotation) for (const cidr of annotation.split(",")) range(cidr.trim(), field, errors);
+}
+
 const distributions = ["PreferClose", "PreferSameNode", "PreferSameZone"];
 
 function externalIp(s: core.Service): string {
@@ -69,8 +93,8 @@ function warnings({ metadata, spec }: core.Service, _old: unknown, gates: Featur
     [type !== "ExternalName" && !!spec.externalName, 'spec.externalName is ignored when spec.type is not "ExternalName"'],
     [spec.trafficDistribution === "PreferClose", 'spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"'],
     [
-      metadata.annotations?.["service.kubernetes.io/topology-aware-hints"] !== undefined,
-      "annotation service.kubernetes.io/topology-aware-hints is deprecated, please use service.kubernetes.io/topology-mode instead",
+      metadata.annotations?.[TOPOLOGY_HINTS] !== undefined,
+      `annotation ${TOPOLOGY_HINTS} is deprecated, please use ${TOPOLOGY_MODE} instead`,
     ],
   ];
   return [
@@ -87,7 +111,7 @@ export const service: Rules<core.Service> = {
   collection: "services/specs",
   createOnUpdate: true,
   returnsDeleted: true,
-  nameErrors: dns1035Label,
+  nameErrors: serviceName,
   fields: {
     "spec.clusterIP": (s) => s.spec?.clusterIP,
     "spec.type": (s) => s.spec?.type,
@@ -105,9 +129,8 @@ export const service: Rules<core.Service> = {
       p.protocol ||= "TCP";
       if (p.targetPort === undefined || p.targetPort === 0 || p.targetPort === "") p.targetPort = p.port;
     }
-    const outside = spec.type === "NodePort" || spec.type === "LoadBalancer";
-    if (outside || (spec.type === "ClusterIP" && spec.externalIPs?.length)) spec.externalTrafficPolicy ||= "Cluster";
-    if (outside || spec.type === "ClusterIP") spec.internalTrafficPolicy ??= "Cluster";
+    if (isExternal(spec)) spec.externalTrafficPolicy ||= "Cluster";
+    if (spec.type !== "ExternalName") spec.internalTrafficPolicy ??= "Cluster";
     if (spec.type === "LoadBalancer") spec.allocateLoadBalancerNodePorts ??= true;
     for (const ingress of status?.loadBalancer?.ingress ?? []) if (ingress.ip) ingress.ipMode ??= "VIP";
   },
@@ -125,9 +148,11 @@ export const service: Rules<core.Service> = {
       errors.invalid("spec.clusterIPs[0]", "None", `may not be set to 'None' for ${spec.type} services`);
     }
     if (spec.type === "ExternalName") {
-      if (!spec.externalName) errors.required("spec.externalName");
+      if (!spec.externalName?.replace(/\.$/, "")) errors.required("spec.externalName");
       else errors.names("spec.externalName", spec.externalName, dns1123Subdomain(spec.externalName.replace(/\.$/, "")));
-      if (spec.clusterIP) errors.forbidden("spec.clusterIPs", "may not be set when `type` is 'ExternalName'");
+      const given = { clusterIPs: spec.clusterIP || spec.clusterIPs, ipFamilies: spec.ipFamilies, ipFamilyPolicy: spec.ipFamilyPolicy };
+      for (const [key, value] of Object.entries(given))
+        if (value !== undefined) errors.forbidden(`spec.${key}`, "may not be set for ExternalName services");
     } else serviceAddresses(spec, errors);
     (spec.externalIPs ?? []).forEach((ip, i) => endpointAddress(ip, `spec.externalIPs[${i}]`, errors));
     if (spec.trafficDistribution !== undefined && !distributions.includes(spec.trafficDistribution))
@@ -135,12 +160,15 @@ export const service: Rules<core.Service> = {
     const balanced = spec.type === "LoadBalancer";
     if (!balanced && spec.loadBalancerClass !== undefined)
       errors.forbidden("spec.loadBalancerClass", "may only be used when `type` is 'LoadBalancer'");
-    (spec.loadBalancerSourceRanges ?? []).forEach((text, i) => range(text.trim(), `spec.loadBalancerSourceRanges[${i}]`, errors));
-    if (!balanced && spec.loadBalancerSourceRanges?.length)
-      errors.forbidden("spec.loadBalancerSourceRanges", "may only be used when `type` is 'LoadBalancer'");
+    sourceRanges(s, errors);
+    const { [TOPOLOGY_MODE]: mode, [TOPOLOGY_HINTS]: hints } = s.metadata.annotations ?? {};
+    if (mode !== undefined && hints !== undefined && mode !== hints)
+      errors.invalid(`metadata.annotations[${TOPOLOGY_MODE}]`, mode, `must match annotations[${TOPOLOGY_HINTS}] when both are specified`);
+    if (old && hasHealthCheck(spec) && hasHealthCheck(old.spec) && spec.healthCheckNodePort !== old.spec.healthCheckNodePort)
+      errors.forbidden("spec.healthCheckNodePort", "field is immutable");
     if (!balanced && spec.allocateLoadBalancerNodePorts !== undefined)
       errors.forbidden("spec.allocateLoadBalancerNodePorts", "may only be used when `type` is 'LoadBalancer'");
-    if (spec.healthCheckNodePort && !(balanced && spec.externalTrafficPolicy === "Local"))
+    if (spec.healthCheckNodePort && !hasHealthCheck(spec))
       errors.invalid(
         "spec.healthCheckNodePort",
         spec.healthCheckNodePort,
@@ -154,12 +182,14 @@ export const service: Rules<core.Service> = {
     if (spec.sessionAffinity === "ClientIP" && (timeout === undefined || timeout <= 0 || timeout > 86_400)) {
       errors.invalid("spec.sessionAffinityConfig.clientIP.timeoutSeconds", timeout, "must be greater than 0 and less than 86400");
     }
-    if (spec.externalTrafficPolicy && spec.type === "ClusterIP" && !spec.externalIPs?.length) {
+    if (spec.externalTrafficPolicy && !isExternal(spec)) {
       errors.invalid("spec.externalTrafficPolicy", spec.externalTrafficPolicy, "may only be set for externally-accessible services");
     }
     if (old) serviceAddressesKept(spec, old.spec, errors);
   },
   warnings,
+  statusWarnings: ({ status }) =>
+    status?.loadBalancer?.ingress?.flatMap(({ ip = "" }, i) => ipWarnings(`${INGRESS_FIELD}[${i}]`, ip)) ?? [],
   table: {
     columns: [nameColumn, text("Type"), text("Cluster-IP"), text("External-IP"), text("Port(s)"), ageColumn, wide("Selector")],
     cells: (s) => [

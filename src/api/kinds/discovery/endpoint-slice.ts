@@ -1,8 +1,8 @@
-import { isIP } from "node:net";
 import type * as discovery from "../../gen/discovery/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../../names.ts";
 import { age, ageColumn, few, name, nameColumn, text } from "../../printers/column.ts";
-import { endpointAddress, isAddress } from "../../validation/addresses.ts";
+import { parseAddress, unmapped } from "../../rules/ip.ts";
+import { canonicalAddressProblem, endpointAddress, isAddress } from "../../validation/addresses.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
@@ -24,8 +24,30 @@ function hints(given: discovery.EndpointHints | undefined, field: string, errors
 
 const MOST_HINTS = 8;
 
+function domainName(text: string, field: string, errors: Errors): void {
+  if (!text) return errors.required(field);
+  const name = text.replace(/\.$/, "");
+  const labels = name.split(".");
+  const [problem] = [
+    ...dns1123Subdomain(name),
+    ...(labels.length < 2 ? ["should be a domain with at least two segments separated by dots"] : []),
+    ...labels.flatMap(dns1123Label),
+  ];
+  if (problem) errors.invalid(field, name, problem);
+}
+
+function addressOfType(type: string, text: string, list: string, index: number, errors: Errors): void {
+  const field = `${list}[${index}]`;
+  if (type === "FQDN") return domainName(text, field, errors);
+  if (type !== "IPv4" && type !== "IPv6") return;
+  const problem = type === "IPv6" && canonicalAddressProblem(text);
+  if (problem) return errors.invalid(field, text, problem);
+  if (isAddress(text) && unmapped(parseAddress(text)!).family !== type) errors.invalid(list, text, `must be an ${type} address`);
+  endpointAddress(text, field, errors);
+}
+
 export const endpointSlice: Rules<discovery.EndpointSlice> = {
-  generation: ["addressType", "endpoints", "ports", "metadata.labels", "metadata.annotations"],
+  generation: ["addressType", "endpoints", "ports", "metadata.labels"],
   defaults(s) {
     for (const p of s.ports ?? []) {
       p.name ??= "";
@@ -44,12 +66,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       if (e.nodeName !== undefined) errors.names(`${at}.nodeName`, e.nodeName, dns1123Subdomain(e.nodeName));
       hints(e.hints, `${at}.hints`, errors);
       if (e.hostname !== undefined) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
-      (e.addresses ?? []).forEach((a, j) => {
-        if (s.addressType === "FQDN") errors.names(`${at}.addresses[${j}]`, a, dns1123Subdomain(a));
-        else if (isAddress(a) && s.addressType !== `IPv${isIP(a)}`)
-          errors.invalid(`${at}.addresses[${j}]`, a, `must be an ${s.addressType} address`);
-        else endpointAddress(a, `${at}.addresses[${j}]`, errors);
-      });
+      e.addresses?.forEach((text, j) => addressOfType(s.addressType, text, `${at}.addresses`, j, errors));
     });
     const names = new Set<string>();
     (s.ports ?? []).forEach((p, i) => {

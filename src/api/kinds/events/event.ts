@@ -30,7 +30,6 @@ export const event: Rules<events.Event> = {
   anyFinalizer: true,
   storedAs: "v1/Event",
   ttl: 3600,
-  managed: false,
   createOnUpdate: true,
   dependents: "None",
   /** Besides what holds for all events: these stay as they are, but for their series. */

@@ -1,6 +1,6 @@
 import type * as flowcontrol from "../../gen/flowcontrol/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { flowSchemaRules } from "../../validation/flow-control.ts";
+import { flowControlStatus, flowSchemaRules } from "../../validation/flow-control.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const flowSchema: Rules<flowcontrol.FlowSchema> = {
@@ -8,7 +8,8 @@ export const flowSchema: Rules<flowcontrol.FlowSchema> = {
   defaults(f) {
     f.spec.matchingPrecedence ||= 1000;
   },
-  validate: flowSchemaRules,
+  validate: (object, errors, _, door) =>
+    door === "status" ? flowControlStatus(object.status?.conditions, errors) : flowSchemaRules(object, errors),
   table: {
     columns: [
       nameColumn,

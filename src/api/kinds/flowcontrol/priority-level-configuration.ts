@@ -1,6 +1,6 @@
 import type * as flowcontrol from "../../gen/flowcontrol/v1.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
-import { priorityLevelRules } from "../../validation/flow-control.ts";
+import { flowControlStatus, priorityLevelRules } from "../../validation/flow-control.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfiguration> = {
@@ -20,7 +20,8 @@ export const priorityLevelConfiguration: Rules<flowcontrol.PriorityLevelConfigur
     queuing.queues ||= 64;
     queuing.queueLengthLimit ||= 50;
   },
-  validate: priorityLevelRules,
+  validate: (object, errors, _, door) =>
+    door === "status" ? flowControlStatus(object.status?.conditions, errors) : priorityLevelRules(object, errors),
   table: {
     columns: [
       nameColumn,

@@ -64,10 +64,8 @@ export interface Traits {
   readonly countsFromCreation: boolean;
   /** metadata.generation is counted only while this is on. */
   readonly generationGate?: Asked;
-  /** metadata.managedFields says who set what. */
-  readonly managed: boolean;
-  /** metadata.managedFields speaks of the spec too, which it does not where that is the server's after the creation. */
-  readonly specIsManaged: boolean;
+  /** By subresource, "" for the object itself: the fields that a write does not come to manage, unless those are the spec or the status. */
+  readonly resetFields?: Readonly<Record<string, readonly string[]>>;
   /** Seconds until the store forgets an object. */
   readonly ttl?: number;
   /** The store has objects as JSON, whatever it has others as. */
@@ -107,7 +105,7 @@ export interface Rules<T> extends Partial<Traits> {
   /** How objects can be written; in every format unless it says otherwise. */
   readonly formats?: readonly Format[];
   /** What is wrong with a name, in upstream's sentences; DNS subdomains are fine unless it says otherwise. */
-  readonly nameErrors?: (name: string) => string[];
+  readonly nameErrors?: (name: string, gates: FeatureGates) => string[];
   /** Fields that stay as they were made: somebody has acted on them, or a history is of use only while it tells the truth. */
   readonly immutable?: readonly FieldOf<T>[];
   /** What field selectors can name besides metadata.name and metadata.namespace. */
@@ -122,6 +120,8 @@ export interface Rules<T> extends Partial<Traits> {
   validate?: Validator<T>;
   /** What may not do what its author wants, of an object that is taken. Templates of pods are looked at in any case. */
   warnings?(object: T, old: T | undefined, gates: FeatureGates): readonly string[];
+  /** The same for a write of the status. */
+  statusWarnings?(object: T): readonly string[];
   /** What `kubectl get` shows; name and age unless it says otherwise. */
   readonly table?: Printer<T>;
 }
@@ -137,7 +137,7 @@ export interface Kind extends KindInfo, Traits {
   readonly collection: string;
   readonly generation?: Counted<string>;
   readonly formats: readonly Format[];
-  nameErrors(name: string): string[];
+  nameErrors(name: string, gates: FeatureGates): string[];
   readonly immutable: readonly string[];
   readonly fields: Readonly<Record<string, (object: KubeObject) => string | undefined>>;
   readonly indexes: readonly string[];
@@ -145,6 +145,7 @@ export interface Kind extends KindInfo, Traits {
   defaults?(object: object, gates: FeatureGates): void;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
   warnings?(object: KubeObject, old: KubeObject | undefined, gates: FeatureGates): readonly string[];
+  statusWarnings?(object: KubeObject): readonly string[];
   readonly table: Printer<KubeObject>;
 }
 
@@ -161,8 +162,6 @@ const common = {
   returnsDeleted: false,
   dependents: "Background",
   statusWithSpec: false,
-  managed: true,
-  specIsManaged: true,
   storedAsJson: false,
   bodies: {},
   formats: allFormats,

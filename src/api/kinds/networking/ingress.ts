@@ -1,11 +1,13 @@
 import type * as core from "../../gen/core/v1.ts";
 import type * as networking from "../../gen/networking/v1.ts";
-import { dns1035Label, dns1123Subdomain, pathSegment } from "../../names.ts";
+import { dns1123Subdomain, pathSegment } from "../../names.ts";
 import { age, ageColumn, balancerAddresses, few, name, nameColumn, text } from "../../printers/column.ts";
 import { isAddress } from "../../validation/addresses.ts";
 import { intOrPort } from "../../validation/container.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { loadBalancerStatus } from "../../validation/load-balancer.ts";
+import { INGRESS_FIELD, loadBalancerStatus } from "../../validation/load-balancer.ts";
+import { serviceName } from "../../validation/service-name.ts";
+import { ipWarnings } from "../../warnings/addresses.ts";
 
 import type { Rules } from "../model/kind.ts";
 
@@ -26,7 +28,7 @@ function backend(b: networking.IngressBackend, field: string, errors: Errors): v
   }
   const { name, port } = b.service;
   if (!name) errors.required(`${field}.service.name`);
-  else errors.names(`${field}.service.name`, name, dns1035Label(name));
+  else errors.names(`${field}.service.name`, name, serviceName(name, errors.gates));
   if (port?.name && port.number) errors.invalid(field, "", "cannot set both port name & port number");
   else if (port?.name) intOrPort(port.name, `${field}.service.port.name`, errors);
   else if (port?.number) errors.port(`${field}.service.port.number`, port.number);
@@ -37,11 +39,12 @@ const misleading = ["//", "/./", "/../", "%2f", "%2F"];
 
 function path(p: networking.HTTPIngressPath, field: string, errors: Errors): void {
   const { pathType, path: text = "" } = p;
-  if (!pathType) errors.required(`${field}.pathType`, "pathType must be specified");
-  else if (!["Exact", "Prefix", "ImplementationSpecific"].includes(pathType))
+  if (pathType === undefined) return errors.required(`${field}.pathType`, "pathType must be specified");
+  if (!["Exact", "Prefix", "ImplementationSpecific"].includes(pathType))
     errors.notSupported(`${field}.pathType`, pathType, ["Exact", "ImplementationSpecific", "Prefix"]);
   const strict = pathType === "Exact" || pathType === "Prefix";
-  if ((strict || text) && !text.startsWith("/")) errors.invalid(`${field}.path`, text, "must be an absolute path");
+  if ((strict || (text && pathType === "ImplementationSpecific")) && !text.startsWith("/"))
+    errors.invalid(`${field}.path`, text, "must be an absolute path");
   if (strict) {
     for (const part of misleading) if (text.includes(part)) errors.invalid(`${field}.path`, text, `must not contain '${part}'`);
     for (const end of ["/..", "/."]) if (text.endsWith(end)) errors.invalid(`${field}.path`, text, `cannot end with '${end}'`);
@@ -83,6 +86,8 @@ export const ingress: Rules<networking.Ingress> = {
     !old && metadata.annotations?.["kubernetes.io/ingress.class"] !== undefined && spec?.ingressClassName === undefined
       ? [`annotation "kubernetes.io/ingress.class" is deprecated, please use 'spec.ingressClassName' instead`]
       : [],
+  statusWarnings: ({ status }) =>
+    status?.loadBalancer?.ingress?.flatMap(({ ip = "" }, i) => ipWarnings(`${INGRESS_FIELD}[${i}]`, ip)) ?? [],
   table: {
     columns: [nameColumn, text("Class"), text("Hosts"), text("Address"), text("Ports"), ageColumn],
     cells(i) {

@@ -1,10 +1,11 @@
 import type * as networking from "../../gen/networking/v1.ts";
 import { dns1123Subdomain, pathSegment } from "../../names.ts";
 import { name, nameColumn, text } from "../../printers/column.ts";
+import { canonicalAddressProblem } from "../../validation/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const ipAddress: Rules<networking.IPAddress> = {
-  nameErrors: (text) => (/^[0-9a-f:.]+$/.test(text) ? [] : ["must be a valid IP address"]),
+  nameErrors: (text) => [canonicalAddressProblem(text) ?? []].flat(),
   immutable: ["spec.parentRef"],
   fields: {
     "spec.parentRef.name": (a) => a.spec?.parentRef?.name,

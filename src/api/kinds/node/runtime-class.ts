@@ -1,3 +1,4 @@
+import { repeatedIndexes } from "../../equal.ts";
 import type * as node from "../../gen/node/v1.ts";
 import { dns1123Label } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
@@ -11,12 +12,15 @@ import type { Rules } from "../model/kind.ts";
 export const runtimeClass: Rules<node.RuntimeClass> = {
   createOnUpdate: true,
   unconditionalUpdate: false,
+  anyFinalizer: true,
   validate(r, errors, old) {
     if (!r.handler && errors.gates.atLeast("1.36")) errors.required("handler");
     else errors.names("handler", r.handler, dns1123Label(r.handler));
     const { nodeSelector, tolerations: taken } = r.scheduling ?? {};
     labels(nodeSelector, "scheduling.nodeSelector", errors);
     tolerations(taken, "scheduling.tolerations", errors);
+    const keys = (taken ?? []).map(({ key, operator, value, effect }) => JSON.stringify([key, operator, value, effect]));
+    for (const i of repeatedIndexes(keys)) errors.duplicate(`scheduling.tolerations[${i}]`, taken![i]);
     if (r.overhead) overhead(r.overhead.podFixed, "overhead", errors);
     if (old && r.handler !== old.handler) errors.invalid("handler", r.handler, IMMUTABLE);
   },

@@ -1,6 +1,7 @@
 import { deepEqual } from "../../equal.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { age, ageColumn, flag, joined, name, nameColumn, text } from "../../printers/column.ts";
+import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
 const groupPolicies = ["File", "None", "ReadWriteOnceWithFSType"];
@@ -11,7 +12,7 @@ export const csiDriver: Rules<storage.CSIDriver> = {
   returnsDeleted: true,
   generation: ["spec"],
   countsFromCreation: false,
-  immutable: ["spec.attachRequired", "spec.volumeLifecycleModes"],
+  immutable: ["spec.volumeLifecycleModes"],
   defaults(d) {
     d.spec.attachRequired ??= true;
     d.spec.podInfoOnMount ??= false;
@@ -21,7 +22,9 @@ export const csiDriver: Rules<storage.CSIDriver> = {
     d.spec.requiresRepublish ??= false;
     d.spec.seLinuxMount ??= false;
   },
-  validate({ spec }, errors) {
+  validate({ spec }, errors, old) {
+    // Upstream misspells the field.
+    if (old && spec.attachRequired !== old.spec.attachRequired) errors.invalid("spec.attachedRequired", spec.attachRequired, IMMUTABLE);
     if (!groupPolicies.includes(spec.fsGroupPolicy ?? ""))
       errors.notSupported("spec.fsGroupPolicy", spec.fsGroupPolicy ?? "", groupPolicies);
     for (const mode of spec.volumeLifecycleModes ?? [])

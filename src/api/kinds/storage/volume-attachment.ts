@@ -1,3 +1,4 @@
+import { defaultVolumeSource } from "../../defaults/volume.ts";
 import type * as storage from "../../gen/storage/v1.ts";
 import { dns1123Subdomain } from "../../names.ts";
 import { age, ageColumn, flag, name, nameColumn, named, text } from "../../printers/column.ts";
@@ -5,12 +6,17 @@ import { volumeSpec } from "../../validation/persistent-volume.ts";
 import type { Rules } from "../model/kind.ts";
 import { driverName } from "./shared.ts";
 
+const MAX_ERROR = 1024;
+
 export const volumeAttachment: Rules<storage.VolumeAttachment> = {
   unconditionalUpdate: false,
   returnsDeleted: true,
   statusKeeps: "metadata",
   immutable: ["spec"],
-  validate({ spec }, errors) {
+  defaults({ spec }) {
+    if (spec.source?.inlineVolumeSpec) defaultVolumeSource(spec.source.inlineVolumeSpec);
+  },
+  validate({ spec, status }, errors) {
     driverName(spec.attacher, "spec.attacher", errors);
     errors.names("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};
@@ -19,7 +25,12 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
     else if (inline && name !== undefined) errors.forbidden("spec.source", one);
     else if (name === "") errors.required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName");
     if (name) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
-    if (inline && name === undefined) volumeSpec(inline, "spec.source.inlineVolumeSpec", errors, true);
+    if (inline && name === undefined) volumeSpec(inline, undefined, "spec.source.inlineVolumeSpec", errors);
+    for (const key of ["attachError", "detachError"] as const) {
+      if (Buffer.byteLength(status?.[key]?.message ?? "") > MAX_ERROR) errors.tooLong(`status.${key}.message`, MAX_ERROR);
+      const code = status?.[key]?.errorCode ?? 0;
+      if (code < 0) errors.invalid(`status.${key}.errorCode`, code, "must be between 0 and 2147483647, inclusive");
+    }
   },
   table: {
     columns: [nameColumn, named("Attacher"), text("PV"), text("Node"), flag("Attached"), ageColumn],

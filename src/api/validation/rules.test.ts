@@ -1,0 +1,151 @@
+// Rules whose results were compared with kube-apiserver's: the change of a valid object, and the field that upstream names.
+import { expect, test } from "bun:test";
+import { decodeJson } from "../codec/json.ts";
+import { FeatureGates } from "../features/gates.ts";
+import { resourceKinds } from "../kinds/mod.ts";
+import type { KubeObject } from "../object.ts";
+import { applyMergePatch } from "../patch/merge.ts";
+import type { KubernetesVersion } from "../version.ts";
+import { validate } from "./mod.ts";
+
+const container = { name: "c", image: "i" };
+const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "2Gi" } } };
+
+const valid: Readonly<Record<string, object>> = {
+  Pod: { spec: { containers: [container] } },
+  PersistentVolume: { spec: { accessModes: ["ReadWriteOnce"], capacity: { storage: "1Gi" }, csi: { driver: "d", volumeHandle: "h" } } },
+  PersistentVolumeClaim: { spec: claim, status: { phase: "Bound", capacity: { storage: "1Gi" } } },
+  Service: { spec: { ports: [{ port: 80 }] } },
+  EndpointSlice: { addressType: "IPv4" },
+  Node: {},
+};
+
+interface Options {
+  /** Makes it an update of the valid object with this patch. */
+  from?: object;
+  subresource?: string;
+  version?: KubernetesVersion;
+}
+
+function read(kind: string, patch: object, gates = new FeatureGates()): KubeObject {
+  const info = resourceKinds.findLast((one) => one.kind === kind)!;
+  const base = { metadata: { name: "a", ...(info.namespaced && { namespace: "default" }) }, ...valid[kind] };
+  const { object } = decodeJson(info.schema, applyMergePatch(base, patch));
+  info.defaults?.(object, gates);
+  return object as unknown as KubeObject;
+}
+
+/** The fields that are rejected in the valid object with a merge patch. */
+function rejected(kind: string, patch: object, { from, subresource, version }: Options = {}): string[] {
+  const gates = new FeatureGates({}, version);
+  const info = resourceKinds.findLast((one) => one.kind === kind)!;
+  const errors = validate(info, read(kind, patch, gates), from && read(kind, from, gates), subresource, gates);
+  return [...new Set(errors.map(({ field }) => field))];
+}
+
+const annotated = (annotations: object, more?: object): object => ({ metadata: { annotations }, ...more });
+
+test.each([
+  ["", false],
+  ["ContainerUser", true],
+  ["NT AUTHORITY\\NETWORK SERVICE", true],
+  ["a.example.com\\user", true],
+  ["a\\b\\c", false],
+  [".hidden\\user", false],
+  ["domain\\", false],
+  [". .", false],
+  ["user@example.com", false],
+  ["tab\tbed", false],
+  ["u".repeat(105), false],
+])("the Windows user name %j is valid: %p", (runAsUserName, isValid) => {
+  const fields = rejected("Pod", { spec: { securityContext: { windowsOptions: { runAsUserName } } } });
+  expect(fields).toEqual(isValid ? [] : ["spec.securityContext.windowsOptions.runAsUserName"]);
+});
+
+test.each([
+  [{ azureDisk: { diskName: "d", diskURI: "https://a" } }, []],
+  [{ azureDisk: { diskName: "d", diskURI: "https://a", kind: "Managed" } }, ["azureDisk.diskURI"]],
+  [{ cinder: { volumeID: "v", secretRef: {} } }, ["cinder.secretRef.name"]],
+  [{ flexVolume: { driver: "d", options: { "a.k8s.io/b": "" } } }, ["flexVolume.options[a.k8s.io/b]"]],
+  [{ gcePersistentDisk: {} }, ["persistentDisk.pdName"]],
+  [{ hostPath: { path: "/a" }, emptyDir: {} }, ["hostPath"]],
+  [{ iscsi: { targetPortal: "p".repeat(64), iqn: "iqn.2001-04.a:b", initiatorName: "iqn.2001-04.a:c" } }, ["name"]],
+])("the volume %j is rejected for %j", (source, fields) => {
+  expect(rejected("Pod", { spec: { volumes: [{ name: "v", ...source }] } })).toEqual(fields.map((field) => `spec.volumes[0].${field}`));
+});
+
+test("old volume types get their defaults, and resources are rounded up to thousandths", () => {
+  const spec = { containers: [{ ...container, resources: { limits: { cpu: "1.0001m" } } }], volumes: [{ name: "v", rbd: {} }] };
+  expect(read("Pod", { spec })).toMatchObject({
+    spec: {
+      containers: [{ resources: { limits: { cpu: "2m" }, requests: { cpu: "2m" } } }],
+      volumes: [{ rbd: { pool: "rbd", user: "admin", keyring: "/etc/ceph/keyring" } }],
+    },
+  });
+});
+
+test("a pod's annotations are valid, agree with its fields, and stay once the kubelet has acted on them", () => {
+  const [cost, mirror] = ["controller.kubernetes.io/pod-deletion-cost", "kubernetes.io/config.mirror"];
+  const appArmor = "container.apparmor.security.beta.kubernetes.io/c";
+  expect(rejected("Pod", annotated({ [cost]: "-5" }))).toEqual([]);
+  expect(rejected("Pod", annotated({ [cost]: "+5" }))).toEqual([`metadata.annotations[${cost}]`]);
+  expect(rejected("Pod", annotated({ [mirror]: "a" }))).toEqual([`metadata.annotations[${mirror}]`]);
+  expect(rejected("Pod", annotated({ [`${appArmor}x`]: "unconfined" }))).toEqual([`metadata.annotations[${appArmor}x]`]);
+  expect(
+    rejected(
+      "Pod",
+      annotated({ [appArmor]: "unconfined" }, { spec: { securityContext: { appArmorProfile: { type: "RuntimeDefault" } } } }),
+    ),
+  ).toEqual(["spec.containers[0].securityContext.appArmorProfile.type"]);
+  const bound = { spec: { nodeName: "n" } };
+  for (const subresource of ["", "status"])
+    expect(rejected("Pod", annotated({ [mirror]: "a" }, bound), { from: bound, subresource })).toEqual([`metadata.annotations[${mirror}]`]);
+});
+
+test("a pod cannot leave its node's seccomp directory, or set a parameter of a namespace that it shares", () => {
+  const seccompProfile = { type: "Localhost", localhostProfile: "../a" };
+  expect(rejected("Pod", { spec: { securityContext: { seccompProfile } } })).toEqual([
+    "spec.securityContext.seccompProfile.localhostProfile",
+  ]);
+  const sysctls = [{ name: "net/core/somaxconn" }, { name: "kernel.shmmax" }];
+  expect(rejected("Pod", { spec: { hostNetwork: true, securityContext: { sysctls } } })).toEqual(["spec.securityContext.sysctls[0].name"]);
+});
+
+test("a claim can ask for less than before, but not for less than its volume has", () => {
+  const asking = (storage: string): string[] =>
+    rejected("PersistentVolumeClaim", { spec: { resources: { requests: { storage } } } }, { from: {} });
+  expect(asking("1500Mi")).toEqual([]);
+  expect(asking("1Gi")).toEqual(["spec.resources.requests.storage"]);
+});
+
+test("a volume can be given a Secret for expansion, and stable labels in its node affinity", () => {
+  const affinity = (key: string): object => ({
+    spec: { nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [{ key, operator: "Exists" }] }] } } },
+  });
+  expect(
+    rejected("PersistentVolume", { spec: { csi: { controllerExpandSecretRef: { name: "a", namespace: "a" } } } }, { from: {} }),
+  ).toEqual([]);
+  const from = affinity("failure-domain.beta.kubernetes.io/zone");
+  expect(rejected("PersistentVolume", affinity("topology.kubernetes.io/zone"), { from })).toEqual([]);
+  expect(rejected("PersistentVolume", affinity("a"), { from })).toEqual(["nodeAffinity"]);
+});
+
+test("1.36 rejects ambiguous addresses, and accepts a Service name that starts with a digit", () => {
+  const cases: [kind: string, patch: object, field: string, rejectedIn: KubernetesVersion][] = [
+    ["Service", { spec: { externalIPs: ["::ffff:192.0.2.1"] } }, "spec.externalIPs[0]", "1.36"],
+    ["Node", { spec: { podCIDR: "192.0.2.1/24" } }, "spec.podCIDRs[0]", "1.36"],
+    ["Service", { metadata: { name: "1a" } }, "metadata.name", "1.35"],
+  ];
+  for (const [kind, patch, field, rejectedIn] of cases)
+    for (const version of ["1.35", "1.36"] as const)
+      expect(rejected(kind, patch, { version })).toEqual(version === rejectedIn ? [field] : []);
+});
+
+test.each([
+  ["IPv4", "224.0.0.1", "[0]"],
+  ["IPv4", "2001:db8::1", ""],
+  ["IPv6", "2001:DB8::1", "[0]"],
+  ["FQDN", "single", "[0]"],
+])("an EndpointSlice of %s rejects %s", (addressType, address, index) => {
+  expect(rejected("EndpointSlice", { addressType, endpoints: [{ addresses: [address] }] })).toEqual([`endpoints[0].addresses${index}`]);
+});
