@@ -30,7 +30,7 @@ export function ask(incoming: Incoming): Asked {
   const query = at < 0 ? noQuery : decodeQuery(text.slice(at + 1));
   const path = decoded(raw);
   const target = path.startsWith("/api") ? targetOf(path, raw) : undefined;
-  const watch = target !== undefined && isRead(incoming.method) && (isOldWatch(path) || (wantsWatch(query) && !target.subresource));
+  const watch = target !== undefined && isRead(incoming.method) && (isOldWatch(path) || (wantsWatch(query) && target.name === undefined));
   return { path, query, target, watch };
 }
 

@@ -118,7 +118,7 @@ function row(printer: Printer<KubeObject>, entry: Entry, include: IncludeObject,
   return {
     cells: printer.cells(object, listed),
     ...(conditions ? { conditions } : {}),
-    ...(include === "None" ? {} : { object: include === "Object" ? entry.object : partial(entry.object) }),
+    object: include === "None" ? null : include === "Object" ? entry.object : partial(entry.object),
   };
 }
 

@@ -141,7 +141,7 @@ test("a token is who it says before the audiences that it is for, and before no 
   const review = async (spec: object) =>
     (await call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", { spec })).body as { status: Record<string, unknown>; kind: string };
   const [own, vault] = [await token(), await token("vault")];
-  const refused = { authenticated: false, user: {}, error: "invalid bearer token" };
+  const refused = { user: {}, error: "invalid bearer token" };
   expect((await review({ token: own, audiences: ["vault"] })).status).toEqual(refused);
   expect((await review({ token: vault })).status).toEqual(refused);
   expect(await review({ token: vault, audiences: ["vault", "consul"] })).toMatchObject({

@@ -100,7 +100,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   switch (incoming.method) {
     case "GET":
     case "HEAD": {
-      if (request.oldWatch || (wantsWatch(query) && !target.subresource)) return startWatch(api, request, asking);
+      if (request.oldWatch || (wantsWatch(query) && !named)) return startWatch(api, request, asking);
       const form = await formOf(api, request, kind);
       if (!named) {
         const list = await api.list(asking, target, listOptions(query));

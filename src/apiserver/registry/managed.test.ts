@@ -59,3 +59,36 @@ test("what is stored otherwise than it was applied changes nothing when it is ap
   const changed = await apply("resourcequotas", { ...quota, spec: { hard: { cpu: "2" } } });
   expect(changed.spec.hard).toEqual({ cpu: "2", pods: "1" });
 });
+
+const APPLY = "application/apply-patch+yaml";
+
+test("Events have managers, and the creator of a DaemonSet manages its template generation", async () => {
+  const event = await s.call("POST", `${CORE}/events?fieldManager=m`, { metadata: { name: "e" }, reason: "Tested" });
+  expect(event.body.metadata.managedFields).toMatchObject([{ manager: "m", fieldsV1: { "f:reason": {} } }]);
+  const template = { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "c" }] } };
+  const spec = { selector: { matchLabels: { a: "b" } }, template };
+  const { metadata } = (await s.call("POST", "/apis/apps/v1/namespaces/default/daemonsets", { metadata: { name: "d" }, spec })).body;
+  expect(metadata.annotations).toEqual({ "deprecated.daemonset.template.generation": "1" });
+  expect(metadata.managedFields[0].fieldsV1["f:metadata"]["f:annotations"]).toContainKey("f:deprecated.daemonset.template.generation");
+});
+
+test.each([
+  ["upstream", "a\\u003cb"],
+  ["older", "a<b"],
+])("a manager keeps an element whose key has a character that Go escapes, as %s versions spell it", async (name, key) => {
+  const account = (secret: string) => ({ apiVersion: "v1", kind: "ServiceAccount", metadata: { name }, secrets: [{ name: secret }] });
+  const fieldsV1 = { "f:secrets": { [`k:{"name":"${key}"}`]: {} } };
+  const managedFields = [{ manager: "m", operation: "Apply", apiVersion: "v1", fieldsType: "FieldsV1", fieldsV1 }];
+  const path = `${CORE}/serviceaccounts/${name}`;
+  await s.call("POST", `${CORE}/serviceaccounts`, account("a<b"));
+  await s.call("PUT", path, { ...account("a<b"), metadata: { name, managedFields } });
+  expect((await s.call("PATCH", `${path}?fieldManager=m`, account("c"), APPLY)).body.secrets).toEqual([{ name: "c" }]);
+});
+
+test("kubectl's server-side apply rewrites the last applied configuration as Go would", async () => {
+  const key = "kubectl.kubernetes.io/last-applied-configuration";
+  await s.call("POST", `${CORE}/configmaps`, { metadata: { name: "c", annotations: { [key]: "{}" } } });
+  const applied = { kind: "ConfigMap", apiVersion: "v1", metadata: { name: "c" }, data: { a: "<" } };
+  const { metadata } = (await s.call("PATCH", `${CORE}/configmaps/c?fieldManager=kubectl`, applied, APPLY)).body;
+  expect(metadata.annotations[key]).toBe('{"apiVersion":"v1","data":{"a":"\\u003c"},"kind":"ConfigMap","metadata":{"name":"c"}}\n');
+});

@@ -17,13 +17,13 @@ const UNKNOWN_MANAGER = "unknown";
 const notStatus = ["status"];
 const onlyStatus = ["spec"];
 const keptByStatus = { labels: ["spec", "metadata.labels"], metadata: ["spec", "metadata"] };
-const neither = ["spec", "status"];
 
 /** What a request through a door can't set, and so nobody manages by it (GetResetFields of upstream's strategies). */
 function resets(info: Kind, subresource: string | undefined): readonly string[] {
+  const own = info.resetFields?.[subresource ?? ""];
+  if (own) return own;
   if (subresource === "status") return info.statusKeeps ? keptByStatus[info.statusKeeps] : onlyStatus;
-  if (subresource || !info.subresources.includes("status")) return [];
-  return info.specIsManaged ? notStatus : neither;
+  return subresource || !info.subresources.includes("status") ? [] : notStatus;
 }
 
 /** The managedFields of an object after an update: its manager owns what differs from the live one. */

@@ -124,8 +124,9 @@ export function storageVersion(write: Write): void {
 }
 
 /** Managers have the fields of the version that they wrote. */
-function track({ registry, resource, kind: info, old, object, context, subresource, large = false }: Write): Promise<void> | void {
-  if (!info.managed) return;
+export function fieldManagers(write: Write): Promise<void> | void {
+  const { registry, resource, kind: info, old, object, context, subresource, options, large = false } = write;
+  if (options.tracked) return;
   const next = fromStored(resource, object) as Fresh;
   const input = { live: old && fromStored(resource, old), next, subresource, time: timestamp(registry.now()) };
   const record = (entries: ManagedFieldsEntry[] | undefined) => {
@@ -136,11 +137,6 @@ function track({ registry, resource, kind: info, old, object, context, subresour
   return entries instanceof Promise ? entries.then(record) : record(entries);
 }
 
-/** A door that takes a part of what it is given tells only in its strategy which. */
-export function fieldManagers(write: Write): Promise<void> | void {
-  if (!write.options.tracked && !write.options.prepare) return track(write);
-}
-
 export function guard({ registry, resource, subresource, object, old, name, context, options }: Write): Promise<void> | void {
   const { strategy } = resource;
   const asked = { object, context, ...(old && { old }), ...(name && { name }) };
@@ -149,7 +145,7 @@ export function guard({ registry, resource, subresource, object, old, name, cont
   if (!subresource) return strategy.guard?.(asked, registry.parts);
 }
 
-export function strategy(write: Write): Promise<void> | void {
+export function strategy(write: Write): void {
   const { registry, resource, subresource, object, old, context, options } = write;
   if (!old) {
     if (resource.info.subresources.includes("status") && !resource.info.statusWithSpec) {
@@ -158,10 +154,8 @@ export function strategy(write: Write): Promise<void> | void {
       else object.status = status;
     }
     resource.strategy.prepareCreate?.(object, context, registry.gates);
-  } else if (options.prepare) {
-    options.prepare(object, old);
-    if (!options.tracked) return track(write);
-  } else if (subresource === "status") prepareStatus(resource, object, old);
+  } else if (options.prepare) options.prepare(object, old);
+  else if (subresource === "status") prepareStatus(resource, object, old);
   else prepareSpec(resource, object, old, context);
 }
 

@@ -4,6 +4,8 @@ import type { Fresh } from "../model/object.ts";
 
 /** How the version that is served becomes the one that is stored, and back. Neither changes what it is given. */
 export interface Conversion<T, S> {
+  /** Fields in errors, by their names in the stored version, where the client's version has others. */
+  readonly errorFields?: Readonly<Record<string, string>>;
   toStored(object: T): S;
   fromStored(object: S): T;
 }

@@ -100,3 +100,14 @@ test("a DaemonSet's status update without annotations leaves the count of its te
   const { metadata } = await patch(`${path}/a/status`, { metadata: { annotations: null } });
   expect(metadata.annotations).toEqual({ "deprecated.daemonset.template.generation": "2" });
 });
+
+test("a dry run of a Service's update allocates as the update would, and keeps nothing", async () => {
+  await s.call("POST", `${CORE}/services`, { metadata: { name: "dry" }, spec: { type: "ExternalName", externalName: "a.example" } });
+  const { spec } = await patch(`${CORE}/services/dry?dryRun=All`, { spec: { type: "ClusterIP", ports: [{ port: 80 }] } });
+  expect(spec).toMatchObject({ clusterIP: expect.stringMatching(/^10\.96\./), ipFamilies: ["IPv4"] });
+  expect((await s.call("GET", `/apis/networking.k8s.io/v1/ipaddresses/${spec.clusterIP}`)).code).toBe(404);
+});
+
+test("watch=1 on one name is a plain GET", async () => {
+  expect((await s.call("GET", "/api/v1/namespaces/default?watch=1")).body.kind).toBe("Namespace");
+});

@@ -215,13 +215,13 @@ export async function update(
         if (outdated) return { put: outdated, ...(info.ttl ? { ttl: info.ttl } : {}) };
         return { keep: true };
       }
+      const claim = options.subresource ? undefined : await hookOf(registry, resource)?.update?.(next, old, context);
+      if (claim) ending.on((stored) => claim.settle(stored));
       if (context.dryRun) {
         await ending.along();
         answer = new Entry(key, current.revision, await toStore(resource, next));
         return { keep: true };
       }
-      const claim = options.subresource ? undefined : await hookOf(registry, resource)?.update?.(next, old, context);
-      if (claim) ending.on((stored) => claim.settle(stored));
       delete next.metadata.resourceVersion;
       const along = await ending.along(claim?.along);
       return { put: await toStore(resource, next), along, ...(info.ttl ? { ttl: info.ttl } : {}) };

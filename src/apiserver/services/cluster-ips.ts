@@ -126,7 +126,7 @@ export class ClusterIps {
   async #assign(service: core.Service, before: Spec | undefined, taken: string[]): Promise<TxnPart[]> {
     const spec = service.spec;
     if (spec.type === "ExternalName") {
-      for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const) delete spec[field];
+      for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"] as const) delete spec[field];
       return [];
     }
     const errors = new Errors();

@@ -22,7 +22,7 @@ test("who applies a scale meets the managers of the replicas, and becomes one", 
   await deploy();
   await expect(scale(3)).rejects.toThrow('conflict with "chart": .spec.replicas');
   await scale(2);
-  expect(await owners()).toEqual(["chart Apply apps/v1", "scaler Apply apps/v1 scale"]);
+  expect(await owners()).toEqual(["scaler Apply apps/v1 scale", "chart Apply apps/v1"]);
   expect(await scale(3, true)).toMatchObject({ spec: { replicas: 3 } });
   expect(await owners()).toEqual(["scaler Apply apps/v1 scale"]);
   await expect(deploy()).rejects.toThrow('conflict with "scaler" with subresource "scale": .spec.replicas');

@@ -5,11 +5,11 @@ import type * as authz from "../../api/gen/authorization/v1.ts";
 import type { Kinds } from "../../api/gen/kinds.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
+import { labelValue, qualifiedName } from "../../api/names.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
-import { type FieldRequirement, fieldRequirements } from "../../api/rules/selectors.ts";
+import { type FieldRequirement, fieldRequirements, parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
-import { labelSelector } from "../../api/validation/meta.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
 import type { ModesAuthorizer } from "../auth/modes.ts";
 import type { ApiObject } from "../model/object.ts";
@@ -49,6 +49,28 @@ function selector(s: authz.LabelSelectorAttributes | authz.FieldSelectorAttribut
     errors.required(`${field}.requirements`, `when ${field} is specified, requirements or rawSelector is required`);
 }
 
+const operators = ["In", "NotIn", "Exists", "DoesNotExist"];
+
+/** An unknown operator is no error: the client may be newer than the server. */
+function requirements(
+  s: authz.LabelSelectorAttributes | authz.FieldSelectorAttributes | undefined,
+  field: string,
+  errors: Errors,
+  ofLabels: boolean,
+): void {
+  s?.requirements?.forEach(({ key, operator, values = [] }, i) => {
+    const at = `${field}.requirements[${i}]`;
+    const takesValues = operator === "In" || operator === "NotIn";
+    if (takesValues && values.length === 0) errors.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'");
+    if (!takesValues && operators.includes(operator) && values.length > 0)
+      errors.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
+    if (ofLabels) {
+      errors.names(`${at}.key`, key, qualifiedName(key));
+      values.forEach((value, j) => errors.names(`${at}.values[${j}]`, value, labelValue(value)));
+    } else if (!key) errors.required(`${at}.key`, "must be specified");
+  });
+}
+
 /** What holds for the spec of each access review (pkg/apis/authorization/validation). */
 function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: boolean): void {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
@@ -58,13 +80,8 @@ function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: b
   if (ofSubject && !spec.user && !spec.groups?.length) errors.invalid("spec.user", "", "at least one of user or group must be specified");
   selector(r?.fieldSelector, "spec.resourceAttributes.fieldSelector", errors);
   selector(r?.labelSelector, "spec.resourceAttributes.labelSelector", errors);
-  const requirements = r?.labelSelector?.requirements;
-  if (requirements?.length) {
-    const found = new Errors();
-    labelSelector({ matchExpressions: requirements }, "", found);
-    for (const e of found.list)
-      errors.list.push({ ...e, field: e.field.replace(".matchExpressions", "spec.resourceAttributes.labelSelector.requirements") });
-  }
+  requirements(r?.fieldSelector, "spec.resourceAttributes.fieldSelector", errors, false);
+  requirements(r?.labelSelector, "spec.resourceAttributes.labelSelector", errors, true);
 }
 
 /** A review is a question and no object: it has no name, and no labels. */
@@ -125,10 +142,38 @@ const userInfo = (user: UserInfo): authn.UserInfo => ({
   ...(user.extra ? { extra: Object.fromEntries(Object.entries(user.extra).map(([k, v]) => [k, [...v]])) } : {}),
 });
 
-const decide = async ({ authorizer }: ReviewOptions, a: Attributes): Promise<authz.SubjectAccessReviewStatus> => {
-  const { allowed, denied, reason } = await authorizer.authorize(a);
-  return { allowed, ...(denied ? { denied } : {}), ...(reason ? { reason } : {}) };
-};
+function isUnparsable(raw: string | undefined, parse: (text: string) => unknown): boolean {
+  try {
+    parse(raw ?? "");
+    return false;
+  } catch {
+    return true;
+  }
+}
+
+/** Which selectors the decision could not take into account. */
+function ignoredSelectors({ fieldSelector: fields, labelSelector: labels }: authz.ResourceAttributes = {}): string {
+  const ignored = {
+    fieldSelector:
+      isUnparsable(fields?.rawSelector, parseFieldSelector) ||
+      (fields?.requirements && demanded(fields).length < fields.requirements.length),
+    labelSelector:
+      isUnparsable(labels?.rawSelector, parseLabelSelector) || labels?.requirements?.some(({ operator }) => !operators.includes(operator)),
+  };
+  return Object.entries(ignored)
+    .flatMap(([name, is]) => (is ? [`spec.resourceAttributes.${name} ignored due to parse error`] : []))
+    .join("; ");
+}
+
+async function decide(
+  { authorizer }: ReviewOptions,
+  spec: authz.SubjectAccessReviewSpec,
+  user: UserInfo,
+): Promise<authz.SubjectAccessReviewStatus> {
+  const { allowed, denied, reason } = await authorizer.authorize(attributes(spec, user));
+  const evaluationError = ignoredSelectors(spec.resourceAttributes);
+  return { allowed, ...(denied ? { denied } : {}), ...(reason ? { reason } : {}), ...(evaluationError && { evaluationError }) };
+}
 
 const rows: readonly Row[] = [
   row("authorization.k8s.io/v1/SubjectAccessReview", (o) => (r) => {
@@ -136,14 +181,14 @@ const rows: readonly Row[] = [
     check(r.spec, errors, true);
     noMetadata(r, errors);
     refuse("SubjectAccessReview", errors);
-    return decide(o, attributes(r.spec, subject(r.spec)));
+    return decide(o, r.spec, subject(r.spec));
   }),
   row("authorization.k8s.io/v1/SelfSubjectAccessReview", (o) => (r, context) => {
     const errors = new Errors();
     check(r.spec, errors, false);
     noMetadata(r, errors);
     refuse("SelfSubjectAccessReview", errors);
-    return decide(o, attributes(r.spec, context.user));
+    return decide(o, r.spec, context.user);
   }),
   row("authorization.k8s.io/v1/LocalSubjectAccessReview", (o) => (r, _context, namespace) => {
     const { spec } = r;
@@ -156,7 +201,7 @@ const rows: readonly Row[] = [
     if (spec.resourceAttributes && asked !== namespace)
       errors.invalid("spec.resourceAttributes.namespace", asked, "must match metadata.namespace");
     refuse("LocalSubjectAccessReview", errors);
-    return decide(o, attributes(spec, subject(spec)));
+    return decide(o, spec, subject(spec));
   }),
   row("authorization.k8s.io/v1/SelfSubjectRulesReview", ({ authorizer }) => (r, context) => {
     const namespace = r.spec.namespace;
@@ -168,7 +213,7 @@ const rows: readonly Row[] = [
     const { token, audiences = [] } = r.spec;
     if (!token) throw badRequest("token is required for TokenReview in authentication");
     const known = await authenticator.review(token, audiences);
-    if (!known) return { authenticated: false, user: {}, error: "invalid bearer token" };
+    if (!known) return { user: {}, error: "invalid bearer token" };
     return { authenticated: true, user: userInfo(known.user), ...(known.audiences.length ? { audiences: [...known.audiences] } : {}) };
   }),
 ];
@@ -181,6 +226,7 @@ export const reviews = (options: ReviewOptions): VirtualResource[] =>
       info,
       async create(context, target, object) {
         const { metadata, spec = {}, ...rest } = object;
+        if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await answer({ ...object, spec }, context, target.namespace);
         const answered = { ...rest, spec: object.spec, kind: info.kind, apiVersion: apiVersion(info), metadata, status };
         return new Entry("", 0, Object.freeze(answered));

@@ -68,7 +68,7 @@ function checkWebhook(webhook: Webhook, asked: Asked, errors: Errors, at: string
   oneOf("failurePolicy", "Fail", "Ignore");
   oneOf("matchPolicy", "Equivalent", "Exact");
   const effects = asked.noSideEffects ? withoutEffects : [...withoutEffects, "Some", "Unknown"];
-  if (sideEffects === undefined) errors.required(`${at}.sideEffects`, `must specify one of ${effects.join(", ")}`);
+  if (typeof sideEffects !== "string") errors.required(`${at}.sideEffects`, `must specify one of ${effects.join(", ")}`);
   else if (!effects.includes(sideEffects)) errors.notSupported(`${at}.sideEffects`, sideEffects, effects);
   if (timeoutSeconds < 1 || timeoutSeconds > 30)
     errors.invalid(`${at}.timeoutSeconds`, timeoutSeconds, "the timeout value must be between 1 and 30 seconds");

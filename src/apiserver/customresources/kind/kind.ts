@@ -87,9 +87,12 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
     },
     {
       statusKeeps: "metadata",
+      resetFields: { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
       defaults: (object: KubeObject) => fillDefaults(object as unknown as Json, schema, true),
+      warnings: ({ metadata }, old) =>
+        (metadata.finalizers ?? []).filter((name) => !isQualified(name) && !old?.metadata.finalizers?.includes(name)).map(unqualified),
       table: tableOf(version.additionalPrinterColumns),
       ...(version.deprecated ? { deprecated: version.deprecationWarning ?? deprecation(spec, version.name) } : {}),
     },
@@ -98,8 +101,7 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
     versions: versionsOf(definition, version.name, host.ask),
     validate(object, old, door, context, gates) {
       const { errors, warnings } = checkObject(checks, object, old, door, gates);
-      const added = (object.metadata.finalizers ?? []).filter((f) => !isQualified(f) && !old?.metadata.finalizers?.includes(f));
-      for (const text of [...warnings, ...added.map(unqualified)]) context.warn?.(text);
+      for (const text of warnings) context.warn?.(text);
       return errors;
     },
     guard({ object, old }) {

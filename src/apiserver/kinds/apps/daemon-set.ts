@@ -1,14 +1,12 @@
 import { deepEqual } from "../../../api/equal.ts";
 import type * as apps from "../../../api/gen/apps/v1.ts";
+import { TEMPLATE_GENERATION } from "../../../api/kinds/apps/daemon-set.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
-/** Counts the changes of the template alone, for clients that know DaemonSets of before 1.9. */
-const COUNTER = "deprecated.daemonset.template.generation";
-
-const countOf = ({ metadata }: apps.DaemonSet) => Number(metadata.annotations?.[COUNTER] ?? 1) || 1;
+const countOf = ({ metadata }: apps.DaemonSet) => Number(metadata.annotations?.[TEMPLATE_GENERATION] ?? 1) || 1;
 
 function tell(set: apps.DaemonSet, count: number): void {
-  set.metadata.annotations = { ...set.metadata.annotations, [COUNTER]: String(count) };
+  set.metadata.annotations = { ...set.metadata.annotations, [TEMPLATE_GENERATION]: String(count) };
 }
 
 export const daemonSet: Strategy<apps.DaemonSet> = {

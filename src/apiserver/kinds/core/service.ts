@@ -1,7 +1,9 @@
 // What an update of a Service leaves out is what was allocated for it before
 // (pkg/registry/core/service/strategy.go, patchAllocatedValues).
 
+import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { hasHealthCheck, isExternal } from "../../../api/kinds/core/service.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { wantsPorts } from "../../services/port-plan.ts";
 
@@ -12,7 +14,10 @@ const hasPorts = ({ type }: Spec) => type === "NodePort" || type === "LoadBalanc
 function keepAllocated(spec: Spec, before: Spec): void {
   if (spec.type !== "ExternalName" && before.type !== "ExternalName") {
     spec.clusterIP ||= before.clusterIP;
-    if (!spec.clusterIPs?.length && spec.clusterIP === before.clusterIP) spec.clusterIPs = before.clusterIPs;
+    if (!spec.clusterIPs?.length) spec.clusterIPs = before.clusterIPs;
+    // A client that knows only the older field has changed that.
+    if (spec.clusterIP && spec.clusterIP !== before.clusterIP && deepEqual(spec.clusterIPs, before.clusterIPs))
+      spec.clusterIPs = [spec.clusterIP];
     spec.ipFamilies ??= before.ipFamilies;
     spec.ipFamilyPolicy ??= before.ipFamilyPolicy;
   }
@@ -25,26 +30,23 @@ function keepAllocated(spec: Spec, before: Spec): void {
       if (!p.nodePort && same?.nodePort && !used.has(same.nodePort)) p.nodePort = same.nodePort;
     }
   }
-  // A type that has no node ports drops those it had, unless the client changed them too.
-  if (!hasPorts(spec) && hasPorts(before)) for (const p of ports) if (had.some((b) => b.nodePort === p.nodePort)) delete p.nodePort;
-  if (before.type !== "ExternalName" && spec.type === "ExternalName" && spec.clusterIP === before.clusterIP) {
-    delete spec.clusterIP;
-    delete spec.clusterIPs;
-  }
-  if (spec.type === "LoadBalancer" && before.type === "LoadBalancer") spec.healthCheckNodePort ??= before.healthCheckNodePort;
+  if (hasHealthCheck(spec) && hasHealthCheck(before)) spec.healthCheckNodePort ??= before.healthCheckNodePort;
 }
 
 /** Fields that a type can't have go with the old type, unless the client changed them too (dropTypeDependentFields). */
 function dropTypeDependent(spec: Spec, before: Spec): void {
   const drop = (field: keyof Spec, has: (s: Spec) => boolean) => {
-    if (has(before) && !has(spec) && spec[field] === before[field]) delete spec[field];
+    if (has(before) && !has(spec) && deepEqual(spec[field], before[field])) delete spec[field];
   };
   const balancer = (s: Spec) => s.type === "LoadBalancer";
-  drop("externalTrafficPolicy", (s) => hasPorts(s) || (s.externalIPs ?? []).length > 0);
+  for (const field of ["clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"] as const) drop(field, (s) => s.type !== "ExternalName");
+  drop("externalTrafficPolicy", isExternal);
   drop("allocateLoadBalancerNodePorts", balancer);
   drop("loadBalancerClass", balancer);
-  drop("healthCheckNodePort", (s) => balancer(s) && s.externalTrafficPolicy === "Local");
-  if (spec.type === "ExternalName" && before.type !== "ExternalName") delete spec.internalTrafficPolicy;
+  drop("healthCheckNodePort", hasHealthCheck);
+  const had = new Set(before.ports?.map(({ nodePort }) => nodePort));
+  if (hasPorts(before) && !hasPorts(spec) && spec.ports?.every(({ nodePort }) => !nodePort || had.has(nodePort)))
+    for (const port of spec.ports) delete port.nodePort;
 }
 
 export const service: Strategy<core.Service> = {

@@ -23,6 +23,7 @@ function renamed(event: object, apiVersion: string, table: Readonly<Record<strin
 }
 
 const conversion: Conversion<events.Event, core.Event> = {
+  errorFields: { reportingComponent: "reportingController" },
   toStored: (e) => renamed(e, "v1", names) as core.Event,
   fromStored: (e) => renamed(e, "events.k8s.io/v1", inverse) as events.Event,
 };
