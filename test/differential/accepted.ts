@@ -16,6 +16,59 @@ export interface AcceptedDifference {
 
 const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   {
+    matches: /^\w+ additional cause /,
+    difference:
+      "When both reject an object for the same field and reason, either may list further causes. The text of a cause is not compared.",
+    reason:
+      "Upstream repeats some errors, stops at others, and prints values as its Go types. A test checks that both reject the same objects.",
+  },
+  {
+    matches: /ours: .*must not have leading 0s/,
+    difference: "IP addresses and CIDRs with leading zeros are rejected in 1.35 too.",
+    reason: "Programs disagree on whether they mean octal (CVE-2021-29923). Upstream rejects them from 1.36 on.",
+  },
+  {
+    matches: /managedFields.*ours: .*"i:\d+"|upstream: "failed to create (manager|typed live).*omits all key fields/,
+    difference:
+      "If an element of a keyed list has no key, such as a ServiceAccount's `secrets: [{}]`, `managedFields` records it by its index.",
+    reason: "Upstream logs an error and discards the `managedFields` of all managers.",
+  },
+  {
+    matches: /^Service cause /,
+    difference: "A Service that is invalid, and also asks for an IP address or port that it cannot have, is rejected for being invalid.",
+    reason: "kubun validates before it allocates. Upstream allocates first.",
+  },
+  {
+    matches: /^\w+ status 4\d\d\/500 /,
+    difference: "Some invalid requests get a 4xx status instead of 500, such as a Binding without a target.",
+    reason: "Clients retry a 500.",
+  },
+  {
+    matches: /^Service status 404\/.*steps: .*\/status[^;]*$/,
+    difference: "A write to the status of a Service that does not exist gets 404.",
+    reason: "Upstream creates the Service, without allocating its IP address.",
+  },
+  {
+    matches: /^\w+ (status 200\/422 |object \.metadata\.generation;).*steps: .*[=:]\[\][^;]*$/,
+    difference: "An empty list always means the same as no list.",
+    reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
+  },
+  {
+    matches: /^\w+ (object \.metadata\.managedFields|watch |status (200\/409|409\/200) ).*steps: .*\/scale/,
+    difference: "A write to `/scale` records its time in `managedFields`, and changes no owner if it leaves the replicas as they are.",
+    reason: "Upstream loses both when it converts the entries to those of the Scale and back.",
+  },
+  {
+    matches: /^\w+Review object \.metadata\.managedFields;/,
+    difference: "Responses to TokenReviews and access reviews have no `managedFields`.",
+    reason: "Reviews are never stored, and some components send one for each of their own requests.",
+  },
+  {
+    difference:
+      "Deleting a pod without a grace period or finalizers causes one watch event, `DELETED`, and the pod in it has no new `deletionTimestamp`.",
+    reason: "It is one write. Upstream marks the pod as deleted and removes it in a second write.",
+  },
+  {
     difference: "Descriptions of table columns are worded differently.",
     reason: "kubun does not copy upstream's documentation.",
   },

@@ -1,0 +1,40 @@
+// Requests over one HTTP/2 connection, which costs the servers much less than a TLS handshake for each.
+import { type ClientHttp2Session, type ClientHttp2Stream, connect } from "node:http2";
+import { type RawRequest, type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
+import type { TestApiServer } from "../../../src/testing/api-server.ts";
+
+export class Client implements Disposable {
+  readonly #session: ClientHttp2Session;
+
+  constructor({ server, ca, admin }: Pick<TestApiServer, "server" | "ca" | "admin">) {
+    this.#session = connect(server, { ca, cert: admin.cert, key: admin.key });
+    // Each request fails with it too.
+    this.#session.on("error", () => {});
+  }
+
+  /** @param isComplete ends a watch, given the text so far */
+  send({ method, path, body, type = types.json, headers }: RawRequest, isComplete?: (text: string) => boolean): Promise<RawResponse> {
+    const stream: ClientHttp2Stream = this.#session.request(
+      { ":method": method, ":path": path, "content-type": type, ...headers },
+      { endStream: !body },
+    );
+    if (body) stream.end(JSON.stringify(body));
+    const response = { code: 0, text: "", warnings: "" };
+    return new Promise((resolve, reject) => {
+      stream.setEncoding("utf8");
+      stream.on("response", ({ ":status": code = 0, warning = "" }) => Object.assign(response, { code, warnings: String(warning) }));
+      stream.on("data", (chunk: string) => {
+        response.text += chunk;
+        if (!isComplete?.(response.text)) return;
+        resolve(response);
+        stream.destroy();
+      });
+      stream.on("end", () => resolve(response));
+      stream.on("error", reject);
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#session.destroy();
+  }
+}

@@ -1,0 +1,88 @@
+// How two servers' responses to the same request differ, apart from what each chooses for itself.
+import type { RawResponse } from "../../../src/apiserver/testing/raw-requests.ts";
+import type { Json, JsonObject } from "./edits.ts";
+
+export interface Difference {
+  /** The same for all cases of one cause: "object .spec.replicas", "cause spec.ports[].name: FieldValueRequired". */
+  name: string;
+  ours: Json | undefined;
+  upstream: Json | undefined;
+}
+
+/** UIDs, the current time, and allocated addresses and ports. */
+const chosen: readonly [pattern: RegExp, placeholder: string][] = [
+  [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, "UID"],
+  [/"(?!2020-)\d{4}-\d\d-\d\dT[\d:.]+Z"/g, '"NOW"'],
+  [/"resourceVersion":"\d+"/g, '"resourceVersion":"N"'],
+  [/\b10\.96\.\d+\.\d+/g, "CLUSTER-IP"],
+  [/\b3[0-2]\d{3}\b/g, "30000"],
+  [/"(\d+m)?\d+m?s"/g, '"AGE"'],
+];
+
+/** @param ignoresStatus leaves out the status and its managers */
+function normalized(text: string, ignoresStatus = false): JsonObject {
+  const body = JSON.parse(chosen.reduce((all, [pattern, placeholder]) => all.replace(pattern, placeholder), text)) as JsonObject;
+  const metadata = ((body.object as JsonObject | undefined) ?? body).metadata as JsonObject | undefined;
+  const keyOf = ({ manager, operation, subresource }: JsonObject): string => `${manager} ${operation} ${subresource}`;
+  if (metadata?.managedFields)
+    metadata.managedFields = (metadata.managedFields as JsonObject[])
+      .filter(({ subresource }) => !(ignoresStatus && subresource === "status"))
+      // Their order depends on the second in which each wrote.
+      .sort((a, b) => keyOf(a).localeCompare(keyOf(b)));
+  for (const entry of (metadata?.managedFields ?? []) as JsonObject[]) if (entry.subresource === "scale") delete entry.time;
+  if (ignoresStatus && body.kind !== "Status") delete body.status;
+  for (const column of (body.columnDefinitions ?? []) as JsonObject[]) delete column.description;
+  return body;
+}
+
+/** The events of a watch. Upstream marks a pod as deleted before it removes it, even without a grace period; that write is left out. */
+export function eventsOf(text: string): JsonObject[] {
+  const events = text.split("\n").flatMap((line) => (line ? [normalized(line)] : []));
+  const metadataOf = ({ object }: JsonObject): JsonObject => (object as JsonObject).metadata as JsonObject;
+  const isMarked = (event: JsonObject): boolean =>
+    (event.object as JsonObject).kind === "Pod" && metadataOf(event).deletionGracePeriodSeconds === 0 && !metadataOf(event).finalizers;
+  return events.flatMap((event) => {
+    if (event.type === "DELETED" && (event.object as JsonObject).kind === "Pod") return [{ type: "DELETED" }];
+    return isMarked(event) ? [] : [event];
+  });
+}
+
+export function* between(ours: Json | undefined, upstream: Json | undefined, name: string): Generator<Difference> {
+  if (typeof ours !== "object" || typeof upstream !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream)) {
+    if (ours !== upstream) yield { name, ours, upstream };
+    return;
+  }
+  if (Array.isArray(ours) && ours.length !== (upstream as Json[]).length) return yield { name, ours, upstream };
+  // Differences in managedFields often follow from those in the fields.
+  const keys = [...new Set([...Object.keys(ours), ...Object.keys(upstream)])].sort((a, b) => +(a === "metadata") - +(b === "metadata"));
+  for (const key of keys)
+    yield* between((ours as JsonObject)[key], (upstream as JsonObject)[key], Array.isArray(ours) ? `${name}[]` : `${name}.${key}`);
+}
+
+/** A Status' causes by field and reason, which is what programs go by. */
+function causesOf(status: JsonObject): Set<string> {
+  const causes = ((status.details as JsonObject | undefined)?.causes ?? []) as JsonObject[];
+  return new Set(causes.map(({ field, reason }) => `${field}: ${reason}`));
+}
+
+const withoutIndexes = (text = ""): string => text.replace(/\[[^\]]*\]/g, "[]");
+const warningsOf = ({ warnings }: RawResponse): Set<string> => new Set(warnings.match(/(?<=299 - ")(\\.|[^"\\])*/g));
+
+/** The differences, the most important first. */
+export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignoresStatus: boolean): Generator<Difference> {
+  const [a, b] = [normalized(ours.text, ignoresStatus), normalized(upstream.text, ignoresStatus)];
+  const [causesA, causesB] = [causesOf(a), causesOf(b)];
+  const [cause] = causesB.symmetricDifference(causesA);
+  const messages = { ours: a.message ?? ours.code, upstream: b.message ?? upstream.code };
+  if (ours.code !== upstream.code) return yield { name: `status ${ours.code}/${upstream.code} ${withoutIndexes(cause)}`, ...messages };
+  if (cause)
+    yield {
+      name: `${ours.code === 422 && !causesA.isDisjointFrom(causesB) ? "additional " : ""}cause ${withoutIndexes(cause)}`,
+      ...messages,
+    };
+  const [warningsA, warningsB] = [warningsOf(ours), warningsOf(upstream)];
+  for (const warning of warningsB.symmetricDifference(warningsA))
+    yield { name: `warning ${withoutIndexes(warning.split(": ")[0])}`, ours: [...warningsA], upstream: [...warningsB] };
+  if (ours.code < 400) yield* between(a, b, "object ");
+  else if (a.reason !== b.reason) yield { name: `reason ${a.reason}/${b.reason}`, ...messages };
+}

@@ -1,0 +1,133 @@
+// Plays scripts to both servers, and shrinks those that show a difference.
+
+import { type RawResponse, types } from "../../../src/apiserver/testing/raw-requests.ts";
+import type { Client } from "./client.ts";
+import { between, type Difference, differencesOf, eventsOf } from "./compare.ts";
+import type { JsonObject } from "./edits.ts";
+import { describeScript, requestOf, type Script, type Step, smallerScripts } from "./script.ts";
+import type { Servers } from "./servers.ts";
+import { subresources, targetOf } from "./targets.ts";
+
+const WATCH_TIMEOUT_SECONDS = 20;
+
+/** One script's object on one server. */
+class Run {
+  readonly #client: Client;
+  readonly #script: Script;
+  readonly #name: string;
+  readonly #path: string;
+  #current: JsonObject | undefined;
+  /** The resourceVersion of each creation, by UID. */
+  readonly #created = new Map<string, number>();
+
+  constructor(client: Client, script: Script, name: string) {
+    this.#client = client;
+    this.#script = script;
+    this.#name = name;
+    this.#path = `${targetOf(script.kind).path}/${name}`;
+  }
+
+  async send(step: Step): Promise<RawResponse> {
+    for (;;) {
+      if (step.verb === "update" && !this.#current) await this.send({ verb: "get", edits: [] });
+      const response = await this.#client.send(requestOf(this.#script, step, this.#name, this.#current));
+      if (response.code < 300 && !step.dryRun && step.verb !== "table") this.#remember(step, JSON.parse(response.text));
+      if (!targetOf(this.#script.kind).hasStatusController || !response.text.includes("the object has been modified")) return response;
+      this.#current = undefined;
+    }
+  }
+
+  #remember({ verb, subresource = "" }: Step, body: JsonObject): void {
+    this.#current = verb === "delete" || subresources[subresource]!.body ? undefined : body;
+    const { uid, resourceVersion } = (this.#current?.metadata ?? {}) as Record<string, string>;
+    if (uid && !this.#created.has(uid)) this.#created.set(uid, Number(resourceVersion));
+  }
+
+  async remove(): Promise<void> {
+    if (this.#created.size === 0) return;
+    const path = this.#path;
+    const { text } = await this.#client.send({ method: "DELETE", path: `${path}?gracePeriodSeconds=0&propagationPolicy=Background` });
+    if (!text.includes('"finalizers"')) return;
+    await this.#client.send({ method: "PATCH", path, type: types.merge, body: { metadata: { finalizers: null } } });
+    if (this.#script.kind === "v1/Namespace")
+      await this.#client.send({
+        method: "PUT",
+        path: `${path}/finalize`,
+        body: { ...JSON.parse(text), spec: {}, metadata: await this.#metadata() },
+      });
+  }
+
+  async #metadata(): Promise<JsonObject | undefined> {
+    return JSON.parse((await this.#client.send({ method: "GET", path: this.#path })).text).metadata;
+  }
+
+  /** The watch events from the first creation to the last deletion. */
+  async events(): Promise<JsonObject[]> {
+    if (this.#created.size === 0) return [];
+    const query = new URLSearchParams({
+      watch: "1",
+      fieldSelector: `metadata.name=${this.#name}`,
+      resourceVersion: String(Math.min(...this.#created.values()) - 1),
+      timeoutSeconds: String(WATCH_TIMEOUT_SECONDS),
+    });
+    const isComplete = (text: string): boolean => text.endsWith("\n") && text.split('{"type":"DELETED"').length > this.#created.size;
+    const { text } = await this.#client.send({ method: "GET", path: `${targetOf(this.#script.kind).path}?${query}` }, isComplete);
+    return eventsOf(text);
+  }
+}
+
+export interface Finding {
+  script: Script;
+  difference: Difference;
+}
+
+export class Player {
+  readonly #servers: Servers;
+  readonly #isAccepted: (name: string) => boolean;
+  #played = 0;
+
+  /** @param isAccepted is given "KIND NAME; ours: VALUE; upstream: VALUE; steps: STEP; STEP" */
+  constructor(servers: Servers, isAccepted: (name: string) => boolean) {
+    this.#servers = servers;
+    this.#isAccepted = isAccepted;
+  }
+
+  /** Stops at the first difference after which the servers may have different objects. Returns the number of steps that were compared. */
+  async play(script: Script): Promise<{ steps: number; finding?: Finding }> {
+    const { kind, hasStatusController } = targetOf(script.kind);
+    const name = `o${this.#played++}`;
+    const runs = this.#servers.both.map((client) => new Run(client, script, name));
+    const isNew = ({ name, ours, upstream }: Difference, steps = script.steps): boolean =>
+      !this.#isAccepted(
+        `${kind} ${name}; ours: ${JSON.stringify(ours)}; upstream: ${JSON.stringify(upstream)}; steps: ${describeScript({ ...script, steps }).join("; ")}`,
+      );
+    try {
+      for (const [i, step] of script.steps.entries()) {
+        const [ours, upstream] = await Promise.all(runs.map((run) => run.send(step)));
+        const differences = [...differencesOf(ours!, upstream!, hasStatusController)];
+        const difference = differences.find((one) => isNew(one, script.steps.slice(0, i + 1)));
+        if (difference) return { steps: i + 1, finding: { script: { ...script, steps: script.steps.slice(0, i + 1) }, difference } };
+        if (differences.length > 0 && Math.min(ours!.code, upstream!.code) < 300) return { steps: i + 1 };
+      }
+    } finally {
+      await Promise.all(runs.map((run) => run.remove()));
+    }
+    const [ours, upstream] = script.watch ? await Promise.all(runs.map((run) => run.events())) : [];
+    const typesOf = (events: JsonObject[] = []): string => events.map(({ type }) => type).join();
+    const difference = between(
+      { types: typesOf(ours), events: ours ?? [] },
+      { types: typesOf(upstream), events: upstream ?? [] },
+      "watch ",
+    ).find((one) => isNew(one));
+    return { steps: script.steps.length, finding: difference && { script, difference } };
+  }
+
+  /** The smallest script that still shows the same difference. */
+  async shrink(finding: Finding): Promise<Finding> {
+    for (const smaller of smallerScripts(finding.script)) {
+      const { finding: found } = await this.play(smaller);
+      if (found?.difference.name === finding.difference.name) return this.shrink(found);
+    }
+    return finding;
+  }
+}

@@ -1,0 +1,78 @@
+// kubun's API server and upstream's, side by side with the same settings.
+
+import { dirname, join } from "node:path";
+import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import { send } from "../../../src/apiserver/testing/raw-requests.ts";
+import { startApiServer } from "../../../src/testing/api-server.ts";
+import { startEtcd } from "../../../src/testing/etcd.ts";
+import { freePorts } from "../../../src/testing/ports.ts";
+import { until } from "../../../src/testing/until.ts";
+import { upstream, type Versions, versionsOf } from "../setup.ts";
+import { Client } from "./client.ts";
+import { definition } from "./custom-resource.ts";
+
+export interface Servers extends AsyncDisposable {
+  both: readonly [ours: Client, upstream: Client];
+  versions: Versions;
+}
+
+/** These depend on objects of other scripts, which each server's cache sees at its own time, or on controllers. */
+const disabledAdmission = [
+  "ServiceAccount",
+  "MutatingAdmissionWebhook",
+  "ValidatingAdmissionWebhook",
+  "MutatingAdmissionPolicy",
+  "ValidatingAdmissionPolicy",
+  "ResourceQuota",
+  "LimitRanger",
+  "Priority",
+  "RuntimeClass",
+];
+
+export async function startServers(): Promise<Servers> {
+  await using resources = new AsyncDisposableStack();
+  const versions = versionsOf("kube-apiserver");
+  const etcd = resources.use(await startEtcd(["--unsafe-no-fsync"]));
+  const ours = resources.use(
+    await startApiServer({ disabledAdmission, fairness: false, kubernetesVersion: parseKubernetesVersion(versions.kubun) }),
+  );
+  const pki = (name: string): string => join(dirname(ours.kubeconfig), name);
+  const [port] = freePorts(1);
+  const flags = {
+    "etcd-servers": `http://${etcd.endpoint}`,
+    "bind-address": "127.0.0.1",
+    "advertise-address": "192.0.2.1",
+    "secure-port": port,
+    "tls-cert-file": pki("apiserver.crt"),
+    "tls-private-key-file": pki("apiserver.key"),
+    "client-ca-file": pki("ca.crt"),
+    "authorization-mode": "RBAC",
+    "allow-privileged": true,
+    "service-account-issuer": "https://kubernetes.default.svc",
+    "service-account-signing-key-file": pki("sa.key"),
+    "service-account-key-file": pki("sa.pub"),
+    "service-cluster-ip-range": "10.96.0.0/16",
+    "disable-admission-plugins": disabledAdmission.join(),
+    // Its controller would write the status of FlowSchemas between a script's steps.
+    "enable-priority-and-fairness": false,
+  };
+  const command = [upstream("kube-apiserver"), ...versions.flags, ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)];
+  const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(pki("upstream.log")), env: { GOGC: "400" } });
+  resources.defer(async () => {
+    child.kill("SIGKILL");
+    await child.exited;
+  });
+  const servers = [ours, { ...ours, server: `https://127.0.0.1:${port}` }] as const;
+  for (const server of servers) {
+    const serves = (path: string) => async (): Promise<boolean> => {
+      if (child.exitCode !== null) throw new Error(`kube-apiserver exited:\n${await Bun.file(pki("upstream.log")).text()}`);
+      return (await send(server, { method: "GET", path }).catch(() => undefined))?.code === 200;
+    };
+    await until("the API server", serves("/api/v1/namespaces/default/services/kubernetes"), 180_000);
+    await send(server, { method: "POST", path: "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", body: definition });
+    await until("the custom resource", serves("/apis/example.com/v2/widgets"), 60_000);
+  }
+  const both = [resources.use(new Client(servers[0])), resources.use(new Client(servers[1]))] as const;
+  const owned = resources.move();
+  return { both, versions, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
