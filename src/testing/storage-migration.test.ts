@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Encryption } from "../apiserver/encryption/mod.ts";
-import { resource, secrets, storageVersionMigrations } from "../client/resources.ts";
+import { resource, secrets, storageVersionMigrations, storageVersionMigrationsV1 } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
 import { MemoryStore } from "../store/memory.ts";
 import { startApiServer, type TestApiServer } from "./api-server.ts";
@@ -82,11 +82,12 @@ test.skipIf(lacks("kubectl"))("after a migration every Secret lies under the new
   expect(await s.kubectl(["get", "storageversionmigrations"])).toMatch(/secrets +secrets +Succeeded/);
 });
 
+const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const versions = (storage: string) =>
+  ["v1", "v2"].map((name) => ({ name, served: true, storage: name === storage, schema: { openAPIV3Schema: { type: "object" } } }));
+const spec = { group: "example.com", scope: "Cluster", names: { plural: "kits", kind: "Kit" }, versions: versions("v1") };
+
 test("custom objects come to the version that their definition stores by now", async () => {
-  const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
-  const versions = (storage: string) =>
-    ["v1", "v2"].map((name) => ({ name, served: true, storage: name === storage, schema: { openAPIV3Schema: { type: "object" } } }));
-  const spec = { group: "example.com", scope: "Cluster", names: { plural: "kits", kind: "Kit" }, versions: versions("v1") };
   await s.call("POST", DEFINITIONS, { metadata: { name: "kits.example.com" }, spec });
   const make = (name: string) =>
     s.call("POST", "/apis/example.com/v1/kits", { apiVersion: "example.com/v1", kind: "Kit", metadata: { name } });
@@ -112,5 +113,33 @@ test("a migration of what is never stored fails, and stays so", async () => {
   expect(await change(`${path}/status`, { status: { conditions: null } })).toContain(
     "Failed condition cannot be set to false once it is true",
   );
+  expect(await change(`${path}/status`, { status: { resourceVersion: "x" } })).toContain("resource version is not well formed");
   expect(await change(path, { spec: { resource: { resource: "pods" } } })).toContain("field is immutable");
+});
+
+test("in 1.37 migrations need no gate, and remove old versions from the CRD's storedVersions", async () => {
+  await using server = await startApiServer({ kubernetesVersion: "1.37" });
+  const as = (name: string) => server.api.transport({ name, groups: ["system:authenticated"] });
+  const controllers = new ControllerManager({
+    transport: as("system:kube-controller-manager"),
+    transportAs: (account) => as(`system:serviceaccount:kube-system:${account}`),
+    controllers: ["svm"],
+    kubernetesVersion: "1.37",
+  });
+  await using _ = { [Symbol.asyncDispose]: () => controllers.stop() };
+  await controllers.start();
+  const definition = `${DEFINITIONS}/kits.example.com`;
+  await server.call("POST", DEFINITIONS, { metadata: { name: "kits.example.com" }, spec });
+  const changed = await server.call("PATCH", definition, { spec: { versions: versions("v2") } }, "application/merge-patch+json");
+  expect(changed.body.status.storedVersions).toEqual(["v1", "v2"]);
+  const migrations = resource(admin(server), storageVersionMigrationsV1);
+  await migrations.create({ metadata: { name: "kits" }, spec: { resource: { group: "example.com", resource: "kits" } } });
+  const conditions = await until("the migration to end", async () => {
+    const { conditions } = (await migrations.get("kits")).status ?? {};
+    return conditions?.length === 2 && conditions.map((c) => `${c.type}=${c.status} ${c.reason}`);
+  });
+  expect(conditions).toEqual(["Running=False MigrationCompleted", "Succeeded=True StorageVersionMigrationSucceeded"]);
+  const { status } = (await server.call("GET", definition)).body;
+  expect(status.storedVersions).toEqual(["v2"]);
+  expect(status.conditions.at(-1)).toMatchObject({ type: "StorageMigrating", status: "False", observedGeneration: 2 });
 });

@@ -25,6 +25,8 @@ export const storageVersionMigration: Rules<Migration> = {
     else wrong("resource", resource, dns1035Label(resource));
     if (group) wrong("group", group, dns1123Subdomain(group));
     const { resourceVersion, conditions } = migration.status ?? {};
+    if (resourceVersion && !/^[1-9]\d*$/.test(resourceVersion))
+      errors.invalid("status.resourceVersion", resourceVersion, `resource version is not well formed: ${resourceVersion}`);
     if (old?.status?.resourceVersion && old.status.resourceVersion !== resourceVersion)
       errors.invalid("status.resourceVersion", resourceVersion ?? "", IMMUTABLE);
     checkConditions(conditions, "status.conditions", errors);
