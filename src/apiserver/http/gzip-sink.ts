@@ -17,6 +17,9 @@ function stored(bytes: Uint8Array, isLast = false): Buffer {
   return Buffer.concat([head, bytes]);
 }
 
+/** An empty block, as Z_SYNC_FLUSH writes one. Go's reader holds back what it has decoded until it meets one. */
+const flushMarker = stored(new Uint8Array(0));
+
 /**
  * Runs a writer whose output is sent as one gzip member. Each chunk is compressed by itself and can be
  * decoded on arrival, so an idle stream holds no compressor. The writer has to await each write.
@@ -32,7 +35,7 @@ export async function writeGzipped(write: (sink: Sink) => Promise<void>, sink: S
       crc = crc32(bytes, crc);
       size += bytes.length;
       const options = { level: constants.Z_BEST_SPEED, finishFlush: constants.Z_SYNC_FLUSH };
-      await sink.write(bytes.length < COMPRESS_FROM ? stored(bytes) : await deflate(bytes, options));
+      await sink.write(bytes.length < COMPRESS_FROM ? Buffer.concat([stored(bytes), flushMarker]) : await deflate(bytes, options));
     },
   });
   const trailer = Buffer.alloc(8);
