@@ -62,7 +62,7 @@ export function callsOf(text: string): string[][] {
   // Lines go on behind a backslash; what a here-document holds is no command.
   const lines = text.replaceAll("\\\n", " ").replaceAll(/<<-?\s*(['"]?)(\w+)\1(.*)\n[\s\S]*?\n\2\n/g, "$3\n");
   for (const line of lines.split("\n")) {
-    for (const part of line.replace(/(^|\s)#.*$/, "").split(/[;|]|&&|\$\(|\s&(?:\s|$)/)) {
+    for (const part of line.replace(/(^|\s)#.*$/, "").split(/[;|]|&&|\$\(|\)$|\s&(?:\s|$)/)) {
       const call =
         /^\s*(?:sudo +)?(?:\w+=\S* +)*(?:npx +|bin\/)?kubun +(.*)$/.exec(part)?.[1] ?? /^\s*npm run kubun -- +(.*)$/.exec(part)?.[1];
       const up = /^\s*(?:sudo +)?npm run up(?: --)?(.*)$/.exec(part)?.[1];

@@ -5,6 +5,7 @@ import { installPackages } from "../../src/cmd/doctor/packages.ts";
 import { bundleOf } from "../../src/platform/program-files.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
+import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
 import { helm, kubectl135, onDeno, root } from "../../test/e2e/support/tools.ts";
 import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
@@ -45,6 +46,7 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchMinio();
+  if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();
   // Users run the bundle, and each start from it takes a fraction of the CPU time.
   if (!bundleOf(root)) await ok([process.execPath, "scripts/bundle.ts"], { timeout: 600_000 });
 }

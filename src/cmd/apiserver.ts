@@ -151,13 +151,14 @@ export default componentCommand({
     try {
       const ended = untilSignal();
       for (const each of [store, ...new Set(overrides.values())]) if (!(await storeThere(each, ended))) return 0;
-      const server = new ApiServer(options);
+      const envtest = process.env.KUBUN_ENVTEST ? (await import("./envtest/server.ts")).envtestServer(options) : undefined;
+      const server = envtest?.server ?? new ApiServer(options);
       const until = { signal: end.signal, log: logger("kube-apiserver") };
       const [users, proxies] = [options.tls.clientCa, options.requestHeaders?.clientCa ?? ""];
       void followCertificateFiles(o, { ...until, first: tls, use: (next) => server.useCertificate(next) });
       void followAuthorities(o["client-ca-file"], { ...until, first: users, use: (next) => server.useClientCa(next) });
       void followAuthorities(o["requestheader-client-ca-file"], { ...until, first: proxies, use: (next) => server.useProxyCa(next) });
-      return await runComponent(server);
+      return await runComponent(envtest?.component ?? server);
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       if (code === "EADDRINUSE") throw new UsageError(`--secure-port ${o["secure-port"]}: address already in use`);

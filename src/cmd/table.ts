@@ -206,6 +206,18 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
     title: "Clusters for tests",
     rows: [
       {
+        name: "run",
+        needsBun: true,
+        summary: "Runs a command with a temporary cluster",
+        load: async () => (await import("./run.ts")).default,
+      },
+      {
+        name: "envtest",
+        needsBun: true,
+        summary: "Prints a directory for KUBEBUILDER_ASSETS",
+        load: async () => (await import("./envtest.ts")).default,
+      },
+      {
         name: "clock now",
         summary: "Prints the time of a test cluster",
         load: async () => (await import("./clock/now.ts")).default,

@@ -1,0 +1,52 @@
+// `kubun envtest`: a directory for KUBEBUILDER_ASSETS.
+import { createHash } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { kubernetesVersion } from "../api/features/option.ts";
+import { shellWord } from "../cluster/kubeconfig/hint.ts";
+import { readText, writeAtomic } from "../platform/files.ts";
+import { selfCommand } from "../platform/program.ts";
+import { envtestMode } from "./envtest/mode.ts";
+import { cacheDir } from "./kubectl/find.ts";
+import { command, optionalText, UsageError } from "./model/flags.ts";
+
+const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
+
+/** Scripts and not links, because they carry the version and the mode. */
+function scriptsOf(version: string, mode: string): Record<string, string> {
+  const exec = (...args: string[]) =>
+    `exec ${selfCommand(...args)
+      .map(shellWord)
+      .join(" ")} "$@"\n`;
+  return {
+    "kube-apiserver": `${HEADER}export KUBUN_ENVTEST="\${KUBUN_ENVTEST:-${mode}}"\n${exec("kube-apiserver", `--kubernetes-version=${version}`)}`,
+    etcd: HEADER + exec("etcd"),
+    kubectl: HEADER + exec("kubectl"),
+  };
+}
+
+export default command({
+  name: "envtest",
+  summary: "Prints a directory for KUBEBUILDER_ASSETS, in which kubun is kube-apiserver and etcd",
+  examples: [
+    ["export KUBEBUILDER_ASSETS=$(kubun envtest)", "Run envtest suites on kubun"],
+    ["export KUBEBUILDER_ASSETS=$(kubun envtest --mode gc)", "Also collect garbage and delete namespaces"],
+    ["kubun envtest --kubernetes-version 1.36 --dir bin/k8s/kubun", "Write the programs for another version into the project"],
+  ],
+  flags: {
+    "kubernetes-version": kubernetesVersion,
+    mode: envtestMode,
+    dir: optionalText("DIR", "directory to write the programs to (default: one in kubun's cache)"),
+  },
+  async run({ "kubernetes-version": version, mode, dir: given }) {
+    const scripts = Object.entries(scriptsOf(version, mode));
+    // Each copy of kubun has its own, so that projects do not change each other's.
+    const copy = createHash("sha256").update(selfCommand().join("\0")).digest("hex").slice(0, 8);
+    const dir = resolve(given ?? join(cacheDir(), "envtest", `${version}-${mode}-${copy}`));
+    const foreign = scripts.find(([name]) => readText(join(dir, name))?.startsWith(HEADER) === false);
+    if (foreign) throw new UsageError(`${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`);
+    mkdirSync(dir, { recursive: true });
+    for (const [name, text] of scripts) if (readText(join(dir, name)) !== text) writeAtomic(join(dir, name), text, 0o755);
+    process.stdout.write(`${dir}\n`);
+  },
+});

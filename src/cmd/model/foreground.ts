@@ -1,0 +1,57 @@
+// Runs a command as a shell would: on the same terminal, with the same exit codes.
+import { spawn } from "node:child_process";
+import { accessSync, constants as fs, statSync } from "node:fs";
+import { constants } from "node:os";
+import { resolve } from "node:path";
+import { isatty } from "node:tty";
+
+export const forwardedSignals = ["SIGINT", "SIGTERM", "SIGQUIT"] as const;
+
+const NOT_EXECUTABLE = 126;
+const NOT_FOUND = 127;
+
+function refuse(name: string, why: string, code: number): number {
+  process.stderr.write(`kubun: ${name}: ${why}\n`);
+  return code;
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, fs.X_OK);
+    return statSync(path).isFile();
+  } catch {
+    return false;
+  }
+}
+
+/** The path of a command, or the exit code for one that cannot be run, after saying why. */
+export function findProgram(name: string): string | number {
+  const paths = name.includes("/") ? [resolve(name)] : (process.env.PATH ?? "").split(":").map((dir) => resolve(dir, name));
+  const found = paths.find(isExecutable);
+  if (found) return found;
+  const exists = name.includes("/") && statSync(name, { throwIfNoEntry: false });
+  return exists ? refuse(name, "not an executable file", NOT_EXECUTABLE) : refuse(name, "command not found", NOT_FOUND);
+}
+
+/** Resolves with the exit code, or with 128 plus the number of the signal that ended the command. */
+export function runForwardingSignals(
+  program: string,
+  name: string,
+  args: readonly string[],
+  env: NodeJS.ProcessEnv,
+  spawned: (pid: number) => void,
+): Promise<number> {
+  const { promise, resolve: done } = Promise.withResolvers<number>();
+  const failed = (error: Error) => done(refuse(name, error.message, NOT_EXECUTABLE));
+  try {
+    const child = spawn(program, args, { argv0: name, env, stdio: "inherit" });
+    child.once("error", failed).once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!]));
+    if (child.pid !== undefined) spawned(child.pid);
+    // A terminal sends Ctrl-C and Ctrl-\ to the command too, and many programs take a second one as "stop at once".
+    const hasTerminal = [0, 1, 2].some((fd) => isatty(fd));
+    for (const signal of hasTerminal ? (["SIGTERM"] as const) : forwardedSignals) process.on(signal, () => child.kill(signal));
+  } catch (error) {
+    failed(error as Error);
+  }
+  return promise;
+}

@@ -1,0 +1,40 @@
+// `kubun run`: a command with a cluster of its own.
+import { constants } from "node:os";
+import { resolve } from "node:path";
+import { command, UsageError } from "./model/flags.ts";
+import { findProgram, forwardedSignals, runForwardingSignals } from "./model/foreground.ts";
+import { runFlags, upArguments } from "./run/flags.ts";
+import { Keeper } from "./run/keeper-client.ts";
+
+export default command({
+  name: "run",
+  summary: "Runs a command with a temporary cluster, and deletes the cluster afterwards",
+  usage: "-- COMMAND [ARGUMENT...]",
+  description: `The command gets KUBECONFIG and KUBUN_CLUSTER, and its exit code becomes kubun's.
+By default the cluster has one simulated node, and needs neither root nor Linux.`,
+  examples: [
+    ["kubun run -- pytest", "Run tests against a control plane with a simulated node"],
+    ["kubun run --keep-on-failure artifacts -- go test ./...", "Save logs, events and objects if the tests fail"],
+    ["kubun run --nodes 1 -- make e2e", "Use a node that runs containers"],
+    ["kubun run --from prepared -- cargo test", "Use a copy of the cluster prepared"],
+  ],
+  flags: runFlags,
+  maxArguments: Number.POSITIVE_INFINITY,
+  passesOn: true,
+  async run(values, [name, ...args]) {
+    if (values.keeper) return (await import("./run/keeper.ts")).keep();
+    if (name === undefined) throw new UsageError("name the command to run: kubun run -- COMMAND");
+    const program = findProgram(name);
+    if (typeof program === "number") return program;
+    const artifacts = values["keep-on-failure"];
+    const keeper = new Keeper({ up: upArguments(process.argv.slice(3)), from: values.from, artifacts: artifacts && resolve(artifacts) });
+    const interrupted = Promise.withResolvers<number>();
+    for (const signal of forwardedSignals) process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
+    const started = await Promise.race([keeper.started, interrupted.promise]);
+    if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
+    const env = { ...process.env, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
+    const code = await runForwardingSignals(program, name, args, env, (pid) => keeper.runs(pid));
+    const isClean = await keeper.finish(code === 0 ? "passed" : "failed");
+    return code || (isClean ? 0 : 1);
+  },
+});

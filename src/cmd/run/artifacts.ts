@@ -1,0 +1,109 @@
+// What `kubun run --keep-on-failure` saves of a cluster.
+import { cpSync, existsSync, mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { encodeYaml } from "../../api/codec/yaml.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type * as metaV1 from "../../api/gen/meta/v1.ts";
+import { type KubeObject, parseApiVersion } from "../../api/object.ts";
+import { HttpTransport } from "../../client/http.ts";
+import { defaultConfig } from "../../client/kubeconfig.ts";
+import { builtin, pods } from "../../client/resources.ts";
+import { connectServices } from "../../client/services.ts";
+import type { ApiTransport, Target } from "../../client/transport.ts";
+import { columns } from "../model/text-table.ts";
+import type { Started } from "./protocol.ts";
+
+/** Milliseconds. A cluster that has stopped responding may be why the command failed. */
+const TIMEOUT = 60_000;
+const MAX_LOG_BYTES = 16 * 1024 * 1024;
+const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+
+/** Takes a step that failed, so that the others still run. */
+type Note = (what: string) => (error: unknown) => void;
+
+async function listable(api: ApiTransport, note: Note): Promise<Target[]> {
+  const { groups } = (await api.raw("/apis")) as metaV1.APIGroupList;
+  const found: Target[] = [];
+  for (const name of ["v1", ...groups.flatMap(({ preferredVersion }) => preferredVersion?.groupVersion ?? [])]) {
+    const list = (await api.raw(name === "v1" ? "/api/v1" : `/apis/${name}`).catch(note(name))) as metaV1.APIResourceList | undefined;
+    for (const { name: resource, verbs } of list?.resources ?? [])
+      if (verbs.includes("watch") && resource !== "events") found.push({ ...parseApiVersion(name), resource });
+  }
+  return found;
+}
+
+/** CI systems publish artifacts, so a Secret keeps only its keys. */
+function shown({ group, resource }: Target, { metadata: { managedFields: _, ...metadata }, ...object }: KubeObject): object {
+  if (group !== "" || resource !== "secrets") return { metadata, ...object };
+  const { [LAST_APPLIED]: __, ...annotations } = metadata.annotations ?? {};
+  const data = Object.fromEntries(Object.keys((object as coreV1.Secret).data ?? {}).map((key) => [key, "REDACTED"]));
+  return { metadata: { ...metadata, annotations }, ...object, data };
+}
+
+async function saveObjects(api: ApiTransport, dir: string, note: Note): Promise<void> {
+  mkdirSync(dir);
+  for (const target of await listable(api, note)) {
+    const name = target.group ? `${target.resource}.${target.group}` : target.resource;
+    const list = await api.list(target).catch(note(name));
+    if (!list?.items.length) continue;
+    const type = { apiVersion: list.apiVersion, kind: list.kind?.replace(/List$/, "") };
+    writeFileSync(join(dir, `${name}.yaml`), list.items.map((item) => encodeYaml({ ...type, ...shown(target, item) })).join("---\n"));
+  }
+}
+
+async function saveEvents(api: ApiTransport, file: string): Promise<void> {
+  const rows = (await api.list<coreV1.Event>(builtin("v1/Event"))).items.map((event) => {
+    const { kind = "", name } = event.involvedObject;
+    const time = event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? "";
+    return [time, event.metadata.namespace, event.type, event.reason, `${kind.toLowerCase()}/${name}`, event.message].map(
+      (cell) => cell ?? "",
+    );
+  });
+  const sorted = rows.toSorted(([a], [b]) => a!.localeCompare(b!));
+  writeFileSync(file, `${columns([["TIME", "NAMESPACE", "TYPE", "REASON", "OBJECT", "MESSAGE"], ...sorted])}\n`);
+}
+
+async function savePodLogs(api: ApiTransport, dir: string, note: Note): Promise<void> {
+  for (const { metadata, status } of (await api.list<coreV1.Pod>(pods)).items) {
+    for (const { name, state, lastState } of [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])]) {
+      const runs = [...(state?.waiting ? [] : [false]), ...(lastState?.terminated ? [true] : [])];
+      for (const previous of runs) {
+        const file = `${metadata.namespace}_${metadata.name}_${name}${previous ? ".previous" : ""}.log`;
+        const path = `/api/v1/namespaces/${metadata.namespace}/pods/${metadata.name}/log`;
+        const log = await api.raw(`${path}?container=${name}&previous=${previous}&limitBytes=${MAX_LOG_BYTES}`).catch(note(file));
+        if (typeof log !== "string") continue;
+        mkdirSync(dir, { recursive: true });
+        writeFileSync(join(dir, file), log);
+      }
+    }
+  }
+}
+
+async function saveState({ dataDir, kubeconfig }: Started, dir: string, note: Note): Promise<void> {
+  // Faults of the failed test would hit these requests too. A cluster that is not for testing has none, and refuses.
+  using services = await connectServices({ kubeconfig });
+  await services.faults.clear({}).catch(() => undefined);
+  const api = new HttpTransport(await defaultConfig(kubeconfig));
+  await saveEvents(api, join(dir, "events.txt")).catch(note("events"));
+  await saveObjects(api, join(dir, "objects"), note).catch(note("objects"));
+  if (existsSync(join(dataDir, "node"))) await savePodLogs(api, join(dir, "pods"), note).catch(note("pod logs"));
+}
+
+/**
+ * Saves into a new directory below `parent`, so that nothing is overwritten.
+ * @param isRunning false for a cluster that did not start, which has only logs
+ */
+export async function saveArtifacts(cluster: Started, parent: string, isRunning: boolean): Promise<void> {
+  const logs = join(cluster.dataDir, "log");
+  if (!existsSync(logs)) return;
+  mkdirSync(parent, { recursive: true });
+  const dir = mkdtempSync(join(parent, `${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}-`));
+  const problems: string[] = [];
+  const note: Note = (what) => (error) => void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
+  const late = new Promise((_, reject) => setTimeout(reject, TIMEOUT, new Error(`no result after ${TIMEOUT / 1000} s`)).unref());
+  late.catch(() => undefined);
+  if (isRunning) await Promise.race([saveState(cluster, dir, note), late]).catch(note("API server"));
+  cpSync(logs, join(dir, "logs"), { recursive: true });
+  if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
+  process.stderr.write(`kubun: saved the cluster's ${isRunning ? "logs, events and objects" : "logs"} in ${dir}\n`);
+}

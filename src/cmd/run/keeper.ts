@@ -1,0 +1,78 @@
+// The process that starts and deletes the cluster of `kubun run`. It deletes the cluster when its
+// standard input ends, which the kernel sees to however `kubun run` ends.
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { setTimeout as delay } from "node:timers/promises";
+import { type ProcessId, run, signal } from "../../platform/process.ts";
+import { selfCommand } from "../../platform/program.ts";
+import type { Order, Outcome, Started, ToKeeper } from "./protocol.ts";
+import { Scratch } from "./scratch.ts";
+
+/** Milliseconds between two attempts to stop a cluster that is still starting. */
+const STOP_INTERVAL = 200;
+
+const warn = (error: unknown): void => void process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
+
+/** Reads the input to its end. `order` is undefined if there was none. */
+function readInput(): { order: Promise<Order | undefined>; outcome: Promise<Outcome> } {
+  const [order, outcome] = [Promise.withResolvers<Order | undefined>(), Promise.withResolvers<Outcome>()];
+  let command: ProcessId | undefined;
+  const abandon = () => {
+    if (command) signal(command, "SIGTERM");
+    order.resolve(undefined);
+    outcome.resolve(command ? "failed" : "interrupted");
+  };
+  createInterface(process.stdin)
+    .on("line", (line) => {
+      const message = JSON.parse(line) as ToKeeper;
+      if ("up" in message) order.resolve(message);
+      else if ("command" in message) command = message.command;
+      else outcome.resolve(message.outcome);
+    })
+    .once("close", abandon);
+  // A CI system signals every process of a job that it cancels. The command still has its cluster while it ends.
+  for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => {});
+  return { order: order.promise, outcome: outcome.promise };
+}
+
+/** Resolves with the exit code of the step that failed, or 0. */
+async function start({ up, from }: Order, { dataDir }: Scratch): Promise<number> {
+  const steps = [
+    ...(from === undefined ? [] : [["clone", "--start=false", "--", from, dataDir]]),
+    ["up", "--detach", `--data-dir=${dataDir}`, ...up],
+  ];
+  for (const step of steps) {
+    const { code, stderr } = await run(selfCommand(...step));
+    process.stderr.write(stderr);
+    if (code !== 0) return code;
+  }
+  return 0;
+}
+
+/** Resolves with the exit code of the keeper. */
+export async function keep(): Promise<number> {
+  // Whoever read these may be gone, and the cluster still has to be deleted.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
+  const input = readInput();
+  const order = await input.order;
+  if (!order) return 0;
+  const swept = Promise.all(Scratch.abandoned().map((each) => each.remove())).catch(warn);
+  const scratch = Scratch.create();
+  try {
+    const starting = start(order, scratch);
+    const code = await Promise.race([starting, input.outcome]);
+    if (typeof code !== "number") {
+      do await scratch.down().catch(() => undefined);
+      while ((await Promise.race([starting, delay(STOP_INTERVAL)])) === undefined);
+      return 0;
+    }
+    const started: Started = { dataDir: scratch.dataDir, kubeconfig: join(scratch.dataDir, "admin.kubeconfig") };
+    if (code === 0) process.stdout.write(`${JSON.stringify(started)}\n`);
+    const hasFailed = code !== 0 || (await input.outcome) === "failed";
+    if (hasFailed && order.artifacts)
+      await (await import("./artifacts.ts")).saveArtifacts(started, order.artifacts, code === 0).catch(warn);
+    return code;
+  } finally {
+    await Promise.all([scratch.remove(), swept]);
+  }
+}

@@ -1,0 +1,21 @@
+// What `kubun run` and its keeper tell each other: one line of JSON each, on the keeper's standard input and output.
+import type { ProcessId } from "../../platform/process.ts";
+
+export interface Order {
+  /** The flags of `up`. */
+  up: readonly string[];
+  from: string | undefined;
+  /** Where to save the state of the cluster after a failure. */
+  artifacts: string | undefined;
+}
+
+export type Outcome = "passed" | "failed" | "interrupted";
+
+/** The order comes first. If the input ends without an outcome, `kubun run` was killed. */
+export type ToKeeper = Order | { command: ProcessId } | { outcome: Outcome };
+
+/** The keeper's only message. */
+export interface Started {
+  dataDir: string;
+  kubeconfig: string;
+}

@@ -1,0 +1,124 @@
+// `kubun run`, `kubun envtest`, and the commands for faults and the clock.
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Client } from "../../src/client/client.ts";
+import { HttpTransport } from "../../src/client/http.ts";
+import { builtin } from "../../src/client/resources.ts";
+import { newKeys, privatePem } from "../../src/platform/crypto/certificate.ts";
+import { identify } from "../../src/platform/process.ts";
+import { freePort } from "../../src/testing/ports.ts";
+import { kubun, program, until } from "./support/cluster.ts";
+
+let dir: string;
+let env: Record<string, string>;
+
+beforeEach(() => {
+  dir = mkdtempSync(join(tmpdir(), "kubun-test-"));
+  env = { TMPDIR: join(dir, "tmp"), KUBUN_HOME: join(dir, "home"), KUBUN: program.join(" ") };
+  mkdirSync(env.TMPDIR!);
+});
+afterEach(() => rmSync(dir, { recursive: true, force: true }));
+
+const leftovers = (): string[] => readdirSync(env.TMPDIR!).filter((name) => name.startsWith("kubun"));
+
+/** Starts `kubun run` with a command that waits, and resolves once that runs. */
+async function startWaiting(script = "") {
+  const command = `${script}\necho $$ $KUBUN_CLUSTER >started.tmp; mv started.tmp started; while sleep 0.2; do :; done`;
+  const child = Bun.spawn([...program, "run", "--", "sh", "-c", command], {
+    cwd: dir,
+    env: { ...process.env, ...env },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  const [pid, dataDir] = (await until("the command", () => readFileSync(join(dir, "started"), "utf8"))).trim().split(" ");
+  const cluster = JSON.parse(readFileSync(join(dataDir!, "cluster.json"), "utf8")) as { pid: number };
+  return { child, pids: [Number(pid), cluster.pid] };
+}
+
+test("a command gets a cluster, its input, faults and the clock; its failure is passed on and leaves artifacts", async () => {
+  const script = `
+    kubectl create -f - >&2
+    kubectl create secret generic password --from-literal=key=hunter2 >&2
+    kubectl wait pod/web --for=condition=Ready --timeout=2m >&2
+    test "$($KUBUN clock advance 2m)" \\> "$(date -u -d '1 minute' +%FT%T)"
+    $KUBUN fault add error --code 403 --message 'not today' --verb list
+    kubectl get pods 2>&1 || $KUBUN fault list
+    exit 3`;
+  const stdin = JSON.stringify({
+    apiVersion: "v1",
+    kind: "Pod",
+    metadata: { name: "web" },
+    spec: { containers: [{ name: "a", image: "a" }] },
+  });
+  const { code, stdout, stderr } = await kubun(["run", "--keep-on-failure=kept", "--", "sh", "-ec", script], { cwd: dir, env, stdin });
+  expect(code, stderr).toBe(3);
+  expect(stdout).toMatch(/^1\nError from server \(Forbidden\): not today\nID .*\n1 +error +1 /);
+  expect(leftovers()).toEqual([]);
+
+  const kept = join(dir, "kept", readdirSync(join(dir, "kept"))[0]!);
+  const read = (name: string) => readFileSync(join(kept, name), "utf8");
+  expect(readdirSync(kept).sort()).toEqual(["events.txt", "logs", "objects"]);
+  expect(read("events.txt")).toMatch(/Scheduled +pod\/web/);
+  expect(read("objects/pods.yaml")).toContain("\nkind: Pod\n");
+  expect(read("objects/secrets.yaml")).toContain("key: REDACTED");
+});
+
+test("after kill -9, the command is terminated and the cluster deleted", async () => {
+  const { child, pids } = await startWaiting();
+  child.kill("SIGKILL");
+  await until("the cleanup", () => leftovers().length === 0 && pids.every((pid) => !identify(pid)));
+  expect((await kubun(["list", "-o", "json"], { env })).stdout.trim()).toBe("[]");
+});
+
+test("a signal reaches the command, which still has its cluster", async () => {
+  const { child } = await startWaiting("trap 'kubectl get nodes -o name; exit 7' TERM");
+  child.kill("SIGTERM");
+  expect([await child.exited, await new Response(child.stdout).text(), leftovers()]).toEqual([7, "node/simulated-0\n", []]);
+});
+
+test("a command that does not exist and flags that do not work start nothing", async () => {
+  expect(await kubun(["run", "--", "no-such-command"], { env })).toMatchObject({
+    code: 127,
+    stderr: "kubun: no-such-command: command not found\n",
+  });
+  const { code, stderr } = await kubun(["run", "--manifests=missing", "--", "touch", "ran"], { cwd: dir, env });
+  expect([code, existsSync(join(dir, "ran")), leftovers()]).toEqual([2, false, []]);
+  expect(stderr).toContain("no such directory");
+});
+
+test("envtest's API server deletes namespaces with KUBUN_ENVTEST=gc, and runs no workloads", async () => {
+  const assets = (await kubun(["envtest"], { env })).stdout.trim();
+  const [etcd, port] = [`http://127.0.0.1:${freePort()}`, freePort()];
+  writeFileSync(join(dir, "sa.key"), privatePem(newKeys().privateKey));
+  writeFileSync(join(dir, "tokens.csv"), "secret,admin,1,system:masters\n");
+  const start = (name: string, ...args: string[]) =>
+    Bun.spawn([join(assets, name), ...args], { cwd: dir, env: { ...process.env, KUBUN_ENVTEST: "gc" }, stderr: "ignore" });
+  await using _store = start(
+    "etcd",
+    "--listen-peer-urls=http://localhost:0",
+    `--listen-client-urls=${etcd}`,
+    `--advertise-client-urls=${etcd}`,
+  );
+  await using _server = start(
+    "kube-apiserver",
+    ...[`--etcd-servers=${etcd}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--cert-dir=certs", "--token-auth-file=tokens.csv"],
+    ...["--service-account-issuer=https://test", "--service-account-signing-key-file=sa.key"],
+  );
+  const client = new Client(
+    new HttpTransport({ server: `https://127.0.0.1:${port}`, token: "secret", insecureSkipTlsVerify: true }),
+    "test",
+  );
+  const namespaces = client.in(builtin("v1/Namespace"));
+  await until("the API server", () => namespaces.create({ metadata: { name: "team" }, spec: {} }));
+  await client.in(builtin("v1/ConfigMap"), "team").create({ metadata: { name: "settings" } });
+  await namespaces.delete("team");
+  await until("the namespace's end", async () => (await namespaces.list()).items.every(({ metadata }) => metadata.name !== "team"));
+  expect((await client.in(builtin("v1/Node")).list()).items).toEqual([]);
+});
+
+test("envtest does not overwrite another kube-apiserver", async () => {
+  writeFileSync(join(dir, "kube-apiserver"), "upstream's");
+  expect((await kubun(["envtest", "--dir", dir], { env })).code).toBe(2);
+  expect(readFileSync(join(dir, "kube-apiserver"), "utf8")).toBe("upstream's");
+});
