@@ -35,7 +35,7 @@ import type { StallMonitor } from "./http/stalls.ts";
 import { Warnings } from "./http/warnings.ts";
 import type { Connect } from "./kubelet/connect.ts";
 import { acceptTunnel, checkKubelet } from "./kubelet/tunnel-endpoint.ts";
-import { anonymous, type UserInfo } from "./model/request.ts";
+import { anonymous, impersonators, type UserInfo } from "./model/request.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
 import { type Api, unknownPath } from "./verbs/api.ts";
 
@@ -232,6 +232,7 @@ export class App {
     if (!wanted) return known;
     const { user, constraint } = await this.#impersonation.authorize(attributesOf(asked, incoming.method, known), wanted);
     incoming.audit?.impersonates(user, constraint);
+    impersonators.set(user, known.name);
     return user;
   }
 

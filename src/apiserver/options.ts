@@ -76,6 +76,8 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   testing?: TestControls | undefined;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;
+  /** Where the history of the objects in `store` is kept, and its size in bytes. There is none without it. */
+  history?: { dir: string; maxBytes: number } | undefined;
   now?: () => number;
 }
 

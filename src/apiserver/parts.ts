@@ -56,7 +56,11 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   const { storePrefix = "/registry", storageMediaType: mediaType, leaseReuse } = options;
   const { encryption } = options;
   const open = (client: StoreClient) =>
-    new Storage(encryption?.wrap(client, storePrefix) ?? client, storePrefix, protobufForm, { mediaType, leaseReuse });
+    new Storage(encryption?.wrap(client, storePrefix) ?? client, storePrefix, protobufForm, {
+      mediaType,
+      leaseReuse,
+      recordsAuthors: options.history !== undefined && client === options.store,
+    });
   const storages = new Storages(options.store, options.storeOverrides ?? new Map(), open);
   const storage = storages.main;
   const gates = gatesOf(options);

@@ -18,8 +18,10 @@ import { createParts, type Parts } from "./parts.ts";
 import type { Resources } from "./registry/registry.ts";
 import { EndpointLeases } from "./services/endpoint-leases.ts";
 import { Serving } from "./serving.ts";
+import { Codec } from "./storage/codec.ts";
 import { Compactor } from "./storage/compactor.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
+import { protobufForm } from "./stored-form.ts";
 import { DirectTransport } from "./verbs/direct.ts";
 
 const loop = (name: string, part: Pick<Member, "start" | "stop">): Member => ({ name, start: () => part.start(), stop: () => part.stop() });
@@ -55,6 +57,7 @@ export class ApiServer implements Component {
     await this.#base.start(loop("watch cache", storages));
     // Whoever gets through has to find the roles: without them everybody would be refused.
     await bootstrap(registry.resources, registry.now(), registry.gates);
+    if (this.#options.history) await this.#startHistory(this.#options.history);
     await this.#base.start(loop("custom resources", customResources));
     await opened;
     for (const at of listen) await this.#serving.listen(at);
@@ -70,6 +73,14 @@ export class ApiServer implements Component {
     await this.#base.startTogether(this.#storeUpkeep());
     this.#serving.startMeasuring();
     this.#problem = undefined;
+  }
+
+  async #startHistory(place: NonNullable<CompleteOptions["history"]>): Promise<void> {
+    const { HistoryRecorder } = await import("./history/recorder.ts");
+    const { store, storePrefix, encryption } = this.#options;
+    const history = new HistoryRecorder({ ...place, store, storePrefix, encryption, codec: new Codec(protobufForm, "application/json") });
+    this.#serving.history = history;
+    await this.#base.start({ name: "history", start: () => history.start(this.#parts.storages.main.revision), stop: () => history.stop() });
   }
 
   /** They publish this server: the Service `kubernetes`, its endpoints, and the CAs that it trusts. */

@@ -8,6 +8,7 @@ import { lacksRequire } from "../platform/program.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
 import type { Fairness } from "./fairness/fairness.ts";
+import type { HistorySource } from "./history/query.ts";
 import type { HealthChecks } from "./http/health.ts";
 import type { InFlight } from "./http/inflight.ts";
 import type { Listener } from "./http/listener.ts";
@@ -22,6 +23,8 @@ import { Recorder } from "./usage/recorder.ts";
 export class Serving {
   /** Read for each request, so that a replaced CA takes effect. */
   requestHeaders: RequestHeaders | undefined;
+  /** Set before the first listener opens. */
+  history: HistorySource | undefined;
   readonly #options: CompleteOptions;
   readonly #parts: Parts;
   readonly #health: HealthChecks;
@@ -129,6 +132,7 @@ export class Serving {
           store: this.#options.store,
           recorder,
           testing: this.#options.testing,
+          history: this.history,
         }),
     });
     const bound = await listener.listen();

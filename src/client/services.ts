@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { connect, createClient } from "../rpc/client.ts";
 import { Cluster, Objects, Pods } from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+import { ObjectHistory } from "../rpc/gen/kubun/cluster/v1/history_pb.ts";
 import { Clock, Faults } from "../rpc/gen/kubun/test/v1/test_pb.ts";
 import type { Client } from "../rpc/model/types.ts";
 import type { ConnectOptions } from "./client.ts";
@@ -10,6 +11,7 @@ import type { RestConfig } from "./http.ts";
 import { defaultConfig } from "./kubeconfig.ts";
 
 export * from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+export * from "../rpc/gen/kubun/cluster/v1/history_pb.ts";
 export { type CallOptions, Code, RpcError } from "../rpc/model/types.ts";
 
 /** Clients of the services, on one connection. */
@@ -20,6 +22,8 @@ export interface Services extends Disposable {
   readonly pods: Client<typeof Pods>;
   /** What the cluster is made of, why pods are where they are, and who may reach whom. */
   readonly cluster: Client<typeof Cluster>;
+  /** How objects changed, when, and who changed them. */
+  readonly history: Client<typeof ObjectHistory>;
   /** The time of a cluster that was started for testing. */
   readonly clock: Client<typeof Clock>;
   /** Fault injection on a cluster that was started for testing. */
@@ -39,7 +43,11 @@ const MAX_ANSWER = 256 * 1024 * 1024;
  * @throws Error where there is no configuration, or it asks for what gRPC can't do
  */
 export async function connectServices(options: ConnectOptions = {}): Promise<Services> {
-  const config = await defaultConfig(options.kubeconfig, options);
+  return servicesOf(await defaultConfig(options.kubeconfig, options));
+}
+
+/** The same for a configuration that has been read. */
+export function servicesOf(config: RestConfig): Services {
   const { hostname, port, protocol, pathname, host } = new URL(config.server);
   if (config.proxyUrl) throw new Error(`${config.server} is behind the proxy ${config.proxyUrl}, which gRPC calls cannot use`);
   if (protocol !== "https:" || pathname !== "/") throw new Error(`gRPC needs a server like https://HOST:PORT, not ${config.server}`);
@@ -52,6 +60,7 @@ export async function connectServices(options: ConnectOptions = {}): Promise<Ser
     objects: createClient(Objects, channel),
     pods: createClient(Pods, channel),
     cluster: createClient(Cluster, channel),
+    history: createClient(ObjectHistory, channel),
     clock: createClient(Clock, channel),
     faults: createClient(Faults, channel),
     [Symbol.dispose]: () => channel[Symbol.dispose](),

@@ -8,9 +8,10 @@ import { logger } from "../../platform/log.ts";
 import { labelText, MetricSet } from "../../platform/metrics.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { keepLooking } from "../model/looks.ts";
+import { resourceAt } from "../storage/paths.ts";
 import { parseEncryptionConfig } from "./config.ts";
 import { KmsPlugin } from "./kms.ts";
-import { type Rules, rulesOf } from "./providers.ts";
+import { isEncrypted, type Rules, rulesOf, sealingsFor } from "./providers.ts";
 import { EncryptedStore } from "./store.ts";
 
 const log = logger("kube-apiserver");
@@ -74,6 +75,33 @@ export class Encryption {
     const wrapped = new EncryptedStore(store, `/${prefix.replace(/^\/+|\/+$/g, "")}/`, this.#loaded.rules);
     this.#stores.push(wrapped);
     return wrapped;
+  }
+
+  /** Differs between configurations that encrypt different resources. Empty if none is encrypted. */
+  get scope(): string {
+    const rules = [...this.#loaded.rules];
+    if (!rules.some(([, { encrypts }]) => encrypts)) return "";
+    return rules
+      .map(([name, { encrypts }]) => (encrypts ? name : `!${name}`))
+      .sort()
+      .join();
+  }
+
+  /**
+   * A value as it would be written to etcd. One that is empty or encrypted already stays as it is.
+   * @param prefix of the key, with its last slash
+   */
+  seal(prefix: string, path: string, value: Uint8Array): Uint8Array {
+    if (value.length === 0 || isEncrypted(value)) return value;
+    return sealingsFor(this.#loaded.rules, resourceAt(path)).seal(Buffer.from(prefix + path), value);
+  }
+
+  /** The reverse. Rejects if no key fits. */
+  async unseal(prefix: string, path: string, value: Uint8Array): Promise<Uint8Array> {
+    if (!isEncrypted(value)) return value;
+    const sealings = sealingsFor(this.#loaded.rules, resourceAt(path));
+    await sealings.unlock(value);
+    return sealings.open(Buffer.from(prefix + path), value);
   }
 
   /** What is wrong with the plugins that keep keys; undefined where nothing is. */

@@ -1,5 +1,4 @@
 // The providers of a configuration, and which of them each resource has.
-import { resourceKinds } from "../../api/kinds/mod.ts";
 import { aesCbc, aesGcm, type Cipher, secretbox } from "./ciphers.ts";
 import { type EncryptionConfig, type GroupResource, type Key, type KmsConfig, type Provider, parseGroupResource } from "./config.ts";
 
@@ -40,6 +39,10 @@ export class Sealings {
   #of(value: Bytes): Sealing | undefined {
     // Identity comes first while values are being decrypted, and must not take those of the providers after it.
     return this.#list.find(({ prefix }) => (prefix ? text(value, prefix.length) === prefix : !isEncrypted(value)));
+  }
+
+  get encrypts(): boolean {
+    return this.#list[0] !== identity;
   }
 
   seal(key: Bytes, plain: Bytes): Bytes {
@@ -95,22 +98,6 @@ export async function rulesOf({ resources }: EncryptionConfig, plugin: Plugin): 
 }
 
 const plain = new Sealings([identity]);
-
-/** The resource that lies in a collection, for those that come with Kubernetes. */
-const builtin = new Map(
-  resourceKinds
-    .filter((k) => !k.virtual)
-    .map((k) => k.storedAs ?? k)
-    .map((k): [string, GroupResource] => [k.collection, { group: k.group, resource: k.plural }]),
-);
-
-/** What a path below the store's prefix belongs to, such as "secrets/default/a"; undefined for what is no object of the API. */
-export function resourceAt(path: string): GroupResource | undefined {
-  const [first = "", second = ""] = path.split("/", 2);
-  const known = builtin.get(first) ?? builtin.get(`${first}/${second}`);
-  // Definitions have a group with a dot, and nothing else does.
-  return known ?? (first.includes(".") ? { group: first, resource: second } : undefined);
-}
 
 /** The rule that is made for a resource, for its group, or for all. */
 export function sealingsFor(rules: Rules, resource: GroupResource | undefined): Sealings {

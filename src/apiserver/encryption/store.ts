@@ -16,7 +16,8 @@ import {
   withValue,
 } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
-import { type Rules, resourceAt, type Sealings, sealingsFor } from "./providers.ts";
+import { resourceAt } from "../storage/paths.ts";
+import { type Rules, type Sealings, sealingsFor } from "./providers.ts";
 
 const log = logger("kube-apiserver");
 type Bytes = Uint8Array;

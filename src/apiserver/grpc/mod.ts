@@ -3,12 +3,14 @@
 import type { StoreClient } from "../../client/etcd.ts";
 import { createRpcHandler, type RpcHandler } from "../../rpc/server.ts";
 import type { TestControls } from "../faults/controls.ts";
+import type { HistorySource } from "../history/query.ts";
 import type { Documents } from "../http/documents.ts";
 import type { Port } from "../http/listener.ts";
 import type { Explainers } from "../model/explainers.ts";
 import type { Recorder } from "../usage/recorder.ts";
 import type { Api } from "../verbs/api.ts";
 import { cluster } from "./cluster.ts";
+import { history } from "./history.ts";
 import { objects } from "./objects.ts";
 import { Paths } from "./paths.ts";
 import { pods } from "./pods.ts";
@@ -29,10 +31,17 @@ export interface CallsOptions {
   store: StoreClient;
   recorder: Pick<Recorder, "samples">;
   testing?: TestControls | undefined;
+  history: HistorySource | undefined;
 }
 
 export function createCalls({ rest: handler, api, documents, timeout, port, testing, ...inside }: CallsOptions): RpcHandler {
   const rest = new Rest(handler, timeout, port);
-  const services = [objects(rest, new Paths(documents, api)), pods(rest), cluster(rest, inside), ...testControls(rest, testing)];
+  const services = [
+    objects(rest, new Paths(documents, api)),
+    pods(rest),
+    cluster(rest, inside),
+    history(rest, api.registry.resources, inside.history),
+    ...testControls(rest, testing),
+  ];
   return createRpcHandler({ services, compressFrom: GZIP_FROM });
 }

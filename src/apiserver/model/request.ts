@@ -16,6 +16,9 @@ export const CREDENTIAL_ID_KEY = "authentication.kubernetes.io/credential-id";
 
 export const anonymous: UserInfo = { name: "system:anonymous", groups: ["system:unauthenticated"] };
 
+/** The name of the authenticated user behind one that is impersonated. Not a field, since users are sent to webhooks. */
+export const impersonators: WeakMap<UserInfo, string> = new WeakMap();
+
 /** What the server itself acts as. */
 export const loopback: UserInfo = { name: "system:apiserver", groups: ["system:masters", "system:authenticated"] };
 

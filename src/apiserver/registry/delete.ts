@@ -175,7 +175,7 @@ export async function remove(
     delete next.metadata.resourceVersion;
     return { put: await toStore(resource, next) };
   };
-  const result = await storage.update(bucket, objectKey(namespace, name), change).catch(async (error: unknown) => {
+  const result = await storage.updateAs(context, bucket, objectKey(namespace, name), change).catch(async (error: unknown) => {
     await ending.tell(mayHaveHappened(error) ? undefined : false);
     throw error;
   });

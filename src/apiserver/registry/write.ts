@@ -119,7 +119,8 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
       if (Number(attempt.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
       delete attempt.metadata.resourceVersion;
       const value = await toStore(resource, attempt);
-      const entry = (await storage.create(bucket, key, value, info.ttl, along)) ?? (await replacePlaceholder(resource, key, value));
+      const entry =
+        (await storage.create(bucket, key, value, info.ttl, along, context)) ?? (await replacePlaceholder(resource, key, value, context));
       if (!entry) throw alreadyExists(named(resource), object.metadata.name!);
       stored = true;
       return await viewed(resource, entry);
@@ -134,9 +135,14 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
 }
 
 /** Resolves with undefined unless the key has a placeholder. Watchers see an update, so the object keeps its UID. */
-async function replacePlaceholder({ storage, bucket }: Resource, key: string, object: Fresh): Promise<Entry | undefined> {
+async function replacePlaceholder(
+  { storage, bucket }: Resource,
+  key: string,
+  object: Fresh,
+  context: RequestContext,
+): Promise<Entry | undefined> {
   if (key !== METRICS_SERVICE) return undefined;
-  const { entry, changed } = await storage.update(bucket, key, (current) =>
+  const { entry, changed } = await storage.updateAs(context, bucket, key, (current) =>
     current && isPlaceholder(current.object)
       ? { put: { ...object, metadata: { ...object.metadata, uid: current.object.metadata.uid } } }
       : { keep: true },
@@ -176,7 +182,7 @@ export async function update(
   let answer: Entry | undefined;
   let absent: Fresh | undefined;
   const result = await storage
-    .update(bucket, key, async (current) => {
+    .updateAs(context, bucket, key, async (current) => {
       await ending.tell(false);
       ending = new Ending();
       absent = answer = undefined;

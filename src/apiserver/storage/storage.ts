@@ -13,6 +13,7 @@ import {
   type WatchEvent,
 } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
+import { AUTHOR_KEY, authorOp, hasHistory, type Writer } from "./author.ts";
 import { type Bucket, spanOf } from "./bucket.ts";
 import { Codec, type ProtobufForm, type StorageMediaType } from "./codec.ts";
 import { Collections } from "./collections.ts";
@@ -32,6 +33,8 @@ export interface StorageOptions {
   mediaType?: StorageMediaType;
   /** Seconds for which objects that expire share a lease; 60. */
   leaseReuse?: number;
+  /** Whether writes record who made them, for the history. */
+  recordsAuthors?: boolean;
 }
 
 /** Which part of a collection a read is about; all of it where neither is there. */
@@ -55,11 +58,13 @@ export class Storage {
   readonly #progress = new Set<(revision: number) => void>();
   readonly #resets = new Set<() => void>();
   readonly #leases: Leases;
+  readonly #authorKey: Uint8Array | undefined;
   #delay = 100;
 
   constructor(client: StoreClient, prefix: string, protobuf: ProtobufForm, options: StorageOptions = {}) {
     this.client = client;
     this.#prefix = `/${prefix.replace(/^\/+|\/+$/g, "")}/`;
+    if (options.recordsAuthors) this.#authorKey = Buffer.from(this.#prefix + AUTHOR_KEY);
     this.#codec = new Codec(protobuf, options.mediaType ?? "application/json");
     this.#leases = new Leases((ttl) => this.#call(this.client.leaseGrant(ttl)), options.leaseReuse);
     this.#collections = new Collections(
@@ -298,8 +303,12 @@ export class Storage {
     };
   }
 
+  #authorOps(bucket: Bucket, writer?: Writer): Op[] {
+    return this.#authorKey && hasHistory(bucket.prefix) ? [authorOp(this.#authorKey, writer)] : [];
+  }
+
   /** Stores a new object. Returns undefined where the key is taken; throws Overtaken where what goes along can't be written. */
-  async create(bucket: Bucket, key: string, object: KubeObject, ttl?: number, along = noPart): Promise<Entry | undefined> {
+  async create(bucket: Bucket, key: string, object: KubeObject, ttl?: number, along = noPart, writer?: Writer): Promise<Entry | undefined> {
     const storeKey = this.key(bucket, key);
     const value = this.#codec.encode(object);
     const lease = ttl ? await this.#leases.of(ttl) : undefined;
@@ -308,7 +317,7 @@ export class Storage {
       const result = await this.#call(
         this.client.txn(
           [{ key: storeKey, target: "modRevision", op: "=", value: 0 }, ...along.compare],
-          [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...along.ops],
+          [{ type: "put", key: storeKey, value, ...(lease ? { lease } : {}) }, ...along.ops, ...this.#authorOps(bucket, writer)],
           along === noPart ? [] : [{ type: "range", key: storeKey, countOnly: true }],
         ),
       );
@@ -334,7 +343,7 @@ export class Storage {
         const result = await this.#call(
           this.client.txn(
             part.map(({ storeKey: key }): Compare => ({ key, target: "modRevision", op: "=", value: 0 })),
-            part.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })),
+            [...part.map(({ storeKey: key, value }): Op => ({ type: "put", key, value })), ...this.#authorOps(part[0]!.bucket)],
           ),
         );
         if (result.succeeded) {
@@ -348,13 +357,19 @@ export class Storage {
     }
   }
 
+  /** `updateAs` the server itself. */
+  update(bucket: Bucket, key: string, change: Parameters<Storage["updateAs"]>[3]): ReturnType<Storage["updateAs"]> {
+    return this.updateAs(undefined, bucket, key, change);
+  }
+
   /**
    * Reads, changes and writes a key until no other writer comes between.
    * `change` may be called several times; it gets undefined where the key is
    * absent, and what it throws ends the update. The first attempt starts from
    * the cache, so a refusal is final only on the store's own state.
    */
-  async update(
+  async updateAs(
+    writer: Writer | undefined,
     bucket: Bucket,
     key: string,
     change: (current: Entry | undefined) => Change | Promise<Change>,
@@ -397,7 +412,7 @@ export class Storage {
         result = await this.#call(
           this.client.txn(
             [{ key: storeKey, target: "modRevision", op: "=", value: current?.revision ?? 0 }, ...along.compare],
-            [op, ...along.ops],
+            [op, ...along.ops, ...this.#authorOps(bucket, writer)],
             [{ type: "range", key: storeKey }],
           ),
         );

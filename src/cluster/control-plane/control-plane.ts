@@ -15,6 +15,7 @@ import { nodeAddress } from "../machine/address.ts";
 import { describeHosts } from "../model/bind-address.ts";
 import { rangesOf } from "../model/dual-stack.ts";
 import { explainers } from "../model/explainers.ts";
+import { historyOptions } from "../model/history-settings.ts";
 import { type ClusterSpec, isEnabled, storageOptions } from "../model/spec.ts";
 import { LeaderElected } from "./leader-elected.ts";
 import { type Measured, Monitoring, monitoredComponents } from "./monitoring.ts";
@@ -31,6 +32,8 @@ export interface Placement extends Files {
   clock?: Clock | undefined;
   /** Only for a cluster that was started for testing. */
   testing?: ApiServerOptions["testing"];
+  /** Where the API server keeps the history of objects. It keeps none without it. */
+  historyDir?: string;
   /** Whether the controller manager and the scheduler serve their metrics on upstream's ports. */
   monitored?: boolean;
   /** The issuer of service account tokens, where it is not the name of the Service `kubernetes`. */
@@ -101,6 +104,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     bootstrapTokens: true,
     enabledAdmission: ["NodeRestriction"],
     explainers,
+    history: historyOptions(spec, place.historyDir),
     console: isEnabled(spec, "console") ? serveConsole : undefined,
     testing: place.testing,
     now: clock && (() => clock.now()),

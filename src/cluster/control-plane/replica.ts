@@ -14,6 +14,7 @@ import { Pki } from "../certificates/pki.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { HISTORY_DIR } from "../model/history-settings.ts";
 import { type ComponentStatus, componentRows } from "../processes/status-socket.ts";
 import { serveStore } from "../processes/store-socket.ts";
 import type { Progress } from "../progress/progress.ts";
@@ -147,6 +148,7 @@ export async function startPlane(
     await controlPlane({ ...cluster, featureGates: plane.featureGates }, pki, client, {
       group,
       dataDir: dir.path,
+      historyDir: dir.file(planeDir(plane.index), HISTORY_DIR),
       logSuffix: `-${name}`,
       listen: [host, "127.0.0.1"].map((host) => ({ host, port: plane.port })),
       advertiseAddress: host,

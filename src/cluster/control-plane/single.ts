@@ -13,6 +13,7 @@ import type { Renewal } from "../certificates/renewal.ts";
 import { keepKubeconfigs } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { HISTORY_DIR } from "../model/history-settings.ts";
 import { nodeName } from "../model/node-layout.ts";
 import type { UpOptions } from "../model/up-options.ts";
 import { serveStore } from "../processes/store-socket.ts";
@@ -99,6 +100,7 @@ export async function startControlPlane(
       clock: test?.clock,
       testing: test?.testing,
       dataDir: dir.path,
+      historyDir: dir.file(HISTORY_DIR),
       listen: listen.map((host) => ({ host, port: options.port })),
       advertiseAddress: ips[0],
       monitored: true,

@@ -7,6 +7,7 @@ import { syncDirectory, writeDurable } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
 import type { Store } from "../../store/mod.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { HISTORY_DIR } from "../model/history-settings.ts";
 
 const log = logger("etcd");
 /** Milliseconds between two tries, and that a member may take to come or to catch up. */
@@ -27,6 +28,7 @@ export function takeOver(dir: DataDir, first: string): void {
   const [from, to] = [dir.file("etcd"), dir.file(first, "etcd")];
   if (!existsSync(from) || existsSync(to)) return;
   mkdirSync(dirname(to), { recursive: true, mode: 0o700 });
+  if (existsSync(dir.file(HISTORY_DIR))) renameSync(dir.file(HISTORY_DIR), dir.file(first, HISTORY_DIR));
   renameSync(from, to);
   syncDirectory(dirname(to));
   syncDirectory(dir.path);

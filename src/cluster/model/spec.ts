@@ -11,6 +11,7 @@ import { registryOptions } from "../../registry/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
 import { bindAddress } from "./bind-address.ts";
 import type { NetworksV6 } from "./dual-stack.ts";
+import { historySize } from "./history-settings.ts";
 import { nodeFlags } from "./node-flags.ts";
 import { setting } from "./setting.ts";
 import { argumentsOf, checkedList, configurationOf, hostName, nodeOrIp } from "./setting-values.ts";
@@ -65,6 +66,7 @@ export const specSettings = {
   ingressMaxHeaderBytes: setting("gateway.maxHeaderBytes", "restart", gatewayOptions.ingressMaxHeaderBytes),
   ingressClientTimeout: setting("gateway.clientTimeoutSeconds", "restart", gatewayOptions.ingressClientTimeout),
   ...backupSettings,
+  historySize,
 };
 
 /** An absent setting has its default, which `withDefaults(specSettings, spec)` fills in. */
@@ -118,6 +120,12 @@ export const isEnabled = ({ disable = [], loadBalancers }: Pick<ClusterSpec, "di
 
 /** The EncryptionConfiguration of `secretsEncryption`, in the data directory. */
 export const ENCRYPTION_FILE = "pki/encryption.json";
+
+export const ENCRYPTION_ARGUMENT = "encryption-provider-config";
+
+/** The user's own EncryptionConfiguration; "" where it is switched off in so many words. */
+export const ownEncryptionConfig = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
+  spec?.apiServerArgs?.findLast((argument) => argument.startsWith(`${ENCRYPTION_ARGUMENT}=`))?.slice(ENCRYPTION_ARGUMENT.length + 1);
 
 /** How an apiserver of the cluster uses its store. */
 export function storageOptions({

@@ -1,0 +1,142 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import * as fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { loadKubeconfig } from "../../client/kubeconfig.ts";
+import { Change_Type, Code, connectServices, type Services, servicesOf } from "../../client/services.ts";
+import { MemoryStore } from "../../store/memory.ts";
+import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { Encryption } from "../encryption/mod.ts";
+import { decodeSegment } from "../history/format.ts";
+
+const MAPS = "/api/v1/namespaces/default/configmaps";
+const SECRETS = "/api/v1/namespaces/default/secrets";
+const MERGE = "application/merge-patch+json";
+const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
+
+const root = fs.mkdtempSync(join(tmpdir(), "kubun-history-"));
+const historyIn = (name: string) => ({ dir: join(root, name), maxBytes: 2 ** 24 });
+const store = new MemoryStore();
+let s: TestApiServer;
+let admin: Services;
+
+beforeAll(async () => {
+  s = await startApiServer({ store: store.client(), history: historyIn("first") });
+  admin = await connectServices({ kubeconfig: s.kubeconfig });
+});
+afterAll(async () => {
+  admin?.[Symbol.dispose]();
+  await s?.[Symbol.asyncDispose]();
+  store.stop();
+  fs.rmSync(root, { recursive: true });
+});
+
+const of = (resource: string, name: string) => ({ resource, namespace: "default", name, withObjects: true });
+
+test("each change has its time, objects and user, also a delete by impersonation at another API server", async () => {
+  await using other = await startApiServer({ store: store.client(), history: historyIn("second") });
+  const started = Date.now();
+  await s.call("POST", `${MAPS}?fieldManager=first`, { metadata: { name: "m" }, data: { a: "1" } });
+  await s.call("PATCH", `${MAPS}/m?dryRun=All`, { data: { a: "never" } }, MERGE);
+  await s.call("PATCH", `${MAPS}/m`, { data: { a: "2" } }, MERGE);
+  using bob = servicesOf({ ...(await loadKubeconfig(other.kubeconfig)), impersonate: { user: "bob", groups: ["system:masters"] } });
+  await bob.objects.delete({ apiVersion: "v1", kind: "ConfigMap", namespace: "default", name: "m" });
+  const { changes } = await admin.history.listChanges(of("cm", "m"));
+  expect(changes).toMatchObject([
+    { type: Change_Type.DELETED, user: "bob", impersonator: "kubernetes-admin", after: "" },
+    { type: Change_Type.UPDATED, user: "kubernetes-admin", impersonator: "", fields: ["data.a"] },
+    { type: Change_Type.CREATED, manager: "first", before: "", resource: "configmaps" },
+  ]);
+  expect([changes[1]!.before, changes[1]!.after].map((json) => JSON.parse(json).data)).toEqual([{ a: "1" }, { a: "2" }]);
+  for (const { time } of changes) expect(Number(time)).toBeWithin(started, Date.now() + 1);
+  expect((await bob.history.listChanges(of("ConfigMap", "m"))).changes).toEqual(changes);
+});
+
+test("pages add up to the whole list, and since leaves out what is earlier", async () => {
+  for (let i = 0; i < 5; i++) await s.call("POST", MAPS, { metadata: { name: `page-${i}` } });
+  const { changes: whole } = await admin.history.listChanges({});
+  const paged = [];
+  for (let next: string | undefined; next !== ""; ) {
+    const page = await admin.history.listChanges({ limit: 4, continue: next });
+    paged.push(...page.changes);
+    next = page.continue;
+  }
+  expect(paged).toEqual(whole);
+  const since = whole[2]!.time;
+  expect((await admin.history.listChanges({ since })).changes).toEqual(whole.filter(({ time }) => time >= since));
+});
+
+test("a user sees the history of what RBAC lets them read, and no more", async () => {
+  const rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+  const rules = [
+    { apiGroups: [""], resources: ["configmaps"], verbs: ["list"] },
+    { apiGroups: [""], resources: ["secrets"], resourceNames: ["hers"], verbs: ["get"] },
+  ];
+  await s.call("POST", `${rbac}/roles`, { metadata: { name: "ann" }, rules });
+  const binding = { roleRef: { kind: "Role", name: "ann" }, subjects: [{ kind: "User", name: "ann" }] };
+  await s.call("POST", `${rbac}/rolebindings`, { metadata: { name: "ann" }, ...binding });
+  for (const path of [MAPS, SECRETS, MAPS.replace("default", "kube-public")]) await s.call("POST", path, { metadata: { name: "hers" } });
+  await s.call("POST", SECRETS, { metadata: { name: "his" } });
+  using ann = await connectServices({ kubeconfig: await s.kubeconfigFor("ann") });
+  const seen = (await ann.history.listChanges({})).changes.map(({ resource, namespace }) => `${namespace}/${resource}`);
+  expect([...new Set(seen)]).toEqual(["default/configmaps"]);
+  expect((await ann.history.listChanges({ ...of("secret", "hers"), showSecrets: true })).changes).toHaveLength(1);
+  for (const refused of [of("secret", "his"), of("secret", ""), of("things.gone.example.com", "a"), of("things.gone.example.com", "")])
+    await expect(ann.history.listChanges(refused)).rejects.toMatchObject({ code: Code.PermissionDenied });
+  using nobody = servicesOf({ server: s.server, ca: s.ca, token: "wrong" });
+  await expect(nobody.history.listChanges({})).rejects.toMatchObject({ code: Code.Unauthenticated });
+});
+
+test("a Secret's values are hidden unless asked for, also in the last applied configuration", async () => {
+  const secret = (value: string) => ({
+    metadata: { name: "login", annotations: { [LAST_APPLIED]: JSON.stringify({ stringData: { password: value } }), team: "shop" } },
+    stringData: { password: value, user: "root" },
+  });
+  await s.call("POST", SECRETS, secret("hunter2"));
+  await s.call("PATCH", `${SECRETS}/login`, secret("hunter3"), MERGE);
+  const [update] = (await admin.history.listChanges(of("secrets", "login"))).changes;
+  expect(JSON.parse(update!.after)).toMatchObject({
+    metadata: { annotations: { [LAST_APPLIED]: "*** (after)", team: "shop" } },
+    data: { password: "*** (after)", user: "***" },
+  });
+  expect(update!.before + update!.after).not.toMatch(/hunter|aHVudGVy/);
+  const [shown] = (await admin.history.listChanges({ ...of("secrets", "login"), showSecrets: true })).changes;
+  expect(JSON.parse(shown!.before).data.password).toBe(btoa("hunter2"));
+});
+
+test("once Secrets are encrypted at rest, no file of the history has one in plain text", async () => {
+  const [own, history, path] = [new MemoryStore(), historyIn("encrypted"), join(root, "encryption.json")];
+  const onDisk = () =>
+    fs
+      .readdirSync(history.dir)
+      .flatMap((name) => decodeSegment(fs.readFileSync(join(history.dir, name))))
+      .flatMap((block) => block.changes.flatMap((_, i) => Object.values(block.values(i))))
+      .join();
+  {
+    await using plain = await startApiServer({ store: own.client(), history });
+    await plain.call("POST", SECRETS, { metadata: { name: "a" }, stringData: { k: "old-value" } });
+  }
+  expect(onDisk()).toContain(btoa("old-value"));
+  const providers = [{ aesgcm: { keys: [{ name: "k", secret: btoa("k".repeat(32)) }] } }, { identity: {} }];
+  const resources = [{ resources: ["secrets"], providers }];
+  fs.writeFileSync(path, JSON.stringify({ apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources }));
+  await using sealed = await startApiServer({ store: own.client(), history, encryption: await Encryption.open({ path, reload: false }) });
+  await sealed.call("PATCH", `${SECRETS}/a`, { stringData: { k: "new-value" } }, MERGE);
+  using services = await connectServices({ kubeconfig: sealed.kubeconfig });
+  const { changes } = await services.history.listChanges({ ...of("secret", "a"), showSecrets: true });
+  expect(changes.flatMap(({ before, after }) => [before, after].map((json) => atob(JSON.parse(json).data.k)))).toEqual([
+    "old-value",
+    "new-value",
+  ]);
+  for (const value of ["old-value", "new-value"]) expect(onDisk()).not.toContain(btoa(value));
+});
+
+test.each([
+  [{ resource: "nothing" }, Code.NotFound],
+  [{ resource: "leases" }, Code.InvalidArgument],
+  [{ resource: "pods", name: "a" }, Code.InvalidArgument],
+  [{ name: "a" }, Code.InvalidArgument],
+  [{ continue: "x" }, Code.InvalidArgument],
+])("%j is refused", async (request, code) => {
+  await expect(admin.history.listChanges(request)).rejects.toMatchObject({ code });
+});

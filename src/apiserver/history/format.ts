@@ -1,0 +1,104 @@
+// A segment file of the history. Numbers are little-endian.
+//
+//   file    "kubunhis" | version u32 | blocks
+//   block   CRC-32 of the rest u32 | index bytes u32 | values bytes u32 | index | values
+//
+// The index is JSON, so that a search decompresses only the blocks that it needs. The values are those of etcd,
+// encrypted if they are there: each change's before and after in turn, compressed together with zstd.
+import { constants, crc32, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import type { Author } from "../storage/author.ts";
+
+export const segmentHeader: Buffer = Buffer.concat([Buffer.from("kubunhis"), Buffer.of(1, 0, 0, 0)]);
+const BLOCK_HEADER = 12;
+
+/** A block has every change of its span. The history has no gap where a block's `after` is the previous one's `through`. */
+export interface Span {
+  /** Revisions; the first is exclusive. */
+  after: number;
+  through: number;
+  /** Milliseconds since the epoch: the latest change before the block, or the start of the recording, and the latest up to its end. */
+  since: number;
+  until: number;
+  /** Which resources were encrypted at rest: see `Encryption.scope`. */
+  encrypted: string;
+}
+
+export interface ChangeHead extends Author {
+  /** The key, below the storage prefix. */
+  path: string;
+  revision: number;
+}
+
+/** Empty where the object does not exist. */
+export interface Values {
+  before: Uint8Array;
+  after: Uint8Array;
+}
+
+export interface Block extends Span {
+  /** The oldest first. */
+  changes: ChangeHead[];
+  /** Of the change at this position. The first call decompresses all of them. */
+  values(position: number): Values;
+}
+
+type Row = [
+  path: string,
+  revision: number,
+  time: number,
+  user: string,
+  impersonator: string,
+  manager: string,
+  before: number,
+  after: number,
+];
+
+export function encodeBlock(span: Span, changes: readonly (ChangeHead & Values)[]): Buffer {
+  const rows = changes.map(
+    (c): Row => [c.path, c.revision, c.time, c.user, c.impersonator ?? "", c.manager ?? "", c.before.length, c.after.length],
+  );
+  const index = Buffer.from(JSON.stringify({ ...span, rows }));
+  const plain = Buffer.concat(changes.flatMap(({ before, after }) => [before, after]));
+  const values = plain.length === 0 ? plain : zstdCompressSync(plain, { params: { [constants.ZSTD_c_compressionLevel]: 1 } });
+  const block = Buffer.concat([Buffer.alloc(BLOCK_HEADER), index, values]);
+  block.writeUInt32LE(index.length, 4);
+  block.writeUInt32LE(values.length, 8);
+  block.writeUInt32LE(crc32(block.subarray(4)), 0);
+  return block;
+}
+
+function decodeBlock(index: Buffer, compressed: Buffer): Block {
+  const { rows, ...span } = JSON.parse(index.toString()) as Span & { rows: Row[] };
+  let all: Values[] | undefined;
+  const decompress = (): Values[] => {
+    const plain = compressed.length === 0 ? compressed : zstdDecompressSync(compressed);
+    let end = 0;
+    const take = (length: number): Buffer => {
+      end += length;
+      return plain.subarray(end - length, end);
+    };
+    return rows.map((row) => ({ before: take(row[6]), after: take(row[7]) }));
+  };
+  return {
+    ...span,
+    changes: rows.map(([path, revision, time, user, impersonator, manager]) => ({ path, revision, time, user, impersonator, manager })),
+    values(position) {
+      all ??= decompress();
+      return all[position]!;
+    },
+  };
+}
+
+/** The blocks before the first one that is torn or damaged. None for a file of another version. */
+export function decodeSegment(file: Buffer): Block[] {
+  const blocks: Block[] = [];
+  if (!file.subarray(0, segmentHeader.length).equals(segmentHeader)) return blocks;
+  for (let at = segmentHeader.length; at + BLOCK_HEADER <= file.length; ) {
+    const values = at + BLOCK_HEADER + file.readUInt32LE(at + 4);
+    const end = values + file.readUInt32LE(at + 8);
+    if (end > file.length || crc32(file.subarray(at + 4, end)) !== file.readUInt32LE(at)) break;
+    blocks.push(decodeBlock(file.subarray(at + BLOCK_HEADER, values), file.subarray(values, end)));
+    at = end;
+  }
+  return blocks;
+}

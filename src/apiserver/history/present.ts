@@ -1,0 +1,58 @@
+// How the two sides of a change are shown. A core.
+import { deepEqual } from "../../api/equal.ts";
+import type * as core from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+
+export type Sides<T = KubeObject> = [before: T | undefined, after: T | undefined];
+
+const FIELD_DEPTH = 3;
+
+/** Without what changes at every write. */
+export function withoutBookkeeping(object: KubeObject): KubeObject {
+  const { managedFields, resourceVersion, ...metadata } = object.metadata;
+  return { ...object, metadata };
+}
+
+const isMap = (value: unknown): value is Record<string, unknown> =>
+  typeof value === "object" && value !== null && Object.getPrototypeOf(value) === Object.prototype;
+
+/** The paths at which two objects differ. A list counts as one value. */
+export function changedFields(before: unknown, after: unknown, path: readonly string[] = []): string[] {
+  if (deepEqual(before, after)) return [];
+  const [a = {}, b = {}] = [before, after];
+  if (path.length === FIELD_DEPTH || !isMap(a) || !isMap(b)) return [path.join(".")];
+  const own = (map: Record<string, unknown>, key: string) => (Object.hasOwn(map, key) ? map[key] : undefined);
+  const fields = Object.keys({ ...a, ...b }).flatMap((key) => changedFields(own(a, key), own(b, key), [...path, key]));
+  return fields.length > 0 || path.length === 0 ? fields : [path.join(".")];
+}
+
+/** Whether a kubelet only reported that it is still there. */
+export function isHeartbeat(sides: Sides): boolean {
+  const [before, after] = (sides as Sides<core.Node>).map((node) => ({
+    ...node,
+    status: { ...node?.status, conditions: node?.status?.conditions?.map(({ lastHeartbeatTime, ...condition }) => condition) },
+  }));
+  return deepEqual(before, after);
+}
+
+type Texts = Readonly<Record<string, string>> | undefined;
+
+/** The placeholders of `kubectl diff`, which show that a value changed. */
+function masked(own: Texts, other: Texts, side: string, isSecret: (key: string, value: string) => boolean): Texts {
+  const mask = (key: string, value: string) => (other?.[key] === undefined || other[key] === value ? "***" : `*** (${side})`);
+  return own && Object.fromEntries(Object.entries(own).map(([key, value]) => [key, isSecret(key, value) ? mask(key, value) : value]));
+}
+
+/** kubectl, kapp and others keep a copy of the whole manifest in an annotation. */
+const holdsManifest = (key: string, value: string): boolean => /applied|original/.test(key) || /\b(data|stringData)\\*"?\s*:/.test(value);
+
+export function hideSecretValues(sides: Sides): Sides {
+  const [before, after] = sides as Sides<core.Secret>;
+  const hide = (own: core.Secret | undefined, other: core.Secret | undefined, side: string) =>
+    own && {
+      ...own,
+      metadata: { ...own.metadata, annotations: masked(own.metadata.annotations, other?.metadata.annotations, side, holdsManifest) },
+      data: masked(own.data, other?.data, side, () => true),
+    };
+  return [hide(before, after, "before"), hide(after, before, "after")];
+}

@@ -1,0 +1,118 @@
+// Finds a page of changes in the history.
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { objectJson } from "../../api/codec/object-json.ts";
+import type { KubeObject } from "../../api/object.ts";
+import type { GroupResource } from "../encryption/config.ts";
+import { locate } from "../storage/paths.ts";
+import type { Block, ChangeHead, Values } from "./format.ts";
+import { changedFields, hideSecretValues, isHeartbeat, type Sides, withoutBookkeeping } from "./present.ts";
+
+const MAX_CHANGES = 1000;
+/** Many gRPC clients accept no more than 4 MiB. */
+const PAGE_BYTES = 2 ** 20;
+/** Milliseconds of work after which other requests get a turn. */
+const SLICE = 5;
+
+export interface ObjectName extends GroupResource {
+  /** Empty if it is cluster-scoped. */
+  namespace: string;
+  name: string;
+}
+
+export interface Query {
+  /** Whether the caller wants this object's changes, and may see them. */
+  selects(object: ObjectName): boolean | Promise<boolean>;
+  /** Milliseconds since the epoch. */
+  since: number;
+  /** Only changes before this revision. */
+  below: number;
+  /** 0 for the most that a page can have. */
+  limit: number;
+  withObjects: boolean;
+  showSecrets: boolean;
+}
+
+export interface HistorySource {
+  /** The newest first. */
+  blocks(): AsyncIterable<Block>;
+  /** The revision at which the newest block should end. */
+  readonly revision: number;
+  decode(path: string, value: Uint8Array): Promise<KubeObject>;
+}
+
+export interface FoundChange extends Omit<ChangeHead, "path"> {
+  object: ObjectName;
+  type: "created" | "updated" | "deleted";
+  fields: string[];
+  /** JSON. */
+  before?: string | undefined;
+  after?: string | undefined;
+  problem?: string;
+}
+
+export interface Page {
+  changes: FoundChange[];
+  gaps: { from: number; to: number }[];
+  /** `below` of the next page, if there is one. */
+  next?: number;
+}
+
+export const isCore = ({ group, resource }: GroupResource, plural: string): boolean => group === "" && resource === plural;
+
+/** Undefined for a write that changed nothing of interest. */
+async function describe(
+  source: HistorySource,
+  { path, ...head }: ChangeHead,
+  object: ObjectName,
+  { before, after }: Values,
+  { withObjects, showSecrets }: Query,
+): Promise<FoundChange | undefined> {
+  const type = before.length === 0 ? "created" : after.length === 0 ? "deleted" : "updated";
+  const change: FoundChange = { ...head, object, type, fields: [] };
+  if (type !== "updated" && !withObjects) return change;
+  const decode = async (value: Uint8Array) => (value.length === 0 ? undefined : withoutBookkeeping(await source.decode(path, value)));
+  let sides: Sides;
+  try {
+    sides = [await decode(before), await decode(after)];
+  } catch (error) {
+    // A parser's message may quote the value.
+    return {
+      ...change,
+      problem: `the object can't be decrypted or decoded${error instanceof SyntaxError ? "" : `: ${(error as Error).message}`}`,
+    };
+  }
+  if (type === "updated") {
+    change.fields = changedFields(...sides);
+    if (change.fields.length === 0 || (isCore(object, "nodes") && isHeartbeat(sides))) return undefined;
+  }
+  if (!withObjects) return change;
+  const [old, next] = isCore(object, "secrets") && !showSecrets ? hideSecretValues(sides) : sides;
+  return { ...change, before: old && objectJson(old), after: next && objectJson(next) };
+}
+
+export async function findChanges(source: HistorySource, query: Query): Promise<Page> {
+  const page: Page = { changes: [], gaps: [] };
+  const limit = Math.min(query.limit || MAX_CHANGES, MAX_CHANGES);
+  let [bytes, sliceEnd] = [0, performance.now() + SLICE];
+  let newer: Pick<Block, "after" | "since"> | undefined;
+  for await (const block of source.blocks()) {
+    newer ??= { after: Math.max(block.through, source.revision), since: Date.now() };
+    if (block.through !== newer.after && newer.after < query.below) page.gaps.push({ from: block.until, to: newer.since });
+    newer = block;
+    for (let i = block.changes.length - 1; i >= 0; i--) {
+      const head = block.changes[i]!;
+      const object = head.revision < query.below && head.time >= query.since ? locate(head.path) : undefined;
+      if (performance.now() > sliceEnd) sliceEnd = await nextTurn().then(() => performance.now() + SLICE);
+      if (!object || !(await query.selects(object))) continue;
+      const last = page.changes.at(-1)?.revision;
+      if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision) return { ...page, next: head.revision + 1 };
+      const change = await describe(source, head, object, block.values(i), query);
+      if (!change) continue;
+      page.changes.push(change);
+      bytes += (change.before?.length ?? 0) + (change.after?.length ?? 0) + change.fields.join().length;
+    }
+    if (block.since < query.since) return page;
+  }
+  page.gaps.push({ from: 0, to: newer?.since ?? Date.now() });
+  return page;
+}

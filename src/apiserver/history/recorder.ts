@@ -1,0 +1,230 @@
+// Follows etcd and writes each change to the history. It is not on the path of a request, and after a crash or
+// a failed write it continues from its last block, as long as etcd has not compacted that revision.
+import type { KubeObject } from "../../api/object.ts";
+import { serviceUnavailable } from "../../api/status.ts";
+import { type Clock, realClock, type Timer } from "../../client/clock.ts";
+import type { StoreClient, Watch, WatchEvent } from "../../client/etcd.ts";
+import { logger } from "../../platform/log.ts";
+import type { Encryption } from "../encryption/mod.ts";
+import { AUTHOR_KEY, hasHistory, parseAuthor } from "../storage/author.ts";
+import type { Codec } from "../storage/codec.ts";
+import { prefixEnd } from "../storage/prefix.ts";
+import { type Block, type ChangeHead, encodeBlock, type Values } from "./format.ts";
+import { newestBlock, readBlocks, SegmentWriter } from "./segments.ts";
+
+const log = logger("kube-apiserver");
+
+/** A block is written after so many milliseconds, or at so many bytes of values. */
+const BLOCK_DELAY = 1000;
+const BLOCK_BYTES = 256 * 1024;
+/** Milliseconds between empty blocks. They keep the last recorded revision within the five minutes that etcd keeps. */
+const CHECKPOINT_INTERVAL = 120_000;
+const RETRY_DELAY = 5000;
+/** Milliseconds that a reader, or the shutdown, waits for the watch. */
+const READ_TIMEOUT = 5000;
+const STOP_TIMEOUT = 200;
+
+const absent = new Uint8Array(0);
+
+export interface RecorderOptions {
+  /** Gives the values as they are stored. */
+  store: StoreClient;
+  /** "/registry" by default. */
+  storePrefix?: string | undefined;
+  codec: Codec;
+  dir: string;
+  maxBytes: number;
+  encryption?: Pick<Encryption, "scope" | "seal" | "unseal"> | undefined;
+  /** For timers. */
+  clock?: Clock;
+}
+
+export class HistoryRecorder {
+  readonly #options: RecorderOptions & { prefix: string };
+  readonly #clock: Clock;
+  readonly #writer: SegmentWriter;
+  /** Where the next block begins. */
+  #written = { through: 0, until: 0, encrypted: "" };
+  #seen = 0;
+  #pending: (ChangeHead & Values)[] = [];
+  #pendingBytes = 0;
+  #checkpointDue = 0;
+  #watch: Watch | undefined;
+  /** For the next block, or without a watch for the next attempt. */
+  #timer: Timer | undefined;
+  readonly #waiters = new Set<() => void>();
+  #problem: string | undefined;
+
+  constructor(options: RecorderOptions) {
+    this.#options = { ...options, prefix: `/${(options.storePrefix ?? "registry").replace(/^\/+|\/+$/g, "")}/` };
+    this.#clock = options.clock ?? realClock;
+    this.#writer = new SegmentWriter(options.dir, options.maxBytes);
+  }
+
+  /** Never fails: a cluster runs without its history. */
+  async start(revision: number): Promise<void> {
+    this.#restartAt(revision);
+    try {
+      const last = await newestBlock(this.#options.dir);
+      if (last && last.through <= revision) this.#written = { through: last.through, until: last.until, encrypted: last.encrypted };
+      else if (last) {
+        log.warn("Deleting the object history, because etcd is at an earlier revision", { revision, recorded: last.through });
+        this.#writer.clear();
+      }
+    } catch (error) {
+      log.error("Failed to read the object history; continuing with a gap", error);
+    }
+    this.#follow();
+  }
+
+  async stop(): Promise<void> {
+    if (this.#watch) await this.#catchUp(STOP_TIMEOUT);
+    this.#flush();
+    this.#pause();
+    this.#writer.close();
+  }
+
+  /** The newest first, with every change that was acknowledged before. Throws if the recorder is behind. */
+  async *blocks(): AsyncGenerator<Block> {
+    const isCurrent = await this.#catchUp(READ_TIMEOUT);
+    if (this.#pending.length > 0) this.#flush();
+    if (!isCurrent || !this.#watch)
+      throw serviceUnavailable(`the history is not up to date: ${this.#problem ?? "etcd did not respond in time"}`);
+    yield* readBlocks(this.#options.dir);
+  }
+
+  /** The last revision that is on disk. */
+  get revision(): number {
+    return this.#written.through;
+  }
+
+  /** The object in a recorded value. Rejects if no key fits. */
+  async decode(path: string, stored: Uint8Array): Promise<KubeObject> {
+    const { encryption, prefix, codec } = this.#options;
+    return codec.decode({ value: (await encryption?.unseal(prefix, path, stored)) ?? stored, modRevision: 0 });
+  }
+
+  #catchUp(timeout: number): Promise<boolean> {
+    const { store, prefix } = this.#options;
+    return new Promise((resolve) => {
+      let wanted = Number.POSITIVE_INFINITY;
+      const end = (isCurrent: boolean): void => {
+        timer.cancel();
+        this.#waiters.delete(check);
+        resolve(isCurrent);
+      };
+      const check = (): void => void (this.#seen >= wanted && end(true));
+      const timer = this.#clock.after(timeout, () => end(false));
+      this.#waiters.add(check);
+      store.range(Buffer.from(prefix + AUTHOR_KEY)).then(
+        ({ kvs }) => {
+          wanted = kvs[0]?.modRevision ?? 0;
+          check();
+        },
+        () => end(false),
+      );
+    });
+  }
+
+  /** Leaves a gap before this revision. */
+  #restartAt(revision: number): void {
+    this.#written = { ...this.#written, through: revision, until: Date.now() };
+    this.#seen = revision;
+  }
+
+  #follow(): void {
+    const { store, prefix } = this.#options;
+    this.#seen = this.#written.through;
+    const options = { end: prefixEnd(prefix), startRevision: this.#seen + 1, prevKv: true, progressNotify: true };
+    const watch = store.watch(Buffer.from(prefix), options, {
+      events: (events, revision) => {
+        for (const [at, together] of Map.groupBy(events, ({ kv }) => kv.modRevision)) if (this.#watch === watch) this.#add(together, at);
+        if (this.#watch === watch) this.#advance(revision);
+      },
+      progress: (revision) => this.#watch === watch && this.#advance(revision),
+      closed: ({ compacted, error }) => {
+        if (this.#watch !== watch || !this.#flush()) return;
+        if (compacted === undefined) return this.#retry(`the watch on etcd closed (${error?.message})`);
+        log.warn("The object history has a gap, because etcd compacted changes that were not recorded", { after: this.#seen, compacted });
+        this.#restartAt(compacted);
+        this.#follow();
+      },
+    });
+    this.#watch = watch;
+    this.#flush();
+  }
+
+  /** @param events those of one transaction */
+  #add(events: readonly WatchEvent[], revision: number): void {
+    const { prefix } = this.#options;
+    const paths = events.map(({ kv: { key } }) => Buffer.from(key.buffer, key.byteOffset, key.length).toString("utf8", prefix.length));
+    const stamp = events[paths.indexOf(AUTHOR_KEY)];
+    const author = (stamp && parseAuthor(stamp.kv.value)) ?? { time: Date.now(), user: "" };
+    for (const [i, { type, kv, prevKv }] of events.entries()) {
+      const path = paths[i]!;
+      if (path === AUTHOR_KEY || !hasHistory(path)) continue;
+      // etcd leaves out a previous value that it has compacted meanwhile.
+      if (!prevKv && (type === "delete" || kv.version > 1)) {
+        this.#pending = this.#pending.filter((change) => change.revision < revision);
+        if (this.#flush()) this.#restartAt(revision);
+        return;
+      }
+      const [before, after] = [prevKv?.value ?? absent, type === "put" ? kv.value : absent];
+      this.#pending.push({ ...author, path, revision, before, after });
+      this.#pendingBytes += before.length + after.length;
+    }
+    this.#seen = revision;
+    if (this.#pendingBytes >= BLOCK_BYTES) this.#flush();
+  }
+
+  #advance(revision: number): void {
+    this.#seen = Math.max(this.#seen, revision);
+    for (const check of this.#waiters) check();
+    if (this.#pending.length > 0) this.#timer ??= this.#clock.after(BLOCK_DELAY, () => this.#flush());
+    else if (this.#clock.elapsed() >= this.#checkpointDue) this.#flush();
+  }
+
+  /** Returns whether it succeeded. */
+  #flush(): boolean {
+    if (!this.#watch) return false;
+    const { prefix, encryption } = this.#options;
+    const { through: after, until: since } = this.#written;
+    // Not the present time: after a restart, earlier changes are still to come.
+    const until = this.#pending.reduce((latest, { time }) => Math.max(latest, time), since);
+    const next = { through: this.#seen, until, encrypted: encryption?.scope ?? "" };
+    try {
+      // Older blocks may have in plain text what is now to be encrypted, and so may the value before a change.
+      if (next.encrypted !== "" && next.encrypted !== this.#written.encrypted) this.#writer.clear();
+      const seal = (path: string, value: Uint8Array) => encryption?.seal(prefix, path, value) ?? value;
+      const changes = this.#pending.map((c) => ({ ...c, before: seal(c.path, c.before), after: seal(c.path, c.after) }));
+      this.#writer.append(encodeBlock({ after, since, ...next }, changes));
+    } catch (error) {
+      this.#retry((error as Error).message);
+      return false;
+    }
+    this.#written = next;
+    this.#problem = undefined;
+    this.#checkpointDue = this.#clock.elapsed() + CHECKPOINT_INTERVAL;
+    this.#dropPending();
+    return true;
+  }
+
+  #dropPending(): void {
+    this.#timer?.cancel();
+    [this.#timer, this.#pending, this.#pendingBytes] = [undefined, [], 0];
+  }
+
+  #pause(): void {
+    const watch = this.#watch;
+    this.#watch = undefined;
+    watch?.cancel();
+    this.#dropPending();
+  }
+
+  #retry(problem: string): void {
+    if (this.#problem === undefined) log.warn("Failed to record the object history; retrying", { err: problem });
+    this.#problem = problem;
+    this.#pause();
+    this.#timer = this.#clock.after(RETRY_DELAY, () => this.#follow());
+  }
+}

@@ -1,0 +1,31 @@
+// Which object a key of etcd holds, by its path below the storage prefix, such as "secrets/default/a".
+import { resourceKinds } from "../../api/kinds/mod.ts";
+
+interface GroupResource {
+  readonly group: string;
+  readonly resource: string;
+}
+
+/** The resource that lies in a collection, for those that come with Kubernetes. */
+const builtin = new Map(
+  resourceKinds
+    .filter((k) => !k.virtual)
+    .map((k) => k.storedAs ?? k)
+    .map((k): [string, GroupResource] => [k.collection, { group: k.group, resource: k.plural }]),
+);
+
+/** Undefined for what is no object of the API. */
+export function resourceAt(path: string): GroupResource | undefined {
+  const [first = "", second = ""] = path.split("/", 2);
+  const known = builtin.get(first) ?? builtin.get(`${first}/${second}`);
+  // Definitions have a group with a dot, and nothing else does.
+  return known ?? (first.includes(".") ? { group: first, resource: second } : undefined);
+}
+
+/** The same with the object's name, and its namespace or "". */
+export function locate(path: string): (GroupResource & { namespace: string; name: string }) | undefined {
+  const resource = resourceAt(path);
+  const parts = path.split("/");
+  const [name, namespace = ""] = parts.slice(builtin.has(parts[0]!) ? 1 : 2).reverse();
+  return resource && name ? { ...resource, namespace, name } : undefined;
+}

@@ -1,0 +1,26 @@
+// The setting of the object history.
+import { rmSync } from "node:fs";
+import { type Option, text } from "../../api/options/option.ts";
+import { toBytes } from "../../api/quantity.ts";
+import { type Setting, setting } from "./setting.ts";
+
+/** In the directory of each control plane. */
+export const HISTORY_DIR = "history";
+
+const size: Option<string> = {
+  ...text("SIZE", "64Mi", "disk space for the changes that 'kubun history' shows; 0 deletes them and records none"),
+  parse(given) {
+    const isSize = given === "0" || (/^\d{1,12}([KMG]i|[kMG])?$/.test(given) && toBytes(given) >= 2 ** 20);
+    if (!isSize) throw new Error('must be 0, or a size of at least 1Mi such as "500Mi"');
+    return given;
+  },
+};
+
+export const historySize: Setting<string> = setting("apiServer.historySize", "restart", size);
+
+/** For the API server. Deletes the history of a cluster that is to have none. */
+export function historyOptions(spec: { historySize?: string }, dir: string | undefined): { dir: string; maxBytes: number } | undefined {
+  const maxBytes = toBytes(spec.historySize ?? size.fallback);
+  if (dir !== undefined && maxBytes === 0) rmSync(dir, { recursive: true, force: true });
+  return dir !== undefined && maxBytes > 0 ? { dir, maxBytes } : undefined;
+}
