@@ -1,5 +1,8 @@
 // The console in Chromium, driven by its keys. test/e2e/console.test.ts has what takes a whole cluster.
 import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { startKubelet } from "../apiserver/grpc/testing/kubelet.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { type BrowserPage, openPage } from "../testing/chromium.ts";
@@ -9,10 +12,12 @@ import { type User, userOf } from "./testing/user.ts";
 
 setDefaultTimeout(60_000);
 
+const historyDir = mkdtempSync(join(tmpdir(), "kubun-history-"));
 let s: TestApiServer;
 let kubelet: AsyncDisposable;
 beforeAll(async () => {
   s = await startApiServer({
+    history: { dir: historyDir, maxBytes: 2 ** 24 },
     tokens: [
       { token: "ann-1", user: "ann", groups: ["system:masters"] },
       { token: "bob-1", user: "bob", groups: [] },
@@ -23,6 +28,7 @@ beforeAll(async () => {
 afterAll(async () => {
   await kubelet?.[Symbol.asyncDispose]();
   await s?.[Symbol.asyncDispose]();
+  rmSync(historyDir, { recursive: true });
 });
 
 describe.skipIf(lacks("chromium"))("in a browser", () => {
@@ -194,6 +200,18 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
     await user.act("Delete");
     await shows("This ConfigMap was deleted.");
     expect((await s.call("GET", path)).code).toBe(404);
+  });
+
+  test("the timeline leads to the diffs of an object that was deleted", async () => {
+    const path = "/api/v1/namespaces/default/configmaps";
+    await create(path, { metadata: { name: "weather" }, data: { sky: "blue" } });
+    await s.call("PATCH", `${path}/weather`, { data: { sky: "gray" } }, "application/merge-patch+json");
+    await s.call("DELETE", `${path}/weather`);
+    await go("#/history");
+    await shows("data.sky");
+    await user.click("configmaps / default / weather");
+    for (const text of ["by kubernetes-admin", "-   sky: blue", "+   sky: gray"]) await shows(text);
+    expect(await user.accessibilityProblems({})).toEqual([]);
   });
 
   test("a pod shows its log, and a shell that one can write to", async () => {

@@ -9,6 +9,7 @@ import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
 import { Icon } from "./ui/icons.tsx";
 import { linkTo, listLink, Namespace, type Route, setQuery, useRoute } from "./ui/route.ts";
+import { HistoryView } from "./views/history.tsx";
 import { Network } from "./views/network.tsx";
 import { NewView } from "./views/new-view.tsx";
 import { ObjectView, parentLink } from "./views/object-view.tsx";
@@ -25,7 +26,7 @@ const isTyping = ({ target }: KeyboardEvent) =>
   target instanceof HTMLElement && (target.matches("input, textarea, select") || target.closest(".terminal, .editor, dialog") !== null);
 
 const pageTitle = (kind: Kind | undefined, { name, kind: at }: Route): string =>
-  kind ? (name ? `${name} · ${kind.kind}` : titleOf(kind)) : (networkViews[at ?? ""] ?? "Overview");
+  kind ? (name ? `${name} · ${kind.kind}` : titleOf(kind)) : ({ ...networkViews, history: "History" }[at ?? ""] ?? "Overview");
 
 /** The overview and namespaced lists have the namespace in their URL. Other views keep the one that was chosen last. */
 function useChosenNamespace(route: Route, kind: Kind | undefined): [string, (namespace: string) => void] {
@@ -56,6 +57,7 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
       </p>
     );
   if (!route.kind) return <Overview />;
+  if (route.kind === "history") return <HistoryView />;
   if (route.kind === "network") return <Network />;
   if (route.kind === "reachability") return <Reachability key={route.query.toString()} query={route.query} />;
   if (!kind) return <p role="alert">The cluster has no resource type “{route.kind}”.</p>;

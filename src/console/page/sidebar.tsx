@@ -58,6 +58,7 @@ export function Sidebar({ current }: { current: string }) {
   return (
     <nav id="sidebar" aria-label="Resources">
       {link("", linkTo("", namespace), [<Icon name="Overview" />, "Overview"])}
+      {link("history", "#/history", [<Icon name="History" />, "History"])}
       {categories.map(({ title, kinds: own, groups }) => {
         const views = title === "Networking" ? Object.entries(networkViews) : [];
         const isCurrent = has(own) || groups.some(([, members]) => has(members)) || views.some(([id]) => id === current);

@@ -1,5 +1,5 @@
 // Two changes of one text, put together.
-import { diffLines } from "./diff.ts";
+import { diffLines } from "../../../platform/diff.ts";
 
 interface Change {
   /** Lines of the text before that go; none for what is put in between. */

@@ -1,8 +1,8 @@
 // What the console's page works out by itself.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
+import { diffLines, hunks } from "../../../platform/diff.ts";
 import { type Document, placeOf, type Schema, suggestions } from "./complete.ts";
-import { diffLines, hunks } from "./diff.ts";
 import { merged } from "./lines.ts";
 import { merge } from "./merge.ts";
 import { age, duration, toneOf } from "./text.ts";

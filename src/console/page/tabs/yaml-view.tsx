@@ -4,9 +4,9 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type ApiError, request } from "../client/api.ts";
 import { usePermissions } from "../client/permissions.ts";
-import { diffLines, hunks } from "../model/diff.ts";
 import { pathOf } from "../model/kind.ts";
 import { merge } from "../model/merge.ts";
+import { Difference } from "../ui/difference.tsx";
 import { later } from "../ui/later.tsx";
 import type { TabProps } from "../ui/tab.ts";
 
@@ -123,23 +123,5 @@ export function YamlTab({ kind, object }: TabProps) {
         {planned !== undefined && stored !== undefined && <Difference before={stored} after={planned} />}
       </div>
     </section>
-  );
-}
-
-function Difference({ before, after }: { before: string; after: string }) {
-  const lines = hunks(diffLines(before, after));
-  const isSame = lines.every((line) => !line || line.mark === " ");
-  return (
-    <pre class="difference" role="region" aria-label="Changes" tabIndex={0}>
-      {isSame
-        ? "No changes."
-        : lines.map((line) =>
-            line ? (
-              <span class={line.mark === "+" ? "added" : line.mark === "-" ? "removed" : undefined}>{`${line.mark} ${line.text}\n`}</span>
-            ) : (
-              "⋯\n"
-            ),
-          )}
-    </pre>
   );
 }

@@ -18,11 +18,13 @@ import { useNow } from "../ui/now.ts";
 import { Alert, Badge } from "../ui/parts.tsx";
 import { linkTo, listLink, useNamespace } from "../ui/route.ts";
 import type { TabProps } from "../ui/tab.ts";
+import { ObjectHistory } from "./history.tsx";
 
 interface Tab {
   id: string;
   title: string;
-  Body: FunctionComponent<TabProps<never>>;
+  /** Absent for the history, which is also shown without the object. */
+  Body?: FunctionComponent<TabProps<never>>;
   /** The kinds that have it; without, all. */
   kinds?: readonly string[];
   needs?: Permission;
@@ -46,6 +48,7 @@ const tabs: readonly Tab[] = [
     needs: { verb: "create", subresource: "exec" },
   },
   { id: "events", title: "Events", Body: EventsTab },
+  { id: "history", title: "History" },
   { id: "placement", title: "Scheduling", Body: PlacementTab, kinds: ["pods"] },
   { id: "yaml", title: "YAML", Body: YamlTab },
 ];
@@ -108,7 +111,8 @@ export function ObjectView({ kind, namespace, name, tab }: { kind: Kind; namespa
       {gone && <p role="alert">This {kind.kind} was deleted. Its last state is shown.</p>}
       <Alert of={problem} />
       {lacking && <p role="alert">{lacking}</p>}
-      {object && !lacking && <current.Body kind={kind} object={object as never} />}
+      {object && !lacking && current.Body && <current.Body kind={kind} object={object as never} />}
+      {!current.Body && <ObjectHistory kind={kind} namespace={namespace} name={name} />}
       <div class="toast" role="status">
         {result}
       </div>

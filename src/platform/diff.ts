@@ -6,9 +6,28 @@ export interface DiffLine {
   text: string;
 }
 
-/** The longest common subsequence of lines, by the table that it is defined by: manifests have hundreds of lines, not millions. */
-export function diffLines(before: string, after: string): DiffLine[] {
-  const [a, b] = [before.split("\n"), after.split("\n")];
+/** Cells of the largest table that is computed. A CRD can have tens of thousands of lines. */
+const MAX_TABLE = 2 ** 22;
+
+/** A text that is undefined has no lines. */
+export const diffLines = (before: string | undefined, after: string | undefined): DiffLine[] =>
+  diff(before?.split("\n") ?? [], after?.split("\n") ?? []);
+
+/** Compares the halves of two long texts, cut where the middle of the first is in the second. The result need not be the shortest. */
+function diffHalves(a: readonly string[], b: readonly string[]): DiffLine[] {
+  const middle = a.length >> 1;
+  const guess = b.length >> 1;
+  let [cut, best] = [guess, 0];
+  for (let j = 0; j < b.length; j++) {
+    let run = 0;
+    while (run < 64 && j + run < b.length && a[middle + run] === b[j + run]) run++;
+    if (run > best || (run === best && Math.abs(j - guess) < Math.abs(cut - guess))) [cut, best] = [j, run];
+  }
+  return [...diff(a.slice(0, middle), b.slice(0, cut)), ...diff(a.slice(middle), b.slice(cut))];
+}
+
+/** The longest common subsequence of lines, by the table that it is defined by. */
+function diff(a: readonly string[], b: readonly string[]): DiffLine[] {
   let start = 0;
   while (start < a.length && start < b.length && a[start] === b[start]) start++;
   let [endA, endB] = [a.length, b.length];
@@ -17,6 +36,7 @@ export function diffLines(before: string, after: string): DiffLine[] {
     endB--;
   }
   const [rows, columns] = [endA - start, endB - start];
+  if (rows > 1 && rows * columns > MAX_TABLE) return diffHalves(a, b);
   const common = Array.from({ length: rows + 1 }, () => new Uint32Array(columns + 1));
   for (let i = rows - 1; i >= 0; i--)
     for (let j = columns - 1; j >= 0; j--)

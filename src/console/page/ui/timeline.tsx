@@ -1,0 +1,95 @@
+/** @jsxImportSource preact */
+// Changes of objects, the newest first. It is loaded when first shown, since it needs a YAML writer.
+import { useState } from "preact/hooks";
+import { parseExact } from "../../../api/codec/exact.ts";
+import { encodeYaml } from "../../../api/codec/yaml.ts";
+import { type ChangesQuery, listChanges, type ToldChange } from "../client/history.ts";
+import { usePolled } from "../client/objects.ts";
+import { Difference } from "./difference.tsx";
+import { Alert, ago } from "./parts.tsx";
+import { linkTo } from "./route.ts";
+
+/** Milliseconds between two requests for new changes, and for one that never changes. */
+const PERIOD = 5000;
+const NEVER = 2 ** 31 - 1;
+const PAGE = 50;
+/** The newest changes of one object that are open at first. */
+const OPEN = 3;
+
+const tones = { CREATED: "good", UPDATED: "", DELETED: "bad" } as const;
+
+const yaml = (json: string | undefined): string | undefined => json && encodeYaml(parseExact(json)).trimEnd();
+const dateOf = (time: string | undefined): Date => new Date(Number(time));
+
+function Diff({ change: { resource, namespace, name, revision } }: { change: ToldChange }) {
+  const query = { resource, namespace, name, withObjects: true, continue: String(BigInt(revision) + 1n) };
+  const { value, problem } = usePolled((signal) => listChanges(query, 1, signal), [revision], NEVER);
+  const [change] = value?.changes ?? [];
+  if (!value) return <Alert of={problem} />;
+  if (change?.revision !== revision) return <p role="alert">The history no longer has this change.</p>;
+  return change.problem ? <p role="alert">{change.problem}</p> : <Difference before={yaml(change.before)} after={yaml(change.after)} />;
+}
+
+function Entry({ change, isOfOne, isOpen }: { change: ToldChange; isOfOne: boolean; isOpen: boolean }) {
+  const { type, resource, namespace, name, user = "an unknown user", impersonator, manager, fields = [] } = change;
+  const [open, setOpen] = useState(isOpen);
+  const time = dateOf(change.time);
+  return (
+    <li class={tones[type]}>
+      <div class="entry">
+        <time dateTime={time.toISOString()} title={time.toISOString()}>
+          {time.toLocaleTimeString()}
+        </time>
+        <span class={`badge ${tones[type]}`}>{type.toLowerCase()}</span>
+        {!isOfOne && <a href={linkTo(resource, namespace, name, "history")}>{[resource, namespace, name].filter(Boolean).join(" / ")}</a>}
+        <span>by {impersonator ? `${impersonator} as ${user}` : user}</span>
+        <span class="aside">
+          {manager && `${manager} · `}
+          {ago(time.toISOString())}
+        </span>
+      </div>
+      <details open={open} onToggle={(event) => setOpen(event.currentTarget.open)}>
+        <summary>{fields.length > 0 ? fields.join(", ") : "Object"}</summary>
+        {open && <Diff change={change} />}
+      </details>
+    </li>
+  );
+}
+
+export function Timeline({ query }: { query: ChangesQuery }) {
+  const [limit, setLimit] = useState(PAGE);
+  const { value, problem } = usePolled((signal) => listChanges(query, limit, signal), [JSON.stringify(query), limit], PERIOD);
+  const isOfOne = query.name !== undefined;
+  return (
+    <>
+      <Alert of={problem} />
+      {value && (
+        <section class="card timeline" aria-label="Changes">
+          {value.changes.length === 0 && <p>No changes.</p>}
+          <ol>
+            {value.changes.map((change, i) => (
+              <Entry
+                key={`${change.revision} ${change.resource} ${change.name}`}
+                change={change}
+                isOfOne={isOfOne}
+                isOpen={isOfOne && i < OPEN}
+              />
+            ))}
+          </ol>
+          {value.gaps.map(({ from, to }) => (
+            <p class="aside" key={from}>
+              {from
+                ? `Changes between ${dateOf(from).toLocaleString()} and ${dateOf(to).toLocaleString()} were not recorded.`
+                : `The history begins at ${dateOf(to).toLocaleString()}.`}
+            </p>
+          ))}
+          {value.hasMore && (
+            <button type="button" onClick={() => setLimit(limit * 2)}>
+              Show earlier changes
+            </button>
+          )}
+        </section>
+      )}
+    </>
+  );
+}
