@@ -2,9 +2,6 @@
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { HttpTransport, type RestConfig } from "../client/http.ts";
-import { defaultConfig, loadKubeconfig } from "../client/kubeconfig.ts";
-import { readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
-import { isRunning } from "../cluster/model/data-dir.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { browserCommand } from "../console/local/browser.ts";
 import { type LocalConsole, startLocalConsole } from "../console/local/server.ts";
@@ -12,30 +9,12 @@ import { CODE_LIFETIME } from "../console/local/sessions.ts";
 import { isForeground } from "../platform/process-table.ts";
 import { which } from "../platform/runtime/which.ts";
 import { isLinux } from "../platform/system.ts";
-import { type ClusterChoice, chosenCluster, clusterFlags, locateCluster } from "./model/find-cluster.ts";
+import { apiConfig } from "./model/api-config.ts";
+import { clusterFlags } from "./model/find-cluster.ts";
 import { bool, command, integer, text, UsageError } from "./model/flags.ts";
 
 /** Milliseconds. */
 const CONNECT_TIMEOUT = 10_000;
-
-/** A flag decides. Without one it is the cluster that `kubun status` shows if that runs, and otherwise kubectl's. */
-async function clusterConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
-  const isDirGiven = choice.name !== undefined || choice["data-dir"] !== undefined;
-  if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
-  if (kubeconfig) return loadKubeconfig(kubeconfig);
-  // Among several running clusters, kubectl's context may still be one that is none of them.
-  const { dir } = await locateCluster(choice).catch(() => chosenCluster(choice));
-  const cluster = dir.read();
-  if (isRunning(cluster)) {
-    const { file, context } = await readableKubeconfig(dir, cluster);
-    return loadKubeconfig(file, { context });
-  }
-  const notRunning = `no cluster is running in ${dir.path}`;
-  if (isDirGiven) throw new Error(`${notRunning}; start it with 'kubun up'`);
-  return defaultConfig().catch((error: Error) => {
-    throw new Error(`${notRunning}, and ${error.message}; start a cluster with 'kubun up', or choose one with --data-dir or --kubeconfig`);
-  });
-}
 
 async function checkConnection(config: RestConfig): Promise<void> {
   const api = new HttpTransport(config, { timeout: CONNECT_TIMEOUT });
@@ -82,7 +61,7 @@ export default command({
     ["kubun console --port 8080 --browser=false", "Print a sign-in link, to use through 'ssh -L 8080:127.0.0.1:8080'"],
   ],
   async run(values) {
-    const config = await clusterConfig(values.kubeconfig, values);
+    const config = await apiConfig(values.kubeconfig, values);
     await checkConnection(config);
     await using local = await startLocalConsole(config, values.port).catch((error: NodeJS.ErrnoException) => {
       throw error.code ? new UsageError(`cannot listen on 127.0.0.1:${values.port} (${error.code}); choose another --port`) : error;

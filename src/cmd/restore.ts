@@ -8,6 +8,7 @@ import { Summary } from "../cluster/backup/summary.ts";
 import { writeState } from "../cluster/backup/write-state.ts";
 import { shellWord } from "../cluster/kubeconfig/hint.ts";
 import { isS3, s3Config } from "../cluster/model/backup-settings.ts";
+import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import { readPair } from "../cluster/model/dual-stack.ts";
 import { isRoot } from "../cluster/model/owner.ts";
 import { clusterName, clusterToStart } from "./model/find-cluster.ts";
@@ -46,8 +47,7 @@ async function open(
 }
 
 function accept({ cluster }: Header): void {
-  if (!isRoot() && (cluster.runtime !== "none" || (cluster.controlPlanes ?? 1) > 1))
-    throw needsRoot("the cluster in this backup needs root");
+  if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("the cluster in this backup needs root");
 }
 
 export default command({

@@ -66,6 +66,18 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./restore.ts")).default,
       },
       {
+        name: "clone",
+        needsBun: true,
+        summary: "Starts an independent copy of a running or stopped cluster, with its images and volumes",
+        load: async () => (await import("./clone.ts")).default,
+      },
+      {
+        name: "history",
+        needsBun: true,
+        summary: "Shows how objects changed, when, and who changed them",
+        load: async () => (await import("./history.ts")).default,
+      },
+      {
         name: "doctor",
         summary: "Checks whether this machine can run a cluster, and shows how to fix problems",
         load: async () => (await import("./doctor.ts")).default,

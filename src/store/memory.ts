@@ -13,8 +13,8 @@ import { StateMachine } from "./state/machine.ts";
 const SLICE = 512;
 
 class MemoryHost implements DirectHost {
-  readonly state = new StateMachine();
-  readonly watches = new Watches(this.state.mvcc, SLICE);
+  readonly state: StateMachine;
+  readonly watches: Watches;
   readonly alarms: readonly Alarm[] = [];
   readonly failure = undefined;
   readonly consensus = { readBarrier: () => undefined };
@@ -24,7 +24,9 @@ class MemoryHost implements DirectHost {
   #running = true;
   #publishing = false;
 
-  constructor(time: LeaseTime) {
+  constructor(time: LeaseTime, state: StateMachine) {
+    this.state = state;
+    this.watches = new Watches(state.mvcc, SLICE);
     this.#time = time;
     this.#leases = new LeaseClock(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), time);
     this.#leases.start();
@@ -75,8 +77,8 @@ export class MemoryStore extends DirectClient {
   readonly #host: MemoryHost;
 
   /** @param time what leases expire by */
-  constructor(time: LeaseTime = backgroundTime) {
-    const host = new MemoryHost(time);
+  constructor(time: LeaseTime = backgroundTime, state: StateMachine = new StateMachine()) {
+    const host = new MemoryHost(time, state);
     super(host);
     this.#host = host;
   }

@@ -79,7 +79,19 @@ describe.skipIf(lacks(...containers))("a backup under write load", () => {
     await one.sh(`kubectl exec db-0 -- bun -e "await fetch('http://db.default.svc'); fs.writeFileSync('/data/id', 'changed')"`);
     await one.sh("kubun down --name copy --purge --grace-period 0; kubectl config use-context kubun-shop");
     expect(await askDatabase(one)).toBe(before.id);
-    await one.sh("kubun down --name shop --purge --grace-period 0");
+  }, 300_000);
+
+  test("a clone of the same cluster has its images and volumes, and keeps them when that is deleted", async () => {
+    await one.sh("mkdir -p image/bin && echo shared >image/file && kubun image build image -t local:1");
+    expect(await one.sh("kubun clone shop twin")).toMatch(/^Cloned \d+ objects, \d+ images?, 1 volume to /);
+    await expectRestored(one);
+    await one.sh(`kubectl exec db-0 -- bun -e "fs.writeFileSync('/data/id', 'changed')"; kubectl config use-context kubun-shop`);
+    expect(await askDatabase(one)).toBe(before.id);
+    await one.sh("kubun down --name shop --purge --grace-period 0; kubectl config use-context kubun-twin");
+    expect(await askDatabase(one)).toBe("changed");
+    expect(await one.sh("kubun image list --name twin")).toContain("local:1");
+    expect(await one.sh("cat /var/lib/kubun/clusters/twin/node/runtime/images/layers/*/diff/file")).toBe("shared\n");
+    await one.sh("kubun down --name twin --purge --grace-period 0");
   }, 300_000);
 });
 

@@ -221,6 +221,9 @@ describe.skipIf(lacks("etcdctl"))("three control planes", () => {
     await writer.progress(20);
     await writer.check();
     await well();
+    const history = await kubun(["history", "configmaps", "--since=1h", `--kubeconfig=${cluster.kubeconfig}`]);
+    const recorded = [...history.stdout.matchAll(/created +default +configmaps\/(\S+) +kubernetes-admin/g)].map(([, name]) => name);
+    expect(recorded).toEqual(expect.arrayContaining(writer.acknowledged));
   }, 180_000);
 
   test("kubectl works while any one is away", async () => {

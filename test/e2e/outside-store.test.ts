@@ -86,6 +86,7 @@ describe.skipIf(lacks("etcd"))("a cluster on somebody's etcd", () => {
     const again = await up(data);
     expect(again, again.stderr).toMatchObject({ code: 0 });
     expect(await kubectl("get", "configmap", "kept", "-o", "jsonpath={.data.a}")).toBe("1");
+    expect((await kubun(["history", "configmap/kept", `--data-dir=${data}`])).stdout).toContain("created by kubernetes-admin");
     await kubun(["down", `--data-dir=${data}`]);
   }, 60_000);
 

@@ -6,8 +6,8 @@ import { isAbsolute } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
-import { machineClaims } from "../machine/claims.ts";
-import { neighbours } from "../machine/neighbours.ts";
+import { claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
+import { type Neighbour, neighbours } from "../machine/neighbours.ts";
 import { boundAddress } from "../model/bind-address.ts";
 import { checkPair } from "../model/cidr.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
@@ -59,8 +59,12 @@ function otherV6(cidr: string): string {
 }
 
 /** The cluster's own networks, except those that would keep it from starting on this machine now. */
-function freeNetworks(cluster: ClusterFile, given: Partial<Record<(typeof kinds)[number], string>>): Networks {
-  const claims = machineClaims(undefined);
+function freeNetworks(
+  cluster: ClusterFile,
+  given: Partial<Record<(typeof kinds)[number], string>>,
+  reserved: readonly Neighbour[],
+): Networks {
+  const claims = [...machineClaims(undefined), ...claimsOfNeighbours(reserved)];
   const ofNodes = Array.from({ length: cluster.nodes ?? 1 }, (_, i) => podCidrOf(cluster.podCidr, i));
   const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr };
   let ipv4 = own;
@@ -76,23 +80,28 @@ function freeNetworks(cluster: ClusterFile, given: Partial<Record<(typeof kinds)
     ipv4 = { podCidr, serviceCidr };
   }
   if (!cluster.ipv6) return ipv4;
-  const used = neighbours().flatMap(({ ipv6 }) => kinds.flatMap((kind) => ipv6?.[kind] ?? []));
+  const used = [...neighbours(), ...reserved].flatMap(({ ipv6 }) => kinds.flatMap((kind) => ipv6?.[kind] ?? []));
   const free = (cidr = "") => (used.some((other) => overlaps(parseNetwork(other), parseNetwork(cidr))) ? otherV6(cidr) : cidr);
   return { ...ipv4, ipv6: { podCidr: free(cluster.ipv6.podCidr), serviceCidr: free(cluster.ipv6.serviceCidr) } };
 }
 
 /**
  * @param flags the values of --pod-cidr and --service-cidr
+ * @param reserved clusters whose networks are avoided even if they are stopped
  * @throws UsageError for networks that the cluster can't have
  */
-export function networksFor(cluster: ClusterFile, flags: { podCidr?: string | undefined; serviceCidr?: string | undefined }): Networks {
+export function networksFor(
+  cluster: ClusterFile,
+  flags: { podCidr?: string | undefined; serviceCidr?: string | undefined },
+  reserved: readonly Neighbour[] = [],
+): Networks {
   const [pods, services] = kinds.map((kind) => (flags[kind] ? readPair(flags[kind]) : undefined));
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
   const given = { podCidr: pods?.ipv4, serviceCidr: services?.ipv4 };
   // Without a node it has its networks in name only.
   const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr, ipv6: cluster.ipv6 };
-  const networks = cluster.runtime === "none" ? own : freeNetworks(cluster, given);
+  const networks = cluster.runtime === "none" ? own : freeNetworks(cluster, given, reserved);
   checkPair(networks.podCidr, networks.serviceCidr);
   if (!networks.ipv6) return networks;
   const ipv6 = { podCidr: pods?.ipv6 ?? networks.ipv6.podCidr, serviceCidr: services?.ipv6 ?? networks.ipv6.serviceCidr };

@@ -3,12 +3,12 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { prefixEnd } from "../../apiserver/storage/prefix.ts";
 import { type KeyValue, StoreError } from "../../client/etcd.ts";
-import { currentVersions } from "../../store/backup/create.ts";
+import { currentVersions, stateOf } from "../../store/backup/create.ts";
+import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
 import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
 import type { StateMachine } from "../../store/state/machine.ts";
-import { DirectoryLocked } from "../../store/wal/lock.ts";
+import { DirectoryLocked, lockForReading } from "../../store/wal/lock.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 import { etcdTls } from "../model/store-choice.ts";
 import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
@@ -57,11 +57,18 @@ export function* objectsOf(state: StateMachine, prefix: string): Generator<Objec
   yield { type: "objects", revision, objects };
 }
 
-async function readFiles(dir: DataDir, note: (line: string) => void): Promise<StateMachine> {
+/** The reverse. All objects that expire share one lease. */
+export function stateOfObjects(objects: readonly StoredObject[], revision: number): StateMachine {
+  const versions = objects.map(
+    (o) => new Version(o.key, o.value, o.createRevision, o.modRevision, o.version, o.isLeased ? 1n : NO_LEASE, 0),
+  );
+  return stateOf(versions, revision);
+}
+
+async function readFiles(dir: { path: string }, note: (line: string) => void): Promise<StateMachine> {
   const dirs = memberDirs(dir).filter((member) => existsSync(join(member, "wal")));
-  if (dirs.length === 0)
-    throw new Error(`${dir.path} has no etcd data; back up a machine that runs a control plane, after its first start`);
-  using _locks = lockMembers(dirs);
+  if (dirs.length === 0) throw new Error(`${dir.path} has no etcd data; use a machine that runs a control plane, after its first start`);
+  using _locks = lockMembers(dirs, lockForReading);
   const members: Salvaged[] = [];
   for (const member of dirs) members.push(await salvage(member));
   const intact = members.filter(isIntact);
@@ -69,7 +76,7 @@ async function readFiles(dir: DataDir, note: (line: string) => void): Promise<St
   if (!best || intact.length <= dirs.length / 2)
     throw new Error(`etcd's files are damaged: run 'kubun etcd repair --data-dir=${dir.path}' first`);
   if (intact.length <= best.state.membership.size / 2)
-    note("This control plane is stopped, so the backup lacks whatever the others have written since; back up one that runs.");
+    note("This control plane is stopped, so the copy lacks whatever the others have written since; use one that runs.");
   return best.state;
 }
 
@@ -78,8 +85,14 @@ async function answering(readers: readonly StoreReader[], prefix: string): Promi
   return Promise.any(readers.map((reader) => reader.range(Buffer.from(prefix), { countOnly: true }).then(() => reader)));
 }
 
+export const isServed = (cluster: ClusterFile): Promise<boolean> =>
+  answering(storeReaders(cluster.runDir), prefixOf(cluster)).then(
+    () => true,
+    () => false,
+  );
+
 /** @param note gets lines for the user */
-export async function* readObjects(dir: DataDir, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<Objects> {
+export async function* readObjects(dir: { path: string }, cluster: ClusterFile, note: (line: string) => void): AsyncGenerator<Objects> {
   const prefix = prefixOf(cluster);
   const running = await answering(storeReaders(cluster.runDir), prefix).catch((error: AggregateError) => error);
   if (!(running instanceof AggregateError)) return yield* readPages(running, prefix);

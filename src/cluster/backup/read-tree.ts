@@ -3,7 +3,7 @@ import { type BigIntStats, closeSync, constants, fstatSync, lstatSync, openSync,
 import { Errno, errno, getXattr, libc, listXattrs } from "../../platform/ffi.ts";
 import { pathOfOpen } from "../../platform/files.ts";
 import { readAt } from "../../store/wal/files.ts";
-import { type Data, type Entry, type EntryContent, isInVolume } from "./state.ts";
+import { type Data, type Entry, type EntryContent, isForeign } from "./state.ts";
 
 const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK, O_NOCTTY } = constants;
 const SEEK_DATA = 3;
@@ -49,14 +49,24 @@ function specialContent(place: Buffer, stats: BigIntStats): EntryContent | undef
   return { kind: stats.isBlockDevice() ? "block" : "char", major: Number(major), minor: Number(minor) };
 }
 
+/** For a copy on this machine, whose writer takes each part before the next is read. Each returns whether it has done the work. */
+export interface Shortcuts {
+  /** Instead of the data of the last entry. */
+  reflink(fd: number): boolean;
+  /** Instead of an entry and its data. Is also asked for directories. */
+  link(place: Buffer, path: Buffer): boolean;
+}
+
 export class TreeReader {
   /** The first path of each file that has several. */
   readonly #linked = new Map<string, Uint8Array>();
   readonly #includes: (path: string) => boolean;
+  readonly #shortcuts: Shortcuts | undefined;
 
   /** @param includes is asked for each path; a directory that is left out is not entered */
-  constructor(includes: (path: string) => boolean) {
+  constructor(includes: (path: string) => boolean, shortcuts?: Shortcuts) {
     this.#includes = includes;
+    this.#shortcuts = shortcuts;
   }
 
   /**
@@ -68,7 +78,7 @@ export class TreeReader {
     let fd: number | undefined;
     try {
       // Down to each volume, a link is the administrator's, such as one to a larger disk.
-      const follows = !isInVolume(path.toString("latin1"));
+      const follows = !isForeign(path.toString("latin1"));
       let stats = (follows ? statSync : lstatSync)(place, { bigint: true });
       if (stats.isFile() || stats.isDirectory()) {
         fd = openSync(place, O_RDONLY | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW));
@@ -79,10 +89,13 @@ export class TreeReader {
       const owner = { mode: Number(stats.mode & 0o7777n), uid: Number(stats.uid), gid: Number(stats.gid) };
       yield { type: "entry", path, ...content, ...owner, modified: stats.mtimeNs, xattrs: xattrsOf(place) };
       if (content.kind === "file" && stats.nlink > 1n) this.#linked.set(`${stats.dev}:${stats.ino}`, path);
-      if (content.kind === "file") yield* readData(fd!, content.size);
+      if (content.kind === "file" && !this.#shortcuts?.reflink(fd!)) yield* readData(fd!, content.size);
       if (content.kind !== "directory") return;
       const dir = pathOfOpen(fd!, place);
-      for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) yield* this.read(below(dir, name), below(path, name));
+      for (const name of readdirSync(dir, "buffer").sort(Buffer.compare)) {
+        const [from, to] = [below(dir, name), below(path, name)];
+        if (this.#includes(to.toString("latin1")) && !this.#shortcuts?.link(from, to)) yield* this.read(from, to);
+      }
     } catch (error) {
       if (!isGone(error as NodeJS.ErrnoException)) throw error;
     } finally {

@@ -58,7 +58,8 @@ class Mapping {
   }
 }
 
-function jsonOf(name: string, value: Uint8Array): string {
+/** @throws CannotRenumber for an encrypted value */
+export function jsonOf(name: string, value: Uint8Array): string {
   const bytes = Buffer.from(value);
   const start = bytes.toString("latin1", 0, 8);
   if (start === "k8s:enc:") throw new CannotRenumber(`${name} is encrypted`);

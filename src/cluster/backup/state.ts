@@ -1,5 +1,6 @@
 // A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of it,
 // and archive.ts turns it into a file and back.
+import { AUTHOR_KEY } from "../../apiserver/storage/author.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 
 /** The first part. */
@@ -70,6 +71,19 @@ export const isCopied = (path: string): boolean =>
 
 /** Whether it is something that a pod may have written. */
 export const isInVolume = (path: string): boolean => /^node\d*\/volumes\/[^/]+\//.test(path);
+
+/** The same, or part of an image's layer. Its links are not followed, and it keeps its owner. */
+export const isForeign = (path: string): boolean => /^node\d*\/(volumes|runtime\/images\/layers)\/[^/]+\//.test(path);
+
+/** Below the prefix: what says which control planes run, and would lead clients of a copy to the original. */
+export const isOfControlPlanes = (path: string): boolean =>
+  path === AUTHOR_KEY ||
+  /^(masterleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(
+    path,
+  );
+
+/** The key below the prefix. */
+export const pathOf = ({ key }: Pick<StoredObject, "key">, prefix: string): string => Buffer.from(key).toString().slice(prefix.length);
 
 export const prefixOf = ({ etcd, storePrefix = "/registry" }: Pick<ClusterFile, "etcd" | "storePrefix">): string =>
   `${(etcd?.prefix ?? storePrefix).replace(/\/$/, "")}/`;

@@ -1,21 +1,22 @@
 // Makes a stopped cluster out of a state, in a directory that holds nothing yet.
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, renameSync, rmdirSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmdirSync } from "node:fs";
+import { dirname } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { check, libc, tryLock } from "../../platform/ffi.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
-import { clusterOfOne, createStore, REVISION_BUMP, stateOf } from "../../store/backup/create.ts";
-import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
+import { clusterOfOne, createStore, REVISION_BUMP } from "../../store/backup/create.ts";
 import { planeDir } from "../control-plane/several.ts";
 import { markGrowing } from "../control-plane/store-growth.ts";
+import { lockChoices, type Neighbour } from "../machine/neighbours.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import type { DataDir } from "../model/data-dir.ts";
+import { type DataDir, isClusterFile } from "../model/data-dir.ts";
 import { nodeV6, rangesOf } from "../model/dual-stack.ts";
-import { nodeName, podCidrOf } from "../model/node-layout.ts";
+import { nodeName, podCidrOf, RUNTIME_FS } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
 import { copyOf, networksFor } from "./adapt.ts";
+import { stateOfObjects } from "./read-objects.ts";
 import { CannotRenumber, type Move, renumber, swapPodCidrs } from "./renumber.ts";
-import { type Header, type Part, prefixOf, type StoredObject } from "./state.ts";
+import { type Header, isOfControlPlanes, type Part, pathOf, prefixOf, type StoredObject } from "./state.ts";
 import { TreeWriter } from "./write-tree.ts";
 
 export interface WriteOptions {
@@ -29,26 +30,34 @@ export interface WriteOptions {
   note(line: string): void;
 }
 
-const STAGING = ".kubun-restoring";
-/** The one lease of all objects that expire. */
-const EXPIRING = 1n;
-
-/** Below the prefix: what says which control planes run, and would lead clients of the copy to the original. */
-const OF_CONTROL_PLANES =
-  /^(masterleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/;
+/** Exists while a cluster is being created in the directory. Without cluster.json, all beside it is the leftover of an attempt. */
+const UNFINISHED = ".kubun-restoring";
 
 function checkEmpty(dir: DataDir): void {
   if (existsSync(dir.file("cluster.json")))
     throw new UsageError(
-      `${dir.path} already holds a cluster: restore under another --name or --data-dir, or delete that one first with 'kubun down --purge'`,
+      `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with 'kubun down --purge'`,
     );
-  const others = dir.contents().filter((name) => name !== STAGING);
+  const others = existsSync(dir.file(UNFINISHED)) ? dir.contents().filter((name) => !isClusterFile(name)) : dir.contents();
   if (others.length > 0) throw new UsageError(`${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`);
 }
 
+/** What a cluster is created from, beside the files that are in its directory by then. */
+export interface Draft extends Pick<WriteOptions, "podCidr" | "serviceCidr" | "note"> {
+  cluster: ClusterFile;
+  objects: StoredObject[];
+  revision: number;
+  /** Whether any of those files still has to reach the disk. */
+  hasUnsyncedFiles: boolean;
+  /** Clusters whose networks it avoids although they may be stopped. */
+  reserved?(): Neighbour[];
+  /** Gets the objects last. */
+  encrypt?(objects: StoredObject[]): Promise<StoredObject[]>;
+}
+
 /** The cluster and its objects in the networks that it gets here. */
-function moveNetworks(cluster: ClusterFile, objects: StoredObject[], options: WriteOptions): [ClusterFile, StoredObject[]] {
-  const moved = { ...cluster, ...networksFor(cluster, options) };
+function moveNetworks({ cluster, objects, ...options }: Draft): [ClusterFile, StoredObject[]] {
+  const moved = { ...cluster, ...networksFor(cluster, options, options.reserved?.()) };
   const moves = (["podCidr", "serviceCidr"] as const)
     .flatMap((kind) => rangesOf(cluster, kind).map((from, i): Move => [from, rangesOf(moved, kind)[i]!]))
     .filter(([from, to]) => from !== to);
@@ -68,27 +77,63 @@ function moveNetworks(cluster: ClusterFile, objects: StoredObject[], options: Wr
 }
 
 /** A machine that had joined becomes the cluster's first, whose node has the first part of the pod network. */
-function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
+export function asFirstMachine(cluster: ClusterFile, objects: StoredObject[]): StoredObject[] {
   if (!cluster.joinedControlPlane) return objects;
   const first = [podCidrOf(cluster.podCidr, 0), ...(cluster.ipv6?.podCidr ? [nodeV6(cluster.ipv6.podCidr, 0).podCidr] : [])];
   return swapPodCidrs(objects, prefixOf(cluster), nodeName(cluster, 0), first);
 }
 
-async function writeStore(path: string, objects: readonly StoredObject[], revision: number): Promise<void> {
-  const versions = objects.map(
-    (o) => new Version(o.key, o.value, o.createRevision, o.modRevision, o.version, o.isLeased ? EXPIRING : NO_LEASE, 0),
-  );
-  await createStore(path, stateOf(versions, revision + REVISION_BUMP), clusterOfOne("kubun"));
+/** Writes the store, and then cluster.json, which makes the directory a cluster. */
+async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
+  // Until the cluster is on record, another could choose the same networks.
+  using _alone = draft.cluster.runtime === "none" ? undefined : lockChoices();
+  const [cluster, moved] = moveNetworks(draft);
+  const objects = (await draft.encrypt?.(moved)) ?? moved;
+  await createStore(dir.file("etcd"), stateOfObjects(objects, draft.revision), clusterOfOne("kubun"));
+  // The first control plane takes the store over, and adds the others as new members.
+  if ((cluster.controlPlanes ?? 1) > 1) markGrowing(dir, planeDir(0));
+  dir.write(cluster);
+  return cluster;
 }
 
-export interface Written {
-  cluster: ClusterFile;
-  header: Header;
-  objects: number;
+async function removeUnfinished(dir: DataDir): Promise<void> {
+  if (!existsSync(dir.file(UNFINISHED))) return;
+  if (existsSync(dir.file(RUNTIME_FS))) (await import("../machine/runtime-fs.ts")).unmountRuntimeFs(dir);
+  const leftovers = dir.contents().filter((name) => name !== UNFINISHED && isClusterFile(name));
+  for (const name of [...leftovers, UNFINISHED]) await removeTree(dir.file(name));
 }
 
-async function stage(parts: AsyncIterable<Part>, staging: string, options: WriteOptions): Promise<Written> {
-  using tree = new TreeWriter(staging);
+/**
+ * A failure leaves the directory as it was. After a kill it holds no cluster, and the next attempt removes what is there.
+ *
+ * @param prepare writes the cluster's files into the directory
+ * @throws UsageError if the directory holds anything
+ */
+export async function createCluster(dir: DataDir, prepare: () => Promise<Draft>): Promise<ClusterFile> {
+  checkEmpty(dir);
+  makeDirectories(dirname(dir.path));
+  const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
+  const fd = openSync(dir.path, "r");
+  using _closed = { [Symbol.dispose]: () => closeSync(fd) };
+  if (!tryLock(fd)) throw new UsageError(`another 'kubun restore' or 'kubun clone' is writing to ${dir.path}`);
+  checkEmpty(dir);
+  await removeUnfinished(dir);
+  mkdirSync(dir.file(UNFINISHED));
+  try {
+    const draft = await prepare();
+    if (draft.hasUnsyncedFiles) check(libc().syncfs(fd), `syncfs ${dir.path}`);
+    const cluster = await complete(dir, draft);
+    rmdirSync(dir.file(UNFINISHED));
+    return cluster;
+  } catch (error) {
+    await removeUnfinished(dir);
+    if (isNew && readdirSync(dir.path).length === 0) rmdirSync(dir.path);
+    throw error;
+  }
+}
+
+async function unpack(parts: AsyncIterable<Part>, dir: DataDir, options: WriteOptions): Promise<Draft> {
+  using tree = new TreeWriter(dir.path);
   const all: StoredObject[] = [];
   let header: Header | undefined;
   let revision = 0;
@@ -106,46 +151,17 @@ async function stage(parts: AsyncIterable<Part>, staging: string, options: Write
   tree.finish();
   if (!header || all.length === 0) throw new Error("the backup has no Kubernetes objects");
   if (tree.lostXattrs.size > 0) options.note(`These extended attributes could not be set here: ${[...tree.lostXattrs].join(", ")}.`);
-  const { length } = prefixOf(header.cluster);
-  const wanted = all.filter(({ key }) => !OF_CONTROL_PLANES.test(Buffer.from(key).toString("latin1", length)));
-  const [cluster, objects] = moveNetworks(
-    copyOf(header.cluster, options.name, options.note),
-    asFirstMachine(header.cluster, wanted),
-    options,
-  );
-  await writeStore(join(staging, "etcd"), objects, revision);
-  return { cluster, header, objects: objects.length };
+  const prefix = prefixOf(header.cluster);
+  const wanted = all.filter((object) => !isOfControlPlanes(pathOf(object, prefix)));
+  return {
+    ...options,
+    cluster: copyOf(header.cluster, options.name, options.note),
+    objects: asFirstMachine(header.cluster, wanted),
+    revision: revision + REVISION_BUMP,
+    hasUnsyncedFiles: true,
+  };
 }
 
-/**
- * All is built aside, and becomes a cluster only after the last part has been read. A failure leaves the directory as it was.
- *
- * @throws UsageError if the directory holds anything
- */
-export async function writeState(parts: AsyncIterable<Part>, dir: DataDir, options: WriteOptions): Promise<Written> {
-  checkEmpty(dir);
-  makeDirectories(dirname(dir.path));
-  const isNew = mkdirSync(dir.path, { recursive: true, mode: 0o700 }) !== undefined;
-  const fd = openSync(dir.path, "r");
-  using _closed = { [Symbol.dispose]: () => closeSync(fd) };
-  if (!tryLock(fd)) throw new UsageError(`another 'kubun restore' is writing to ${dir.path}`);
-  const staging = dir.file(STAGING);
-  let written: Written;
-  try {
-    await removeTree(staging);
-    mkdirSync(staging, { mode: 0o700 });
-    written = await stage(parts, staging, options);
-    check(libc().syncfs(fd), `syncfs ${dir.path}`);
-    checkEmpty(dir);
-  } catch (error) {
-    await removeTree(staging);
-    if (isNew && readdirSync(dir.path).length === 0) rmdirSync(dir.path);
-    throw error;
-  }
-  for (const name of readdirSync(staging)) renameSync(join(staging, name), dir.file(name));
-  rmdirSync(staging);
-  // The first control plane takes the store over, and adds the others as new members.
-  if ((written.cluster.controlPlanes ?? 1) > 1) markGrowing(dir, planeDir(0));
-  dir.write(written.cluster);
-  return written;
-}
+/** The directory becomes a cluster only after the last part has been read. */
+export const writeState = (parts: AsyncIterable<Part>, dir: DataDir, options: WriteOptions): Promise<ClusterFile> =>
+  createCluster(dir, () => unpack(parts, dir, options));

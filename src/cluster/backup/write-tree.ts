@@ -1,7 +1,9 @@
 // Creates the files that entries describe, and nothing outside the directory that it is given.
 import { chmodSync, closeSync, ftruncateSync, lchownSync, linkSync, mkdirSync, openSync, symlinkSync, writeSync } from "node:fs";
-import { mkfifo, mknod, setTime, setXattr } from "../../platform/ffi.ts";
-import { type Data, type Entry, isCopied, isInVolume } from "./state.ts";
+import { cstring, libc, mkfifo, mknod, ptr, setTime, setXattr } from "../../platform/ffi.ts";
+import { type Data, type Entry, isCopied, isForeign } from "./state.ts";
+
+const FICLONE = 0x4004_9409n;
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("latin1");
 
@@ -14,8 +16,12 @@ export class TreeWriter implements Disposable {
   /** Paths that a hard link may have as its target. */
   readonly #files = new Set<string>();
   #file: { entry: Entry; fd: number } | undefined;
+  readonly #accepts: (path: string) => boolean;
+  #hasReflinks = true;
 
-  constructor(root: string) {
+  /** @param accepts what entries may be */
+  constructor(root: string, accepts: (path: string) => boolean = isCopied) {
+    this.#accepts = accepts;
     this.#root = Buffer.from(`${root}/`);
   }
 
@@ -25,12 +31,13 @@ export class TreeWriter implements Disposable {
     this.#closeUntil(path.slice(0, Math.max(0, slash)));
     // Its parent is a directory that was created here, and so no link.
     const hasParent = slash < 0 || this.#directories.length > 0;
-    if (!hasParent || !isCopied(path) || /^\.{0,2}$/.test(path.slice(slash + 1)))
+    if (!hasParent || !this.#accepts(path) || /^\.{0,2}$/.test(path.slice(slash + 1)))
       throw new Error(`the backup has an unexpected path: ${JSON.stringify(path)}`);
     const place = this.#placeOf(entry.path);
     switch (entry.kind) {
       case "directory":
-        mkdirSync(place, 0o700);
+        // A clone writes a node's volumes and its images one after the other.
+        mkdirSync(place, { mode: 0o700, recursive: /^node\d*$/.test(path) });
         return void this.#directories.push(entry);
       case "file":
         this.#file = { entry, fd: openSync(place, "wx", 0o600) };
@@ -41,7 +48,7 @@ export class TreeWriter implements Disposable {
         return linkSync(this.#placeOf(entry.target), place);
       case "symlink":
         // Keys and settings are read by root, and later written.
-        if (!isInVolume(path)) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
+        if (!isForeign(path)) throw new Error(`the backup has an unexpected link: ${JSON.stringify(path)}`);
         symlinkSync(Buffer.from(entry.target), place);
         break;
       case "fifo":
@@ -56,6 +63,18 @@ export class TreeWriter implements Disposable {
   write({ offset, bytes }: Data): void {
     if (!this.#file) throw new Error("the backup has data outside a file");
     for (let at = 0; at < bytes.length; ) at += writeSync(this.#file.fd, bytes, at, bytes.length - at, offset + at);
+  }
+
+  /** Has the last file share the blocks of an open one, until either is written. False where the file system can't. */
+  reflink(source: number): boolean {
+    this.#hasReflinks &&= libc().ioctl(this.#file!.fd, FICLONE, source as never) === 0;
+    return this.#hasReflinks;
+  }
+
+  /** Gives a file of another tree a second name. False for a directory, across file systems, and at the limit of links. */
+  link(source: Buffer, path: Uint8Array): boolean {
+    const [from, to] = [cstring(source), cstring(this.#placeOf(path))];
+    return libc().link(ptr(from), ptr(to)) === 0;
   }
 
   /** After the last part. */
@@ -83,7 +102,7 @@ export class TreeWriter implements Disposable {
   #setMetadata({ path, kind, uid, gid, mode, modified, xattrs }: Entry): void {
     const place = this.#placeOf(path);
     // Keys and settings belong to whoever restores them.
-    if (latin1(path).includes("/volumes/")) lchownSync(place, uid, gid);
+    if (/\/(volumes|layers)\//.test(latin1(path))) lchownSync(place, uid, gid);
     if (kind !== "symlink") chmodSync(place, mode);
     for (const [name, value] of xattrs) {
       try {

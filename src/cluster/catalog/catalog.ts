@@ -11,11 +11,11 @@ import {
   readableJson,
   readableNames,
   readIndex,
-  removeFromIndex,
   StateSubdir,
   SYSTEM_STATE_DIR,
   stateDirs,
 } from "../model/state-dir.ts";
+import { removeFromIndex } from "../model/state-index.ts";
 
 /** The data directory of the cluster that `kubun install` creates. */
 export const INSTALLED_CLUSTER = `${SYSTEM_STATE_DIR}/cluster`;

@@ -7,7 +7,7 @@ import { writeAtomic } from "../../platform/files.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import type { NetworksV6 } from "../model/dual-stack.ts";
-import { tryMakeStateDir } from "../model/state-dir.ts";
+import { tryMakeStateDir } from "../model/state-index.ts";
 
 const SHARED_DIR = "/run/kubun";
 
@@ -85,15 +85,20 @@ function lock(dir: string): number {
   }
 }
 
-/** Runs `choose` while no other `up` of this machine chooses, so that two never take the same. */
-export function alone<R>(choose: () => R): R {
+/** While it is held, no other `up` of this machine chooses networks or a port, so that two never take the same. */
+export function lockChoices(): Disposable | undefined {
   const dir = lockedDir();
-  if (dir === undefined) return choose();
+  if (dir === undefined) return undefined;
   const fd = lock(dir);
-  try {
-    return choose();
-  } finally {
-    rmSync(join(dir, LOCK_FILE));
-    closeSync(fd);
-  }
+  return {
+    [Symbol.dispose]() {
+      rmSync(join(dir, LOCK_FILE));
+      closeSync(fd);
+    },
+  };
+}
+
+export function alone<R>(choose: () => R): R {
+  using _ = lockChoices();
+  return choose();
 }

@@ -1,8 +1,8 @@
 // What is on record of a cluster: cluster.json in its data directory.
 
 import type { ClusterSettings } from "./cluster-settings.ts";
-import type { Owner } from "./owner.ts";
 import type { ClusterSpec } from "./spec.ts";
+import type { Owner } from "./user.ts";
 
 export const DEFAULT_MTU = 1500;
 
@@ -15,7 +15,7 @@ export interface ClusterConfig extends ClusterSpec {
   id: string;
   /** From `up --name`. */
   name?: string;
-  /** Set if it was restored from a backup: the ID of the original, which has the same CA and may still exist. */
+  /** Set if it was restored or cloned: the ID of the original, which may still exist, and after a restore has the same CA. */
   restoredFrom?: string;
   /** Of the first node: the machine's when the cluster came to it. Absent in clusters that no later version has started. */
   nodeName?: string;
@@ -64,3 +64,6 @@ export interface RunState {
 }
 
 export type ClusterFile = ClusterConfig & { runDir: string } & Partial<RunState>;
+
+/** Whether it has a node, or control planes in network namespaces. */
+export const needsRootToRun = ({ runtime, controlPlanes = 1 }: ClusterFile): boolean => runtime !== "none" || controlPlanes > 1;

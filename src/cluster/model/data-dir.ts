@@ -27,7 +27,8 @@ import type { ClusterConfig, ClusterFile, RunState } from "./cluster-file.ts";
 import { rangesOf } from "./dual-stack.ts";
 import { nodeName } from "./node-layout.ts";
 import { Access, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
-import { addToIndex, removeFromIndex, StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
+import { StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
+import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { openStored } from "./store-choice.ts";
 
 /** Raised when what is stored can't be read by the version before. */
@@ -41,7 +42,9 @@ const MAX_PATH = 3072;
 
 /** What a cluster keeps in its data directory; all else there is the user's. */
 const OWN =
-  /^(cluster\.json|admin\.kubeconfig(\.lock)?|growing|backup-status\.json|spec-files|runtime-fs(\.img)?|pki|etcd(\.recovering|\.before-recovery)?|membership\.json|servers\.json|log|registry|node\d*|control-plane\d+)(\.\d+\.\d+\.tmp)?$/;
+  /^(cluster\.json|admin\.kubeconfig(\.lock)?|growing|backup-status\.json|spec-files|runtime-fs(\.img)?|pki|etcd(\.recovering|\.before-recovery|\.restoring-\w+)?|\.kubun-restoring|membership\.json|servers\.json|log|history|registry|node\d*|control-plane\d+)(\.\d+\.\d+\.tmp)?$/;
+
+export const isClusterFile = (name: string): boolean => OWN.test(name);
 
 /** Begins the name of a directory in which `up` or `doctor` tests the file system for a moment. */
 export const PROBE_PREFIX = ".kubun-probe-";
@@ -110,7 +113,7 @@ export class DataDir {
     if (!existsSync(there) || statSync(there).ino === statSync(this.file("cluster.json")).ino) return;
     if ((JSON.parse(readFileSync(there, "utf8")) as Partial<ClusterFile>).id !== id) return;
     throw new UsageError(
-      `${this.path} is a copy of the cluster in ${path}: use that one, or delete it before you use the copy; for a second cluster, use 'kubun backup' and 'kubun restore'`,
+      `${this.path} is a copy of the cluster in ${path}: use that one, or delete it before you use the copy; for a second cluster, use 'kubun clone'`,
     );
   }
 

@@ -1,17 +1,22 @@
 // The directories of the etcd members in a cluster's data directory.
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { lockDirectory } from "../../store/wal/lock.ts";
-import type { DataDir } from "./data-dir.ts";
 import { readableNames } from "./state-dir.ts";
 
-export function memberDirs(dir: DataDir): string[] {
-  const replicas = readableNames(dir.path).filter((name) => /^control-plane\d+$/.test(name));
-  return [dir.file("etcd"), ...replicas.map((name) => dir.file(name, "etcd"))].filter((member) => existsSync(member));
+/** The data directory itself, and those of its control plane replicas. */
+export function planeDirs(dataDir: string): string[] {
+  return [dataDir, ...readableNames(dataDir).flatMap((name) => (/^control-plane\d+$/.test(name) ? join(dataDir, name) : []))];
 }
 
+export const memberDirs = ({ path }: { path: string }): string[] =>
+  planeDirs(path)
+    .map((dir) => join(dir, "etcd"))
+    .filter((member) => existsSync(member));
+
 /** Keeps the members from starting. Throws DirectoryLocked if one runs. */
-export function lockMembers(dirs: readonly string[]): Disposable {
+export function lockMembers(dirs: readonly string[], lock: typeof lockDirectory = lockDirectory): Disposable {
   using locks = new DisposableStack();
-  for (const member of dirs) locks.adopt(lockDirectory(member), (lock) => lock.release());
+  for (const member of dirs) locks.adopt(lock(member), (held) => held.release());
   return locks.move();
 }

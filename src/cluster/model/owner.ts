@@ -1,37 +1,14 @@
 // The user for whom root runs a cluster. That user has the admin kubeconfig, and
 // can use `status`, `logs` and `image` without sudo.
 import { chownSync, existsSync, statSync } from "node:fs";
-import { homedir } from "node:os";
 import { basename, dirname } from "node:path";
-import { readText } from "../../platform/files.ts";
 import { allowUser } from "../../platform/linux/acl.ts";
 import { openWithoutLinks } from "../../platform/linux/inside.ts";
 import { runSync } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { which } from "../../platform/runtime/which.ts";
+import { isRoot, type Owner } from "./user.ts";
 
-export interface Owner {
-  uid: number;
-  gid: number;
-}
-
-export const isRoot = (): boolean => process.getuid?.() === 0;
-
-/** The user who became root with sudo, if any. */
-export function sudoUser({ SUDO_UID = "", SUDO_GID = SUDO_UID }: NodeJS.ProcessEnv = process.env): Owner | undefined {
-  if (!isRoot() || ![SUDO_UID, SUDO_GID].every((id) => /^\d+$/.test(id)) || Number(SUDO_UID) === 0) return undefined;
-  return { uid: Number(SUDO_UID), gid: Number(SUDO_GID) };
-}
-
-/** The home directory of the person who runs this command: with sudo, not root's. */
-export function invokingHome(): string {
-  const user = sudoUser();
-  if (!user) return homedir();
-  // Accounts may come from LDAP, and musl's systems may lack getent.
-  const entries = which("getent") ? runSync(["getent", "passwd", String(user.uid)]).stdout : (readText("/etc/passwd") ?? "");
-  const fields = entries.split("\n").map((line) => line.split(":"));
-  return fields.find((entry) => entry[2] === String(user.uid))?.[5] || homedir();
-}
+export { invokingHome, isRoot, type Owner, sudoUser } from "./user.ts";
 
 /** Reads a user name, UID or UID:GID. Throws for a name that the machine does not have. */
 export function parseOwner(text: string): Owner {

@@ -1,8 +1,8 @@
 // kubun's own directory on a machine: the data of named clusters, an index of all clusters, and scheduled backups.
-import { accessSync, chmodSync, constants, mkdirSync, readdirSync, rmdirSync, rmSync } from "node:fs";
-import { dirname, isAbsolute, join, resolve } from "node:path";
-import { readText, writeAtomic } from "../../platform/files.ts";
-import { invokingHome, isRoot, makeDirectories, sudoUser } from "./owner.ts";
+import { readdirSync } from "node:fs";
+import { isAbsolute, join, resolve } from "node:path";
+import { readText } from "../../platform/files.ts";
+import { invokingHome, isRoot, sudoUser } from "./user.ts";
 
 export const SYSTEM_STATE_DIR = "/var/lib/kubun";
 
@@ -40,54 +40,9 @@ export interface IndexEntry {
   runDir: string;
 }
 
-const entryFile = (id: string, state: string): string => join(state, StateSubdir.index, `${id}.json`);
-
 /** Rethrows what is not an error of the file system. The index is a convenience: no command fails because it can't be used. */
-function ignoreSystemError(error: unknown): void {
+export function ignoreSystemError(error: unknown): void {
   if ((error as NodeJS.ErrnoException).code === undefined) throw error;
-}
-
-/** Undefined where this user can't have one. */
-export function tryMakeStateDir(): string | undefined {
-  try {
-    makeDirectories(stateDir());
-    accessSync(stateDir(), constants.W_OK);
-    return stateDir();
-  } catch (error) {
-    ignoreSystemError(error);
-    return undefined;
-  }
-}
-
-export function addToIndex({ id, path, runDir }: IndexEntry): void {
-  const [file, text] = [entryFile(id, stateDir()), JSON.stringify({ id, path, runDir })];
-  try {
-    if (readText(file) === text) return;
-    makeDirectories(stateDir());
-    mkdirSync(dirname(file), { recursive: true });
-    chmodSync(dirname(file), 0o755);
-    writeAtomic(file, text);
-  } catch (error) {
-    ignoreSystemError(error);
-  }
-}
-
-/** Also removes kubun's directories if nothing is left in them. */
-export function removeFromIndex(id: string): void {
-  for (const state of stateDirs()) {
-    const steps = [
-      () => rmSync(entryFile(id, state)),
-      ...[StateSubdir.index, StateSubdir.named].map((name) => () => rmdirSync(join(state, name))),
-      ...(process.env.KUBUN_HOME ? [] : [() => rmdirSync(state)]),
-    ];
-    for (const step of steps) {
-      try {
-        step();
-      } catch (error) {
-        ignoreSystemError(error);
-      }
-    }
-  }
 }
 
 /** The names in a directory; none if it is missing or another user's. */

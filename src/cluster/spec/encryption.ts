@@ -6,12 +6,10 @@ import { isConflict, isNotFound } from "../../api/status.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { readJson, readText, writeDurable } from "../../platform/files.ts";
 import type { DataDir } from "../model/data-dir.ts";
-import { type ClusterSpec, ENCRYPTION_FILE } from "../model/spec.ts";
+import { type ClusterSpec, ENCRYPTION_ARGUMENT, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
 
 /** Exists while Secrets may still be stored the way they were before the last change. */
 const PENDING = "pki/encryption.pending";
-
-const OWN_CONFIG = "encryption-provider-config";
 
 interface Key {
   name: string;
@@ -31,19 +29,15 @@ function hasKey(dir: DataDir, name: string): boolean {
   return readText(dir.file(ENCRYPTION_FILE))?.includes(JSON.stringify(name)) === true && readConfiguration(dir).key?.name === name;
 }
 
-/** The user's own EncryptionConfiguration; "" where it is switched off in so many words. */
-const ownConfigOf = (spec: Partial<ClusterSpec> | undefined): string | undefined =>
-  spec?.apiServerArgs?.findLast((argument) => argument.startsWith(`${OWN_CONFIG}=`))?.slice(OWN_CONFIG.length + 1);
-
 /** Throws a UsageError for a start after which stored Secrets could not be read. */
 export function checkEncryption(spec: Partial<ClusterSpec>, stored: ClusterSpec | undefined, dir: DataDir): void {
-  if (ownConfigOf(spec) && (spec.secretsEncryption || spec.encryptionKey))
+  if (ownEncryptionConfig(spec) && (spec.secretsEncryption || spec.encryptionKey))
     throw new UsageError(
-      `--apiserver-arg: ${OWN_CONFIG} can't be used in a cluster that has, or has had, --secrets-encryption, whose key is in ${dir.file(ENCRYPTION_FILE)}`,
+      `--apiserver-arg: ${ENCRYPTION_ARGUMENT} can't be used in a cluster that has, or has had, --secrets-encryption, whose key is in ${dir.file(ENCRYPTION_FILE)}`,
     );
-  if (ownConfigOf(stored) && ownConfigOf(spec) === undefined)
+  if (ownEncryptionConfig(stored) && ownEncryptionConfig(spec) === undefined)
     throw new UsageError(
-      `--apiserver-arg: the cluster encrypts with ${OWN_CONFIG}=${ownConfigOf(stored)}, and can't read those objects without it: repeat that argument, or give ${OWN_CONFIG}= once they are all decrypted`,
+      `--apiserver-arg: the cluster encrypts with ${ENCRYPTION_ARGUMENT}=${ownEncryptionConfig(stored)}, and can't read those objects without it: repeat that argument, or give ${ENCRYPTION_ARGUMENT}= once they are all decrypted`,
     );
   if (spec.encryptionKey && !hasKey(dir, spec.encryptionKey))
     throw new UsageError(
@@ -67,6 +61,13 @@ export function prepareEncryption({ secretsEncryption = false, encryptionKey }: 
   writeDurable(dir.file(PENDING), "");
   writeDurable(dir.file(ENCRYPTION_FILE), `${JSON.stringify(configuration, null, 2)}\n`, 0o600);
   return key.name;
+}
+
+/** The same for a store that is about to be written with that configuration, so that nothing has to be rewritten. */
+export function encryptFromTheStart(spec: ClusterSpec, dir: DataDir): string | undefined {
+  const key = prepareEncryption(spec, dir);
+  rmSync(dir.file(PENDING), { force: true });
+  return key;
 }
 
 /** Secrets that are rewritten at the same time. */

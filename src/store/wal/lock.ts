@@ -1,5 +1,5 @@
 // One process a data directory. flock(2) ends with the process, however it ends.
-import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
+import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { tryLock } from "../../platform/ffi.ts";
 
@@ -7,17 +7,19 @@ export class DirectoryLocked extends Error {
   override name = "DirectoryLocked";
 }
 
-/** Takes the directory for this process; throws DirectoryLocked, naming who has it. */
-export function lockDirectory(dir: string): { release(): void } {
+/** Throws DirectoryLocked, naming who has it. */
+function take(dir: string, mode: "shared" | "exclusive"): { release(): void } {
   const path = join(dir, "lock");
-  const fd = openSync(path, "a+", 0o600);
+  const fd = openSync(path, mode === "shared" && existsSync(path) ? "r" : "a+", 0o600);
   try {
-    if (!tryLock(fd)) {
+    if (!tryLock(fd, mode)) {
       const owner = readFileSync(path, "utf8").trim();
       throw new DirectoryLocked(`data directory ${dir} is in use${owner ? ` by process ${owner}` : ""}`);
     }
-    ftruncateSync(fd, 0);
-    writeSync(fd, `${process.pid}\n`);
+    if (mode === "exclusive") {
+      ftruncateSync(fd, 0);
+      writeSync(fd, `${process.pid}\n`);
+    }
   } catch (error) {
     closeSync(fd);
     throw error;
@@ -30,3 +32,9 @@ export function lockDirectory(dir: string): { release(): void } {
     },
   };
 }
+
+/** Takes the directory for this process. Throws DirectoryLocked. */
+export const lockDirectory = (dir: string): { release(): void } => take(dir, "exclusive");
+
+/** Keeps writers out while any number of processes read it. Throws DirectoryLocked. */
+export const lockForReading = (dir: string): { release(): void } => take(dir, "shared");

@@ -31,10 +31,12 @@ export function mapPaths(c: ComponentFlags, args: readonly string[], replace: (p
 export const copyOf = (path: string): string =>
   join(COPIES, `${createHash("sha256").update(path).digest("hex").slice(0, 8)}-${basename(path)}`);
 
-/** Stored arguments as this machine can use them: paths are absolute, and a missing input is replaced by its copy. */
-export function locatePaths(c: ComponentFlags, args: readonly string[], dataDir: string): string[] {
-  return mapPaths(c, args, (path, use) => {
-    const [original, copy] = [resolve(dataDir, path), join(dataDir, copyOf(path))];
-    return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;
-  });
+/** A stored path as this machine can use it: it is absolute, and a missing input is replaced by its copy. */
+export function locatePath(path: string, use: PathUse, dataDir: string): string {
+  const [original, copy] = [resolve(dataDir, path), join(dataDir, copyOf(path))];
+  return use === "input" && !existsSync(original) && existsSync(copy) ? copy : original;
 }
+
+/** The same for the paths in arguments. */
+export const locatePaths = (c: ComponentFlags, args: readonly string[], dataDir: string): string[] =>
+  mapPaths(c, args, (path, use) => locatePath(path, use, dataDir));

@@ -1,0 +1,99 @@
+// Makes a stopped cluster that has another's objects, images and volumes, and shares nothing with it that can change.
+import { cpSync, existsSync } from "node:fs";
+import { join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import { pathOf, type StoredObject } from "../backup/state.ts";
+import { plural } from "../backup/summary.ts";
+import { asFirstMachine, createCluster } from "../backup/write-state.ts";
+import { reservedBy } from "../catalog/catalog.ts";
+import { COPIES } from "../components/model/paths.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { nodeHomes, nodeName } from "../model/node-layout.ts";
+import { encryptFromTheStart } from "../spec/encryption.ts";
+import { withoutIdentity } from "./identity.ts";
+import type { Snapshot } from "./rewind.ts";
+import { cloneSettings } from "./settings.ts";
+import { encryptionOf, readSource, type SourceOptions } from "./source.ts";
+
+export interface CloneOptions extends SourceOptions {
+  name?: string | undefined;
+}
+
+/** The files that the spec names, which the source may be the only one to have. */
+function copySpecFiles(source: DataDir, clone: DataDir): void {
+  if (existsSync(source.file(COPIES))) cpSync(source.file(COPIES), clone.file(COPIES), { recursive: true });
+}
+
+/** PersistentVolumes whose data is not in the clone's directory. */
+function noteOutsideVolumes({ objects, prefix }: Snapshot, clone: DataDir, cluster: ClusterFile, note: CloneOptions["note"]): void {
+  const names = objects.flatMap((object) => /^persistentvolumes\/(.+)$/.exec(pathOf(object, prefix))?.[1] ?? []);
+  const homes = nodeHomes(clone, cluster);
+  const outside = names.filter((name) => !homes.some(({ dir }) => existsSync(join(dir, "volumes", name))));
+  if (outside.length > 0)
+    note(
+      `The data of ${plural(outside.length, "volume")} is not in the source's directory and was not copied; pods of both clusters may write to it: ${outside.join(", ")}.`,
+    );
+}
+
+/** Returns what was copied, in words. */
+async function copyNodeFiles(
+  source: DataDir,
+  cluster: ClusterFile,
+  clone: DataDir,
+  note: CloneOptions["note"],
+): Promise<{ copied: string[]; volumes: number }> {
+  if (nodeHomes(source, cluster).length === 0) return { copied: [], volumes: 0 };
+  const { copyVolumes, shareImages } = await import("./node-files.ts");
+  const volumes = copyVolumes(source, clone, note);
+  if (volumes > 0 && cluster.pid !== undefined)
+    note("Volumes were copied while pods ran; for a consistent copy of a database, stop its pods first.");
+  if (cluster.runtime === "containerd" || cluster.runtime === "external")
+    note("Only the embedded runtime's images are cloned: the clone pulls its own, and local ones have to be imported again.");
+  const images = await shareImages(source, clone);
+  return { copied: [images === undefined ? "all images" : plural(images, "image"), plural(volumes, "volume")], volumes };
+}
+
+async function encrypt(objects: StoredObject[], prefix: string, cluster: ClusterFile, dir: DataDir): Promise<StoredObject[]> {
+  const encryption = await encryptionOf(cluster, dir.path);
+  try {
+    return encryption ? objects.map((o) => ({ ...o, value: encryption.seal(prefix, pathOf(o, prefix), o.value) })) : objects;
+  } finally {
+    encryption?.close();
+  }
+}
+
+/**
+ * Its first start creates its CA and service account key. Returns what was copied, in words.
+ *
+ * @throws UsageError if `dir` holds anything
+ */
+export async function cloneCluster(source: DataDir, original: ClusterFile, dir: DataDir, options: CloneOptions): Promise<string> {
+  const { name, note } = options;
+  if (dir.path.startsWith(`${source.path}/`)) throw new UsageError(`${dir.path} is inside the source's data directory: choose another`);
+  let copied: string[] = [];
+  await createCluster(dir, async () => {
+    // Objects come first, so that every volume they refer to exists by the time volumes are read.
+    const snapshot = await readSource(source.path, original, options);
+    const { prefix, revision } = snapshot;
+    const settings = cloneSettings(original, name, note);
+    const cluster = { ...settings, encryptionKey: encryptFromTheStart(settings, dir) };
+    copySpecFiles(source, dir);
+    const files = await copyNodeFiles(source, original, dir, note);
+    if (original.runtime !== "none") noteOutsideVolumes(snapshot, dir, cluster, note);
+    const ownNodes = new Set(nodeHomes(source, original).map(({ index }) => nodeName(original, index)));
+    const objects = withoutIdentity(asFirstMachine(original, snapshot.objects), prefix, ownNodes);
+    copied = [plural(objects.length, "object"), ...files.copied];
+    return {
+      cluster,
+      objects,
+      revision,
+      hasUnsyncedFiles: files.volumes > 0 || existsSync(dir.file("registry")),
+      // Stopped clusters too, so that all can run at once later.
+      reserved: () => [{ ...original, dataDir: source.path }, ...reservedBy(name ?? "clone")],
+      encrypt: (moved) => encrypt(moved, prefix, cluster, dir),
+      note,
+    };
+  });
+  return copied.join(", ");
+}

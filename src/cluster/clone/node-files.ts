@@ -1,0 +1,91 @@
+// Copies the volumes and images of a cluster's nodes. Only this part of a clone needs Linux.
+import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readJson, readText, writeDurable } from "../../platform/files.ts";
+import { mountTable } from "../../platform/linux/mount-table.ts";
+import { bootId } from "../../platform/process.ts";
+import { removeTree } from "../../platform/remove-tree.ts";
+import { hex } from "../../runtime/images/oci.ts";
+import type { ImageRecord } from "../../runtime/images/store.ts";
+import { TreeReader } from "../backup/read-tree.ts";
+import { TreeWriter } from "../backup/write-tree.ts";
+import { enableRuntimeFs, mountRuntimeFs } from "../machine/runtime-fs.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { RUNTIME_FS } from "../model/node-layout.ts";
+
+/** Volumes, the kubelet's records of who may use which image, and the registry. */
+const MUTABLE = /^(node\d*(\/kubelet)?$|(node\d*\/(volumes|kubelet\/image_manager)|registry)(\/|$))/;
+const IMMUTABLE = /^node\d*\/runtime\/images\/(layers\/[^/]+|blobs\/sha256)\//;
+const OF_SOURCE = /^registry\/(port|uploads)$/;
+
+/** Copies what `includes` accepts. Immutable files are hard-linked, and others reflinked, where the file system can. */
+function copyTree(from: string, to: string, includes: (path: string) => boolean): string[] {
+  using writer = new TreeWriter(to, includes);
+  const reader = new TreeReader(includes, {
+    reflink: (fd) => writer.reflink(fd),
+    link: (place, path) => IMMUTABLE.test(path.toString("latin1")) && writer.link(place, path),
+  });
+  for (const name of readdirSync(from))
+    for (const part of reader.read(Buffer.from(join(from, name)), Buffer.from(name)))
+      if (part.type === "entry") writer.add(part);
+      else writer.write(part);
+  writer.finish();
+  return [...writer.lostXattrs];
+}
+
+/** Returns how many volumes there are. */
+export function copyVolumes(source: DataDir, clone: DataDir, note: (line: string) => void): number {
+  const lost = copyTree(source.path, clone.path, (path) => MUTABLE.test(path) && !OF_SOURCE.test(path));
+  if (lost.length > 0) note(`These extended attributes could not be set here: ${lost.join(", ")}.`);
+  const dirs = readdirSync(clone.path).map((name) => clone.file(name, "volumes"));
+  return dirs.flatMap((dir) => (existsSync(dir) ? readdirSync(dir) : [])).length;
+}
+
+const inode = (path: string): number | undefined => statSync(path, { throwIfNoEntry: false })?.ino;
+
+/** The store of one node: see runtime/images/store.ts. Returns the IDs of the images. */
+async function shareStore(from: string, to: string, store: string): Promise<string[]> {
+  const table = readJson<{ version: number; images: ImageRecord[] }>(join(from, store, "images.json"));
+  if (table?.version !== 1) return [];
+  const sizeFile = (layer: string) => join(from, store, "layers", layer, "size");
+  const layers = new Map(table.images.flatMap((image) => image.layers.map(hex)).map((layer) => [layer, inode(sizeFile(layer))]));
+  const includes = (path: string): boolean => {
+    if (!path.startsWith(`${store}/`)) return `${store}/`.startsWith(`${path}/`);
+    const [top, layer, file] = path.slice(store.length + 1).split("/", 3);
+    return top === "blobs" || (top === "layers" && (layer === undefined || layers.has(layer)) && file !== "unsynced");
+  };
+  copyTree(from, to, includes);
+  for (const [layer, before] of layers) {
+    const doubt = readText(join(from, store, "layers", layer, "unsynced"));
+    // The source deleted it meanwhile, or lost power before it was on disk.
+    if (before === undefined || inode(sizeFile(layer)) !== before || (doubt ?? bootId()) !== bootId()) layers.delete(layer);
+    if (layers.has(layer)) writeFileSync(join(to, store, "layers", layer, "unsynced"), bootId());
+    else await removeTree(join(to, store, "layers", layer));
+  }
+  const isWhole = ({ id, layers: own }: ImageRecord) =>
+    existsSync(join(to, store, "blobs/sha256", hex(id))) && own.every((layer) => layers.has(hex(layer)));
+  const images = table.images.filter(isWhole);
+  writeDurable(join(to, store, "images.json"), JSON.stringify({ ...table, images }));
+  return images.filter(({ pinned }) => !pinned).map(({ id }) => id);
+}
+
+async function shareStores(from: string, to: string): Promise<number> {
+  const ids: string[] = [];
+  for (const node of readdirSync(from).filter((name) => /^node\d*$/.test(name)))
+    ids.push(...(await shareStore(from, to, `${node}/runtime/images`)));
+  return new Set(ids).size;
+}
+
+/** Returns how many images there are, if that is known. */
+export async function shareImages(source: DataDir, clone: DataDir): Promise<number | undefined> {
+  const mountPoint = source.file(RUNTIME_FS);
+  if (!existsSync(mountPoint)) return shareStores(source.path, clone.path);
+  enableRuntimeFs(clone);
+  if (mountTable().some((mount) => mount.mountPoint === mountPoint)) {
+    await mountRuntimeFs(clone);
+    return shareStores(mountPoint, clone.file(RUNTIME_FS));
+  }
+  // The disk image of a stopped cluster has no containers.
+  copyTree(source.path, clone.path, (path) => path === `${RUNTIME_FS}.img`);
+  return undefined;
+}

@@ -1,0 +1,78 @@
+// A cluster's objects as they were at an earlier time: today's, with the later changes of the history undone.
+import { setTimeout as delay } from "node:timers/promises";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { Block } from "../../apiserver/history/format.ts";
+import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
+import { hasHistory } from "../../apiserver/storage/author.ts";
+import { pathOf, type StoredObject } from "../backup/state.ts";
+
+/** Milliseconds that a running control plane gets to write its last block. */
+const CATCH_UP = 10_000;
+const POLL_INTERVAL = 50;
+
+export interface Snapshot {
+  /** Of all keys, with its last slash. */
+  prefix: string;
+  revision: number;
+  objects: StoredObject[];
+}
+
+const iso = (time: number): string => new Date(time).toISOString();
+
+/**
+ * @param blocks the newest first, up to the snapshot's last change at least
+ * @throws UsageError if they do not reach back to that time without a gap
+ */
+export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncIterable<Block>): Promise<StoredObject[]> {
+  const { prefix, revision } = snapshot;
+  const undone = new Map<string, Uint8Array>();
+  let firstUndone = Number.POSITIVE_INFINITY;
+  let oldest: Block | undefined;
+  for await (const block of blocks) {
+    if (oldest && (oldest.since <= time || block.through !== oldest.after)) break;
+    oldest = block;
+    // Clocks of control planes differ. The state is that of one revision all the same.
+    const first = block.since > time ? 0 : block.changes.findIndex((change) => change.time > time);
+    for (let i = block.changes.length - 1; first >= 0 && i >= first; i--) {
+      const change = block.changes[i]!;
+      if (change.revision > revision) continue;
+      undone.set(change.path, Buffer.from(block.values(i).before));
+      firstUndone = change.revision;
+    }
+  }
+  if (!oldest || oldest.since > time)
+    throw new UsageError(`the history does not cover ${iso(time)}${oldest ? `: it is complete only since ${iso(oldest.since)}` : ""}`);
+  // Events and Leases have no history, so those that came later are left out.
+  const kept = snapshot.objects.filter((o) => !undone.has(pathOf(o, prefix)) && o.createRevision < firstUndone);
+  const earlier = { createRevision: revision, modRevision: revision, version: 1, isLeased: false };
+  const restored = [...undone].flatMap(([path, value]) => (value.length > 0 ? { key: Buffer.from(prefix + path), value, ...earlier } : []));
+  return [...kept, ...restored];
+}
+
+/**
+ * @param dirs the histories of this machine's control planes
+ * @throws UsageError if none covers the time
+ */
+export async function rewind(snapshot: Snapshot, time: number, dirs: readonly string[], isRunning: boolean): Promise<StoredObject[]> {
+  if (time > Date.now()) throw new UsageError(`${iso(time)} is in the future`);
+  if (dirs.length === 0)
+    throw new UsageError("the cluster has no history: it is recorded from the next start on, unless --history-size is 0");
+  // A delete leaves no object, but the key with its author has that revision.
+  const last = snapshot.objects.reduce((max, o) => (hasHistory(pathOf(o, snapshot.prefix)) ? Math.max(max, o.modRevision) : max), 0);
+  const deadline = performance.now() + (isRunning ? CATCH_UP : 0);
+  let refusal: unknown;
+  for (const waiting = new Set(dirs); waiting.size > 0; await delay(POLL_INTERVAL)) {
+    for (const dir of waiting) {
+      if (((await newestBlock(dir))?.through ?? 0) < last) continue;
+      waiting.delete(dir);
+      try {
+        return await undoSince(time, snapshot, readBlocks(dir));
+      } catch (error) {
+        refusal = error;
+      }
+    }
+    if (performance.now() >= deadline) break;
+  }
+  const remedy = isRunning ? "'kubun logs' shows why" : "start the cluster, which records them, and try again";
+  throw refusal ?? new UsageError(`the history lacks the cluster's last changes: ${remedy}`);
+}

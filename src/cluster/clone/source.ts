@@ -1,0 +1,67 @@
+// Reads the objects of a cluster that is to be cloned.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { Encryption } from "../../apiserver/encryption/mod.ts";
+import { isServed, readObjects } from "../backup/read-objects.ts";
+import { pathOf, prefixOf, type StoredObject } from "../backup/state.ts";
+import { locatePath } from "../components/model/paths.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import { HISTORY_DIR } from "../model/history-settings.ts";
+import { planeDirs } from "../model/members.ts";
+import { type ClusterSpec, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
+import type { Snapshot } from "./rewind.ts";
+
+export interface SourceOptions {
+  /** Milliseconds since the epoch: the objects as they were then. */
+  at?: number | undefined;
+  /** Gets lines for the user. */
+  note(line: string): void;
+}
+
+/** Undefined for a cluster that encrypts nothing. The caller closes it. */
+export async function encryptionOf(spec: ClusterSpec, dataDir: string): Promise<Encryption | undefined> {
+  const file = spec.encryptionKey ? ENCRYPTION_FILE : ownEncryptionConfig(spec);
+  if (!file) return undefined;
+  const path = locatePath(file, "input", dataDir);
+  const { Encryption } = await import("../../apiserver/encryption/mod.ts");
+  return Encryption.open({ path, reload: false }).catch((error: Error) => {
+    throw new UsageError(`the cluster's encryption configuration ${path} can't be used: ${error.message}`);
+  });
+}
+
+async function decrypt({ objects, prefix }: Snapshot, encryption: Encryption): Promise<StoredObject[]> {
+  const plain: StoredObject[] = [];
+  for (const object of objects) {
+    const path = pathOf(object, prefix);
+    const value = await encryption.unseal(prefix, path, object.value).catch((error: Error) => {
+      throw new UsageError(`${path} can't be decrypted with the cluster's keys: ${error.message}`);
+    });
+    plain.push({ ...object, value });
+  }
+  return plain;
+}
+
+/** All objects at one revision, decrypted. Nothing is written to the source. */
+export async function readSource(dataDir: string, cluster: ClusterFile, { at, note }: SourceOptions): Promise<Snapshot> {
+  if (cluster.worker) throw new UsageError(`${dataDir} holds a worker node: clone the cluster on a control plane's machine`);
+  const pages = await Array.fromAsync(readObjects({ path: dataDir }, cluster, note));
+  const snapshot: Snapshot = { prefix: prefixOf(cluster), revision: pages[0]!.revision, objects: pages.flatMap(({ objects }) => objects) };
+  if (snapshot.objects.length === 0) throw new UsageError(`the cluster in ${dataDir} has no objects: start it once`);
+  if (at !== undefined) {
+    const histories = planeDirs(dataDir).map((dir) => join(dir, HISTORY_DIR));
+    const isRunning = await isServed(cluster);
+    snapshot.objects = await (await import("./rewind.ts")).rewind(
+      snapshot,
+      at,
+      histories.filter((dir) => existsSync(dir)),
+      isRunning,
+    );
+  }
+  const encryption = await encryptionOf(cluster, dataDir);
+  try {
+    return encryption ? { ...snapshot, objects: await decrypt(snapshot, encryption) } : snapshot;
+  } finally {
+    encryption?.close();
+  }
+}

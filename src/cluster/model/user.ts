@@ -1,0 +1,28 @@
+// Who runs this command.
+import { homedir } from "node:os";
+import { readText } from "../../platform/files.ts";
+import { runSync } from "../../platform/process.ts";
+import { which } from "../../platform/runtime/which.ts";
+
+export interface Owner {
+  uid: number;
+  gid: number;
+}
+
+export const isRoot = (): boolean => process.getuid?.() === 0;
+
+/** The user who became root with sudo, if any. */
+export function sudoUser({ SUDO_UID = "", SUDO_GID = SUDO_UID }: NodeJS.ProcessEnv = process.env): Owner | undefined {
+  if (!isRoot() || ![SUDO_UID, SUDO_GID].every((id) => /^\d+$/.test(id)) || Number(SUDO_UID) === 0) return undefined;
+  return { uid: Number(SUDO_UID), gid: Number(SUDO_GID) };
+}
+
+/** The home directory of the person who runs this command: with sudo, not root's. */
+export function invokingHome(): string {
+  const user = sudoUser();
+  if (!user) return homedir();
+  // Accounts may come from LDAP, and musl's systems may lack getent.
+  const entries = which("getent") ? runSync(["getent", "passwd", String(user.uid)]).stdout : (readText("/etc/passwd") ?? "");
+  const fields = entries.split("\n").map((line) => line.split(":"));
+  return fields.find((entry) => entry[2] === String(user.uid))?.[5] || homedir();
+}

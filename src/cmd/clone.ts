@@ -1,0 +1,84 @@
+// `kubun clone`: an independent copy of a cluster.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { knownClusters } from "../cluster/catalog/catalog.ts";
+import { byName } from "../cluster/catalog/select.ts";
+import { cloneCluster } from "../cluster/clone/clone.ts";
+import { shellWord } from "../cluster/kubeconfig/hint.ts";
+import { needsRootToRun } from "../cluster/model/cluster-file.ts";
+import type { DataDir } from "../cluster/model/data-dir.ts";
+import { isRoot } from "../cluster/model/owner.ts";
+import { parseClusterName } from "../cluster/model/state-dir.ts";
+import { type ClusterChoice, clusterToStart, findCluster } from "./model/find-cluster.ts";
+import { bool, command, optionalText, UsageError } from "./model/flags.ts";
+import { needsRoot } from "./model/sudo.ts";
+import { timeFlag } from "./model/time.ts";
+
+/** A name or, with a slash in it, a directory. */
+function choiceOf(word: string): ClusterChoice {
+  if (word.includes("/")) return { "data-dir": word };
+  try {
+    return { name: parseClusterName(word) };
+  } catch (error) {
+    throw new UsageError(`${JSON.stringify(word)}: a name ${(error as Error).message}; for a directory, write ./${word}`);
+  }
+}
+
+/**
+ * Creates a stopped clone. Returns lines for the user.
+ * @param source a cluster's name or data directory
+ */
+export async function cloneInto(
+  source: string,
+  target: DataDir,
+  options: { name?: string | undefined; at?: number | undefined } = {},
+): Promise<string[]> {
+  const isDirectory = existsSync(join(source, "cluster.json")) && !byName(knownClusters(), source);
+  const { dir, cluster } = await findCluster(isDirectory ? { "data-dir": source } : choiceOf(source));
+  if (!isRoot() && cluster.owner) throw needsRoot("only root can read this cluster's data");
+  if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("a clone of this cluster needs root");
+  const notes: string[] = [];
+  const cloned = await cloneCluster(dir, cluster, target, { ...options, note: (line) => void notes.push(line) });
+  return [`Cloned ${cloned} to ${target.path}`, ...notes];
+}
+
+export default command({
+  name: "clone",
+  working: "cloning the cluster",
+  summary: "Starts an independent copy of a running or stopped cluster, with its images and volumes",
+  usage: "SOURCE NAME",
+  description:
+    "SOURCE and NAME are names of clusters or, with a slash in them, data directories. The clone has its own keys, ports and networks.",
+  examples: [
+    ["kubun clone dev test-1", "Start a copy of the cluster dev as test-1"],
+    ["kubun clone .kubun ./copy --start=false", "Copy the cluster in a directory to another, without starting it"],
+    ["kubun clone dev before --at 10m", "Start a copy with the objects as they were ten minutes ago"],
+  ],
+  flags: {
+    at: timeFlag("take the objects as they were at this time, or this long ago; images and volumes are today's"),
+    start: bool(true, "start the clone in the background"),
+    kubeconfig: optionalText("FILE", "where to write the clone's admin kubeconfig, instead of switching kubectl's context"),
+  },
+  maxArguments: 2,
+  async run({ at, start, kubeconfig }, [source, target]) {
+    if (!source || !target) throw new UsageError("clone needs a cluster and a name for its copy: kubun clone SOURCE NAME");
+    if (kubeconfig !== undefined && !start) throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
+    if (kubeconfig !== undefined) await (await import("../cluster/kubeconfig/kubeconfig.ts")).checkKubeconfig(kubeconfig);
+    const { dir, name } = clusterToStart(choiceOf(target));
+    process.stdout.write(`${(await cloneInto(source, dir, { name, at })).join("\n")}\n`);
+    const flag = name ? `--name ${name}` : `--data-dir ${shellWord(dir.path)}`;
+    if (!start) return void process.stdout.write(`Start it with 'kubun up --detach ${flag}'.\n`);
+    const { upWith } = await import("./up.ts");
+    const argv = [
+      "--detach",
+      name ? `--name=${name}` : `--data-dir=${dir.path}`,
+      ...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]),
+    ];
+    return upWith(argv).catch((error: unknown) => {
+      process.stderr.write(
+        `The clone was created but did not start. 'kubun up ${flag}' tries again, and 'kubun down --purge ${flag}' deletes it.\n`,
+      );
+      throw error;
+    });
+  },
+});

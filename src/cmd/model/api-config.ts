@@ -1,0 +1,26 @@
+// How a command that is a client of the API finds its cluster and its credentials.
+import type { RestConfig } from "../../client/http.ts";
+import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
+import { readableKubeconfig } from "../../cluster/kubeconfig/admin.ts";
+import { isRunning } from "../../cluster/model/data-dir.ts";
+import { type ClusterChoice, chosenCluster, locateCluster } from "./find-cluster.ts";
+import { UsageError } from "./flags.ts";
+
+/** A flag decides. Without one it is the cluster that `kubun status` shows if that runs, and otherwise kubectl's. */
+export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
+  const isDirGiven = choice.name !== undefined || choice["data-dir"] !== undefined;
+  if (kubeconfig && isDirGiven) throw new UsageError(`--kubeconfig and --${choice.name ? "name" : "data-dir"} cannot be used together`);
+  if (kubeconfig) return loadKubeconfig(kubeconfig);
+  // Among several running clusters, kubectl's context may still be one that is none of them.
+  const { dir } = await locateCluster(choice).catch(() => chosenCluster(choice));
+  const cluster = dir.read();
+  if (isRunning(cluster)) {
+    const { file, context } = await readableKubeconfig(dir, cluster);
+    return loadKubeconfig(file, { context });
+  }
+  const notRunning = `no cluster is running in ${dir.path}`;
+  if (isDirGiven) throw new Error(`${notRunning}; start it with 'kubun up'`);
+  return defaultConfig().catch((error: Error) => {
+    throw new Error(`${notRunning}, and ${error.message}; start a cluster with 'kubun up', or choose one with --data-dir or --kubeconfig`);
+  });
+}
