@@ -37,6 +37,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/configuration.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/nodes.test.ts", name: "silent for the grace period", reason: SLOW },
   { file: "test/e2e/failure-domains.test.ts", name: "hang for two minutes", reason: SLOW },
+  { file: "test/e2e/clone.test.ts", name: "20 clones", reason: SLOW },
   { file: "test/e2e/backup.test.ts", name: "three control planes", reason: SLOW },
   { file: "test/e2e/example-suites.test.ts", reason: "needs Go modules and Python packages; test:all downloads them" },
   { file: "test/e2e/backup-s3.test.ts", reason: "needs MinIO; test:all downloads it" },

@@ -13,6 +13,8 @@ export interface ClusterOptions extends SpecOptions {
   simulated?: true;
   /** How simulated objects get from one state to the next, by KWOK's stages; pods are ready at once without. */
   stages?: readonly Stage[];
+  /** The name or data directory of a running or stopped cluster of `kubun up`, whose objects and settings this one starts with. */
+  from?: string;
 }
 
 export interface Backend {
@@ -25,5 +27,7 @@ export interface Backend {
   listFaults(): Promise<InjectedFault[]>;
   removeFault(id: number): Promise<void>;
   clearFaults(): Promise<void>;
+  /** Starts an independent copy. */
+  clone(): Promise<Backend>;
   stop(): Promise<void>;
 }

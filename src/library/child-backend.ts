@@ -1,6 +1,7 @@
 // Clusters that run in a child process on Bun, for runtimes that cannot run the control plane.
 // All clusters of a program share one child, so only the first one waits for it to load.
 
+import { resolve } from "node:path";
 import type { FaultRule, InjectedFault } from "../client/fault-rule.ts";
 import type { ApiTransport, Target, WatchEvent, WatchOptions } from "../client/transport.ts";
 import { TurnableClock } from "../client/turnable-clock.ts";
@@ -15,6 +16,11 @@ class MirroredClock extends TurnableClock {
   constructor(advanceChild: (ms: number) => Promise<void>) {
     super();
     this.#advanceChild = advanceChild;
+  }
+
+  /** Moves only this side to another clock's time: the child has done so already. */
+  catchUp(other: TurnableClock): Promise<void> {
+    return super.advance(Math.max(0, other.now() - this.now()));
   }
 
   override async advance(ms: number): Promise<void> {
@@ -117,6 +123,12 @@ class InChild implements Backend {
     return this.#call("clearFaults");
   }
 
+  async clone(): Promise<Backend> {
+    const clone = new InChild(this.#connection, await this.#call("clone"));
+    await clone.clock.catchUp(this.clock);
+    return clone;
+  }
+
   async stop(): Promise<void> {
     try {
       if (!this.#connection.isClosed) await this.#call("stop");
@@ -132,5 +144,7 @@ let shared: Connection | undefined;
 export async function startBackend(options: ClusterOptions): Promise<Backend> {
   if (!shared || shared.isClosed) shared = new Connection();
   const connection = shared;
-  return new InChild(connection, await connection.call({ method: "start", args: [options] }));
+  // The child keeps the working directory that this process had at first.
+  const from = options.from?.includes("/") ? resolve(options.from) : options.from;
+  return new InChild(connection, await connection.call({ method: "start", args: [{ ...options, from }] }));
 }

@@ -38,6 +38,7 @@ async function perform(id: number, call: Call): Promise<unknown> {
   if (!backend) throw new Error("the cluster is stopped");
   if (as) return method === "watch" ? watch(id, backend, call) : invoke(backend.transport(...as), method, args);
   if (method === "advance") return backend.clock.advance(args[0] as number);
+  if (method === "clone") return register(id, await backend.clone());
   if (method === "stop") clusters.delete(cluster);
   return invoke(backend, method, args);
 }

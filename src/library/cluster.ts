@@ -64,9 +64,21 @@ export class Cluster implements AsyncDisposable {
   }
 
   /** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
-  static async start(options: ClusterOptions = {}): Promise<Cluster> {
+  static async start(given: ClusterOptions | { from: Cluster } = {}): Promise<Cluster> {
+    if (given.from instanceof Cluster) {
+      const other = Object.keys(given).find((key) => key !== "from");
+      if (other) throw new RangeError(`${other} can't be used with from: a clone has the settings of its source`);
+      return given.from.clone();
+    }
+    const options = given as ClusterOptions;
     const { startBackend } = await (isBun || isDeno ? import("./in-process.ts") : import("./child-backend.ts"));
     return new Cluster(await startBackend(options));
+  }
+
+  /** Starts an independent copy with the same objects, settings and time. It has its own keys, and no injected faults. */
+  async clone(): Promise<Cluster> {
+    if (this.#stopped) throw new Error("a cluster that was stopped can't be cloned");
+    return new Cluster(await this.#backend.clone());
   }
 
   /** A client with the rights of a user, for what has to do with fewer. */

@@ -12,7 +12,7 @@ import "../controllers/mod.ts";
 import "../scheduler/mod.ts";
 import { ComponentGroup } from "../platform/component-group.ts";
 import { issue, type KeyPair, newKeys, privatePem, publicPem } from "../platform/crypto/certificate.ts";
-import { MemoryStore } from "../store/memory.ts";
+import type { MemoryStore } from "../store/memory.ts";
 
 const DAY = 86_400_000;
 
@@ -33,14 +33,20 @@ function newPki(): PlanePki {
   };
 }
 
-export async function startControlPlane(spec: ClusterSpec, clock: TurnableClock): Promise<ControlPlane> {
-  const store = new MemoryStore();
+/** @param dataDir where the files are that the spec names; by default the working directory */
+export async function startControlPlane(
+  spec: ClusterSpec,
+  clock: TurnableClock,
+  store: MemoryStore,
+  dataDir?: string,
+): Promise<ControlPlane> {
   const pki = newPki();
   const group = new ComponentGroup();
   group.adopt({ name: "etcd", start: async () => {}, notReady: () => undefined, stop: async () => store.stop() });
   const faults = new FaultInjector();
   const place: Placement = {
     group,
+    dataDir,
     listen: [],
     clock,
     testing: { faults, clock },

@@ -6,19 +6,25 @@ import type { ApiTransport, ListOptions, Target } from "../client/transport.ts";
 import { TurnableClock } from "../client/turnable-clock.ts";
 import { waitFor } from "../client/wait-for.ts";
 import { Simulation } from "../simulation/mod.ts";
+import { MemoryStore } from "../store/memory.ts";
 import type { Access } from "./access.ts";
 import type { Backend, ClusterOptions } from "./backend.ts";
 import { type ControlPlane, startControlPlane } from "./control-plane.ts";
 import { intercept, type Verb } from "./intercept.ts";
-import { specOf } from "./spec.ts";
+import type { Origin } from "./snapshot.ts";
+import { type SpecOptions, specOf } from "./spec.ts";
+
+type Start = Origin & Pick<ClusterOptions, "stages">;
 
 class InProcess implements Backend {
   readonly clock: TurnableClock;
   readonly #plane: ControlPlane;
   readonly #nodes: Simulation | undefined;
+  readonly #start: Start;
   #access: Promise<Access> | undefined;
 
-  constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: TurnableClock) {
+  constructor(plane: ControlPlane, nodes: Simulation | undefined, clock: TurnableClock, start: Start) {
+    this.#start = start;
     this.#plane = plane;
     this.#nodes = nodes;
     this.clock = clock;
@@ -60,6 +66,14 @@ class InProcess implements Backend {
     return (await this.#access).path;
   }
 
+  async clone(): Promise<Backend> {
+    const { copyStore } = await import("./snapshot.ts");
+    const store = await copyStore(this.#start.store, this.#start.spec);
+    const clock = new TurnableClock();
+    await clock.advance(Math.max(0, this.clock.now() - clock.now()));
+    return start({ ...this.#start, store }, clock);
+  }
+
   async stop(): Promise<void> {
     // Where it could not be opened, whoever asked has heard so.
     const access = await this.#access?.catch(() => undefined);
@@ -69,17 +83,13 @@ class InProcess implements Backend {
   }
 }
 
-/** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
-export async function startBackend({ nodes: count = 0, simulated, stages, ...described }: ClusterOptions): Promise<Backend> {
-  if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
-  if (count > 0 && !simulated)
-    throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
-  if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
-  const clock = new TurnableClock();
-  const plane = await startControlPlane(specOf(described), clock);
+async function start(from: Start, clock: TurnableClock): Promise<Backend> {
+  const { spec, store, dataDir, simulatedNodes, hadRealNodes, stages } = from;
+  const plane = await startControlPlane(spec, clock, store, dataDir);
   const admin = (user: string) => plane.transport(user, "system:masters");
-  const nodes = count > 0 ? new Simulation({ transport: admin("kubun:simulation"), clock, simulatedNodes: count, stages }) : undefined;
-  const backend = new InProcess(plane, nodes, clock);
+  const hasNodes = simulatedNodes > 0 || hadRealNodes;
+  const nodes = hasNodes ? new Simulation({ transport: admin("kubun:simulation"), clock, simulatedNodes, stages }) : undefined;
+  const backend = new InProcess(plane, nodes, clock, from);
   try {
     // No pod can be made before its service account is there.
     await Promise.all([nodes?.start(), waitFor(admin("kubernetes-admin"), builtin("v1/ServiceAccount"), "default", () => true)]);
@@ -88,4 +98,21 @@ export async function startBackend({ nodes: count = 0, simulated, stages, ...des
     throw error;
   }
   return backend;
+}
+
+async function originOf(from: string | undefined, described: SpecOptions): Promise<Origin> {
+  if (from === undefined) return { spec: specOf(described), store: new MemoryStore(), simulatedNodes: 0, hadRealNodes: false };
+  const [other] = Object.entries(described).find(([, value]) => value !== undefined) ?? [];
+  if (other) throw new RangeError(`${other} can't be used with from: a clone has the settings of its source`);
+  return (await import("./snapshot.ts")).readOrigin(from);
+}
+
+/** Resolves when the cluster can be used. Throws a RangeError for options that make no sense. */
+export async function startBackend({ nodes: count = 0, simulated, stages, from, ...described }: ClusterOptions): Promise<Backend> {
+  if (!Number.isInteger(count) || count < 0) throw new RangeError(`nodes must be a non-negative integer: got ${count}`);
+  if (count > 0 && !simulated)
+    throw new RangeError("the library supports only simulated nodes: set `simulated: true`, or start real ones with `kubun up`");
+  if (stages && count === 0) throw new RangeError("stages require simulated nodes: set how many with `nodes`");
+  const origin = await originOf(from, described);
+  return start({ ...origin, simulatedNodes: count || origin.simulatedNodes, stages }, new TurnableClock());
 }
