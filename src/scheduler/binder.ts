@@ -7,7 +7,7 @@ import type { Extender } from "./extenders/extender.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import type { PodInfo } from "./pod-info.ts";
 import type { VolumeBinding } from "./volume-binding.ts";
-import type { Volumes } from "./volumes.ts";
+import type { Late, Volumes } from "./volumes.ts";
 
 /** A plugin does not let the pod go there after all. */
 export class Rejected extends Error {
@@ -36,6 +36,16 @@ export class Binder {
     return hasClaims || profile.own.permit.length > 0 || profile.own.preBind.length > 0;
   }
 
+  /** Whether that may take a while. */
+  waits(info: PodInfo, at: coreV1.Node | undefined): boolean {
+    const { own } = info.profile;
+    return own.permit.length + own.preBind.length + this.#late(info, at).length > 0;
+  }
+
+  #late(info: PodInfo, at: coreV1.Node | undefined): Late[] {
+    return (at && info.hasClaims && this.#options.volumes.needs(info.pod, info.profile.on.filter)?.late(at)) || [];
+  }
+
   /** Does all that has to be done before the binding. Throws why it can't be. */
   async prepare(info: PodInfo, at: coreV1.Node | undefined, node: string, attempt: Attempt): Promise<void> {
     const { own } = info.profile;
@@ -49,7 +59,7 @@ export class Binder {
 
   async #bindVolumes(info: PodInfo, at: coreV1.Node | undefined, node: string): Promise<void> {
     const { volumes, volumeBinding } = this.#options;
-    const late = (at && info.hasClaims && volumes.needs(info.pod, info.profile.on.filter)?.late(at)) || [];
+    const late = this.#late(info, at);
     if (late.length === 0) return;
     volumes.reserve(info.key, late);
     try {

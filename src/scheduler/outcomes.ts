@@ -126,9 +126,14 @@ export class Outcomes {
     if (this.#parts.nominator.remove(info.key, node)) this.#parts.event({ resource: "pod", change: "removed", pod: info.pod });
     if (Binder.prepares(info)) {
       // Others are bound meanwhile, as a provisioner may take minutes.
+      const { binder, podWrites } = this.#parts;
+      const at = this.#parts.cache.node(node)?.node;
+      // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
+      const nominating = info.profile.gates.enabled("NominatedNodeNameForExpectation") && binder.waits(info, at) && podWrites.nominate(info, node);
       try {
-        await this.#parts.binder.prepare(info, this.#parts.cache.node(node)?.node, node, attempt ?? newAttempt(info));
+        await binder.prepare(info, at, node, attempt ?? newAttempt(info)).finally(() => nominating);
       } catch (error) {
+        if (nominating && !this.#parts.end.aborted) await podWrites.forgetNomination(info);
         this.#takeBack(info, node, attempt);
         if (this.#parts.end.aborted) return;
         if (error instanceof Rejected) this.reject(queued, began, error);

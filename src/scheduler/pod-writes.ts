@@ -48,6 +48,11 @@ export class PodWrites {
     });
   }
 
+  /** Shows others, such as autoscalers, where a pod is about to go while its binding is prepared. */
+  async nominate(info: PodInfo, node: string): Promise<void> {
+    await this.#status("set the nominated node of a pod", info, { nominatedNodeName: node });
+  }
+
   async forgetNomination(info: PodInfo): Promise<void> {
     await this.#status("clear the nominated node of a pod", info, { nominatedNodeName: null });
   }

@@ -142,6 +142,8 @@ test("a volume is made where its driver tells of room for it", async () => {
   await room("enough", "b", { capacity: "5Gi" });
   const selected = async () => (await c.getClaim("data")).metadata.annotations?.["volume.kubernetes.io/selected-node"];
   expect(await until("a node for the claim", selected)).toBe("b");
+  const nominated = async () => (await c.api.get<coreV1.Pod>({ ...pods, namespace: "default", name: "db" })).status?.nominatedNodeName;
+  expect(await until("the pod to show where it will go", nominated)).toBe("b");
 });
 
 test("a claim of ReadWriteOncePod is for one pod at a time", async () => {

@@ -439,6 +439,7 @@ export const askedBy = {
     "DRADeviceTaints",
     "DRAExtendedResource",
     "DRAPartitionableDevices",
+    "NominatedNodeNameForExpectation",
     "StorageCapacityScoring",
     "VolumeLimitScaling",
   ],

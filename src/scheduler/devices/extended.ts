@@ -5,7 +5,7 @@ import { toValue } from "../../api/quantity.ts";
 import { classProviding, EXTENDED_CLAIM, mayComeFromDevices } from "../../api/rules/extended-resources.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import { podRequests } from "../../api/rules/resources.ts";
-import type { NodeState } from "../framework/plugin.ts";
+import type { NodeState, Refused } from "../framework/plugin.ts";
 
 /** The DeviceClass of each resource, by the resource's name. */
 export type Provided = ReadonlyMap<string, string>;
@@ -35,10 +35,12 @@ const allocatable = ({ status }: core.Node, name: string): number => toValue(sta
 export const fromDevicesOn = (node: core.Node, provided: Provided): Provided =>
   new Map([...provided].filter(([name]) => allocatable(node, name) === 0));
 
-/** One of the others, of which the node's device plugin has too few left. */
-export function exhaustedOn(at: NodeState, pod: core.Pod, provided: Provided): string | undefined {
+/** Refuses a node whose device plugin has too few of one of the others left. */
+export function exhaustedOn(at: NodeState, pod: core.Pod, provided: Provided): Refused | undefined {
   const requested = (name: string): number => [pod, ...at.pods].reduce((sum, { spec }) => sum + (podRequests(spec).get(name) ?? 0), 0);
-  return [...provided.keys()].find((name) => allocatable(at.node, name) > 0 && requested(name) > allocatable(at.node, name));
+  const name = [...provided.keys()].find((name) => allocatable(at.node, name) > 0 && requested(name) > allocatable(at.node, name));
+  if (!name) return undefined;
+  return { reason: `Insufficient ${name}`, resolvable: podRequests(pod.spec).get(name)! <= allocatable(at.node, name) };
 }
 
 export const isExtendedClaimOf = ({ metadata }: resource.ResourceClaim, pod: core.Pod): boolean =>

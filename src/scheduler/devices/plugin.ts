@@ -219,7 +219,7 @@ export class DynamicResources implements SchedulerPlugin {
     const { node } = at;
     const state = this.#state(attempt);
     const exhausted = exhaustedOn(at, attempt.pod, state.provided);
-    if (exhausted) return { reason: `Insufficient ${exhausted}`, resolvable: true };
+    if (exhausted) return exhausted;
     const away = state.claims.filter((claim) => !reaches(claim.status?.allocation, node) || this.#readiness(claim) instanceof Error);
     for (const claim of away) state.unreachable.add(claim);
     if (state.around) {

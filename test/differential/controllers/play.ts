@@ -98,6 +98,7 @@ export async function playAll(seeds: readonly number[], versions: Versions, atte
       }
     };
     await Promise.all(Array.from({ length: SCENARIOS_AT_ONCE }, work));
+    console.log(`Played ${Math.min(seeds.length, first + SCENARIOS_PER_PAIR)} scenarios; ${outcome.failures.length} differ`);
   }
   return outcome;
 }
