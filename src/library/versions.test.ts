@@ -67,6 +67,19 @@ describe("devices", () => {
     await cluster.waitFor("v1/Pod", "late", "Ready");
   });
 
+  test("ResourceSlices can be selected by pool, and a DeviceTaintRule is validated", async () => {
+    await offer("listed", [{}]);
+    const inPool = async (name: string) => {
+      const { items } = await cluster
+        .in("resource.k8s.io/v1/ResourceSlice")
+        .list({ fieldSelector: `spec.pool.name=${name},spec.driver=listed` });
+      return items.length;
+    };
+    expect([await inPool("pool"), await inPool("other")]).toEqual([1, 0]);
+    const wrong = createDra("DeviceTaintRule", "wrong", { deviceSelector: { device: "A" }, taint: { key: "k", effect: "Evict" } });
+    await expect(wrong).rejects.toThrow(/spec.deviceSelector.device: Invalid value.*spec.taint.effect: Unsupported value/);
+  });
+
   test("an extended resource comes from a DeviceClass, and counts once against a quota", async () => {
     const gpus = (count: string) => ({ resources: { limits: { "example.com/gpu": count } } });
     await create("v1", "ResourceQuota", "gpus", { spec: { hard: { "requests.example.com/gpu": "4" } } });

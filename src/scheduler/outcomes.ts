@@ -129,7 +129,8 @@ export class Outcomes {
       const { binder, podWrites } = this.#parts;
       const at = this.#parts.cache.node(node)?.node;
       // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
-      const nominating = info.profile.gates.enabled("NominatedNodeNameForExpectation") && binder.waits(info, at) && podWrites.nominate(info, node);
+      const nominating =
+        info.profile.gates.enabled("NominatedNodeNameForExpectation") && binder.waits(info, at) && podWrites.nominate(info, node);
       try {
         await binder.prepare(info, at, node, attempt ?? newAttempt(info)).finally(() => nominating);
       } catch (error) {

@@ -426,6 +426,7 @@ export const askedBy = {
     "HPAScaleToZero",
     "MaxUnavailableStatefulSet",
     "MutableSchedulingDirectivesForSuspendedJobs",
+    "NodeControllerLeaseCircuitBreaker",
     "PersistentVolumeClaimUnusedSinceTime",
     "StorageVersionMigrator",
   ],

@@ -34,6 +34,19 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     states.set(name, { released: before?.released ?? false, heard: hear(before?.heard, node, renewTime(name), now()) });
   };
 
+  /** A watch that lags behind would make every node look silent, and have its pods evicted. */
+  async function isLeaseStale(name: string): Promise<boolean> {
+    if (!ctx.gates.enabled("NodeControllerLeaseCircuitBreaker")) return false;
+    const known = states.get(name)?.heard?.lease;
+    try {
+      const { spec } = await ctx.transport.get<coordinationV1.Lease>({ ...leases, namespace: "kube-node-lease", name });
+      return (spec.renewTime ?? "") !== known;
+    } catch (error) {
+      if (!isNotFound(error)) throw error;
+      return false;
+    }
+  }
+
   async function reconcile(name: string): Promise<Outcome> {
     const node = all.lister.get(name);
     if (!node) {
@@ -57,6 +70,7 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     const { budget, ...state } = next.state;
     states.set(name, state);
     if (budget) budgets.set(zone, budget);
+    if (next.silences && (await isLeaseStale(name))) return { requeueAfter: settings.nodeMonitorPeriod };
     try {
       await executeAll(ctx.transport, sink, next.writes);
     } catch (error) {

@@ -55,6 +55,8 @@ export interface Step {
   readonly state: State;
   /** In their order. */
   readonly writes: readonly Write[];
+  /** The writes declare the node unreachable. */
+  readonly silences?: true;
   /** What follows for each pod of the node, side by side. */
   readonly podWrites: readonly (readonly Write[])[];
 }
@@ -118,6 +120,7 @@ export function step(before: State, seen: Seen, settings: Settings): Step {
     return {
       state: { ...before, heard },
       writes: [updateStatus(nodes, { ...node, status: { ...node.status, conditions } })],
+      silences: true,
       podWrites: [],
     };
   const { evict, state } = mayEvict({ ...before, heard }, seen, settings.nodeEvictionRate);

@@ -119,7 +119,10 @@ export class Pair implements AsyncDisposable {
     const file = (name: string): string => join(dirname(kubeconfig), name);
     const header = { apiVersion: "kubescheduler.config.k8s.io/v1", kind: "KubeSchedulerConfiguration" };
     writeFileSync(file("scheduler.json"), JSON.stringify({ ...header, ...schedulerConfig, clientConnection: { kubeconfig, qps: -1 } }));
-    const gates = versions.upstream === OLDER_UPSTREAM ? ["--feature-gates=DeploymentReplicaSetTerminatingReplicas=true,NominatedNodeNameForExpectation=true"] : [];
+    const gates =
+      versions.upstream === OLDER_UPSTREAM
+        ? ["--feature-gates=DeploymentReplicaSetTerminatingReplicas=true,NominatedNodeNameForExpectation=true"]
+        : [];
     const flags = {
       "kube-scheduler": [`--config=${file("scheduler.json")}`],
       "kube-controller-manager": [`--kubeconfig=${kubeconfig}`, `--controllers=${controllers.join()}`, "--kube-api-qps=-1"],

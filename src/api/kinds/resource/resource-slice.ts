@@ -12,6 +12,7 @@ export const resourceSlice: Rules<resource.ResourceSlice> = {
   fields: {
     "spec.driver": (s) => s.spec?.driver,
     "spec.nodeName": (s) => s.spec?.nodeName,
+    "spec.pool.name": (s) => s.spec?.pool?.name,
   },
   defaults({ spec }) {
     for (const taint of (spec?.devices ?? []).flatMap(({ taints = [] }) => taints)) taint.timeAdded ??= timestamp(Date.now());
