@@ -3,7 +3,7 @@
 import type * as resource from "../gen/resource/v1.ts";
 import { toQuantity, toSemver } from "./library/kubernetes.ts";
 import { CALL_LIMIT, type Compiled, compileExpression, formatType, Meter, quantityType, types, type Value } from "./mod.ts";
-import { CelError, Entries, type MapValue, runtimeType } from "./model/values.ts";
+import { CelError, Entries, List, type MapValue, runtimeType } from "./model/values.ts";
 
 /** Characters, or entries, that a ResourceSlice has room for. */
 const LONGEST_DOMAIN = 63;
@@ -17,7 +17,7 @@ const byDomain = (value: types.Type) => types.map(text(LONGEST_DOMAIN), types.ma
 
 const fields: [name: string, type: types.Type][] = [
   ["driver", text(LONGEST_DOMAIN)],
-  ["attributes", byDomain({ ...types.dynType, most: LONGEST_VALUE })],
+  ["attributes", byDomain({ ...types.dynType, most: LONGEST_VALUE, isSizedAsField: true })],
   ["capacity", byDomain(quantityType)],
 ];
 const deviceType = (shared: boolean) =>
@@ -49,7 +49,9 @@ class Domains extends Entries {
   }
 }
 
-function attributeValue({ int, bool, string, version }: resource.DeviceAttribute): Value {
+function attributeValue({ int, bool, string, version, ...lists }: resource.DeviceAttribute): Value {
+  const list = lists.ints?.map(BigInt) ?? lists.bools ?? lists.strings ?? lists.versions?.map((text) => toSemver(text));
+  if (list) return new List([...list]);
   if (int !== undefined) return BigInt(int);
   const value = bool ?? string ?? (version !== undefined ? toSemver(version) : undefined);
   if (value === undefined) throw new CelError("unsupported attribute value");

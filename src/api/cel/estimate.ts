@@ -150,7 +150,7 @@ class Estimator {
     if (e.test) return operand;
     const target = this.#checked.typeOf(e.operand);
     const schema = this.#schemas.get(e.operand.id);
-    const field = schema?.kind === "map" ? undefined : schema?.fields?.get(e.field);
+    const field = schema?.kind === "map" ? schema.params.find((value) => value.isSizedAsField) : schema?.fields?.get(e.field);
     if (field) this.#schemas.set(e.id, field);
     return target.kind === "map" || target.kind === "object" ? add(operand, exactly(1)) : operand;
   }

@@ -1,6 +1,7 @@
 // The devices that a driver tells of (pkg/apis/resource/validation, validateResourceSliceSpec).
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
+import { requestPolicy } from "./capacity-policy.ts";
 import type { Errors } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
 
@@ -11,6 +12,7 @@ const MOST_COUNTER_SETS = 8;
 const MOST_COUNTERS = 32;
 const MOST_CONSUMED_SETS = 2;
 const MOST_PROPERTIES = 32;
+const MAX_ATTRIBUTE_VALUES = 48;
 const MOST_TAINTS = 16;
 const MOST_CONDITIONS = 4;
 const LONGEST_DOMAIN = 63;
@@ -53,13 +55,21 @@ function property(name: string, field: string, errors: Errors): void {
 }
 
 function attribute(a: resource.DeviceAttribute, field: string, errors: Errors): void {
-  for (const key of ["string", "version"] as const)
-    if ((a[key]?.length ?? 0) > LONGEST_VALUE) errors.tooLong(`${field}.${key}`, LONGEST_VALUE);
-  if (a.version !== undefined && !semver.test(a.version))
-    errors.invalid(`${field}.version`, a.version, "must be a string compatible with semver.org spec 2.0.0");
+  const text = (value: string, at: string, isVersion: boolean): void => {
+    if (value.length > LONGEST_VALUE) errors.tooLong(at, LONGEST_VALUE);
+    if (isVersion && !semver.test(value)) errors.invalid(at, value, "must be a string compatible with semver.org spec 2.0.0");
+  };
+  for (const key of ["string", "version"] as const) {
+    if (a[key] !== undefined) text(a[key], `${field}.${key}`, key === "version");
+    a[`${key}s`]?.forEach((value, i) => text(value, `${field}.${key}s[${i}]`, key === "version"));
+  }
+  for (const [key, list] of Object.entries(a))
+    if (Array.isArray(list) && list.length === 0) errors.invalid(`${field}.${key}`, list, "must not be empty if specified");
   const given = Object.values(a).filter((value) => value !== undefined).length;
   if (given !== 1) errors.invalid(field, given ? a : "", "exactly one value must be specified");
 }
+
+const hasLists = ({ attributes = {} }: resource.Device): boolean => Object.values(attributes).flatMap(Object.values).some(Array.isArray);
 
 /** Names of counters, or of sets of them. */
 function counters(map: Record<string, resource.Counter> | undefined, field: string, errors: Errors): void {
@@ -147,14 +157,18 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
   const properties = Object.keys(attributes).length + Object.keys(capacity).length;
   if (properties > MOST_PROPERTIES)
     errors.invalid(field, properties, `the total number of attributes and capacities must not exceed ${MOST_PROPERTIES}`);
+  const values = Object.values(attributes).flatMap((one) => Object.values(one).flat()).length;
+  if (errors.gates.enabled("DRAListTypeAttributes") && values > MAX_ATTRIBUTE_VALUES)
+    errors.invalid(field, values, `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`);
   for (const [name, value] of Object.entries(attributes)) {
     property(name, `${field}.attributes[${name}]`, errors);
     attribute(value, `${field}.attributes[${name}]`, errors);
   }
-  for (const [name, { requestPolicy }] of Object.entries(capacity)) {
+  for (const [name, { value = "0", requestPolicy: policy }] of Object.entries(capacity)) {
     property(name, `${field}.capacity[${name}]`, errors);
-    if (requestPolicy && !d.allowMultipleAllocations)
-      errors.forbidden(`${field}.capacity[${name}].requestPolicy`, "allowMultipleAllocations must be true");
+    const at = `${field}.capacity[${name}].requestPolicy`;
+    if (policy && !d.allowMultipleAllocations) errors.forbidden(at, "allowMultipleAllocations must be true");
+    else if (policy) requestPolicy(policy, value, at, errors);
   }
   if ((d.taints?.length ?? 0) > MOST_TAINTS) errors.tooMany(`${field}.taints`, d.taints!.length, MOST_TAINTS);
   else (d.taints ?? []).forEach((t, i) => taint(t, `${field}.taints[${i}]`, errors));
@@ -194,7 +208,7 @@ export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, err
   if (spec.nodeSelector && terms?.length !== 1)
     errors.invalid(`${field}.nodeSelector.nodeSelectorTerms`, terms, "must have exactly one node selector term");
   if (spec.sharedCounters && spec.devices) errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");
-  const isSpecial = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length);
+  const isSpecial = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));
   named(
     spec.devices,
     isSpecial ? MOST_SPECIAL_DEVICES : MOST_DEVICES,

@@ -1,7 +1,7 @@
 // What a pod asks of devices (pkg/apis/resource/validation). Expressions are for
 // whoever allocates devices to compile.
 import type * as resource from "../gen/resource/v1.ts";
-import { dns1123Label, dns1123Subdomain } from "../names.ts";
+import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
 import type { Errors } from "./errors.ts";
 
 const MOST = 32;
@@ -54,6 +54,16 @@ function request(r: Request, field: string, errors: Errors): void {
     if (count !== 0) errors.invalid(`${field}.count`, count, "must not be specified when allocationMode is 'All'");
   } else if (mode !== "ExactCount") errors.notSupported(`${field}.allocationMode`, mode, ["All", "ExactCount"]);
   else if (count <= 0) errors.invalid(`${field}.count`, count, "must be greater than zero");
+  r.tolerations?.forEach((one, i) => toleration(one, `${field}.tolerations[${i}]`, errors));
+}
+
+function toleration({ key, operator = "Equal", value = "", effect }: resource.DeviceToleration, field: string, errors: Errors): void {
+  const effects = ["NoExecute", "NoSchedule", "None"];
+  if (key) errors.names(`${field}.key`, key, qualifiedName(key));
+  if (operator === "Equal") errors.names(`${field}.value`, value, labelValue(value));
+  else if (operator !== "Exists") errors.notSupported(`${field}.operator`, operator, ["Equal", "Exists"]);
+  else if (value) errors.invalid(`${field}.value`, value, "must be empty for operator `Exists`");
+  if (effect && !effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
 }
 
 function attribute(name: string | undefined, field: string, errors: Errors): void {
@@ -113,7 +123,8 @@ export function deviceClaim(claim: resource.DeviceClaim | undefined, field: stri
     });
   constraints.forEach((c, i) => {
     refer(c.requests, `${field}.constraints[${i}]`);
-    if (!c.distinctAttribute) attribute(c.matchAttribute, `${field}.constraints[${i}].matchAttribute`, errors);
+    const key = c.matchAttribute === undefined && c.distinctAttribute !== undefined ? "distinctAttribute" : "matchAttribute";
+    attribute(c[key], `${field}.constraints[${i}].${key}`, errors);
   });
   config.forEach((c, i) => {
     refer(c.requests, `${field}.config[${i}]`);

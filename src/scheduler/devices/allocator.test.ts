@@ -207,6 +207,6 @@ test("a search without an end can be given up", () => {
 
 test("an attribute without a domain is one of the driver's", () => {
   const at = { driver: DRIVER, device: { name: "d", attributes: { a: { int: 1 }, "other/a": { int: 2 } } } } as unknown as Candidate;
-  expect([`${DRIVER}/a`, "other/a", "third/a"].map((name) => attributeOf(at, name))).toEqual(['{"int":1}', '{"int":2}', undefined]);
+  expect([`${DRIVER}/a`, "other/a", "third/a"].map((name) => [...attributeOf(at, name)])).toEqual([["int 1"], ["int 2"], []]);
   expect(deviceId({ driver: DRIVER, pool: "a/b", device: "d" })).toBe(`${DRIVER}/a/b/d`);
 });

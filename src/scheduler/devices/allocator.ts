@@ -142,7 +142,7 @@ class Attempt {
     if (!this.#around.features.shared) return {};
     const used = new Map(this.#around.inUse.shared(at.id));
     for (const [name, amount] of this.#parts.get(at.id) ?? []) used.set(name, (used.get(name) ?? 0n) + amount);
-    return consumedBy(request.capacity, at.device, used);
+    return consumedBy(request.capacity, at.device, used, this.#around.features.fractional);
   }
 
   *fulfil(open: readonly Open[], claimAt: number, requestAt: number): Generator<void, Outcome> {
@@ -219,7 +219,7 @@ class Attempt {
     if (counts && !(features.partitionable && this.#counters.take(at))) return undefined;
     const refusing = now.constraints.findIndex((c) => !c.add(wanted.name, at));
     if (refusing >= 0) {
-      for (const c of now.constraints.slice(0, refusing)) c.remove(wanted.name, at);
+      for (const c of now.constraints.slice(0, refusing)) c.remove(wanted.name);
       if (counts) this.#counters.giveBack(at);
       return "refused";
     }
@@ -233,7 +233,7 @@ class Attempt {
       if (!isShared) takers.delete(now);
       else if (before) this.#parts.set(at.id, before);
       else this.#parts.delete(at.id);
-      for (const c of now.constraints) c.remove(wanted.name, at);
+      for (const c of now.constraints) c.remove(wanted.name);
       if (counts) this.#counters.giveBack(at);
     };
   }

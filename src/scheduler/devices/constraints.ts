@@ -6,38 +6,37 @@ import type { Candidate } from "./model.ts";
 export interface Constraint {
   /** `request`: "gpu", or "gpu/large" for one of several choices. False leaves it as it was. */
   add(request: string, at: Candidate): boolean;
-  /** Undoes the last add() of the same. */
-  remove(request: string, at: Candidate): void;
+  /** Undoes the last add(). */
+  remove(request: string): void;
 }
 
-/** A name without a domain is one of the driver's own. */
-export function attributeOf({ device: { attributes = {} }, driver }: Candidate, name: string): string | undefined {
+/** An attribute's values, each with its type; a scalar has one. A name without a domain is one of the driver's own. */
+export function attributeOf({ device: { attributes = {} }, driver }: Candidate, name: string): Set<string> {
   const [domain, id = ""] = name.split("/");
-  const value = attributes[name] ?? (domain === driver ? attributes[id] : undefined);
-  return value && JSON.stringify(value);
+  const attribute = attributes[name] ?? (domain === driver ? attributes[id] : undefined) ?? {};
+  return new Set(Object.entries(attribute).flatMap(([type, value]) => [value].flat().map((one) => `${type.replace(/s$/, "")} ${one}`)));
 }
 
+/** Matching devices all have a value in common. Of distinct ones, no two have. */
 export function constraintOf({ requests = [], matchAttribute, distinctAttribute }: resource.DeviceConstraint): Constraint | undefined {
   const concerns = (request: string) => requests.length === 0 || requests.includes(request) || requests.includes(request.split("/")[0]!);
   const name = matchAttribute ?? distinctAttribute;
   if (name === undefined) return undefined;
-  /** How many devices have each value. */
-  const values = new Map<string, number>();
-  const fits = (value: string) => (matchAttribute === undefined ? !values.has(value) : values.size === 0 || values.has(value));
+  const chosen: Set<string>[] = [];
+  const fits = (values: Set<string>): boolean =>
+    matchAttribute === undefined
+      ? values.size > 0 && chosen.every((other) => other.isDisjointFrom(values))
+      : values.values().some((value) => chosen.every((other) => other.has(value)));
   return {
     add(request, at) {
       if (!concerns(request)) return true;
-      const value = attributeOf(at, name);
-      if (value === undefined || !fits(value)) return false;
-      values.set(value, (values.get(value) ?? 0) + 1);
+      const values = attributeOf(at, name);
+      if (!fits(values)) return false;
+      chosen.push(values);
       return true;
     },
-    remove(request, at) {
-      if (!concerns(request)) return;
-      const value = attributeOf(at, name)!;
-      const left = values.get(value)! - 1;
-      if (left > 0) values.set(value, left);
-      else values.delete(value);
+    remove(request) {
+      if (concerns(request)) chosen.pop();
     },
   };
 }

@@ -31,6 +31,7 @@ export class Devices {
       taints: gates.enabled("DRADeviceTaints"),
       shared: gates.enabled("DRAConsumableCapacity"),
       bindingConditions: gates.enabled("DRADeviceBindingConditions"),
+      fractional: gates.enabled("DRAFractionalCapacityRange"),
       extendedResources: gates.enabled("DRAExtendedResource"),
       compactConfig: gates.atLeast("1.37"),
     });

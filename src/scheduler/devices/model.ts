@@ -23,6 +23,8 @@ export interface Features {
   shared: boolean;
   /** DRADeviceBindingConditions: devices that must become ready first. */
   bindingConditions?: boolean;
+  /** DRAFractionalCapacityRange: capacities in steps of thousandths. */
+  fractional?: boolean;
   /** DRAExtendedResource */
   extendedResources?: boolean;
   /** Since 1.37, a result has each configuration once, and names no requests where it applies to all. */

@@ -25,6 +25,8 @@ export interface Type {
   readonly fields?: ReadonlyMap<string, Type>;
   /** The most characters or entries that a request has room for; what a schema says of a value, so that costs can be estimated. */
   readonly most?: number;
+  /** Of the values of a map: `most` also holds where one is selected as a field. */
+  readonly isSizedAsField?: true;
   /** Bytes that such a value takes at least as JSON. */
   readonly leastBytes?: number;
 }
