@@ -1,8 +1,10 @@
 // Requests for certificates (PKCS #10, RFC 2986): what they ask for, and the
 // certificate that an authority answers with.
-import { createPrivateKey, createPublicKey, X509Certificate } from "node:crypto";
+
+import { createPrivateKey, createPublicKey, generateKeyPair, type KeyObject, X509Certificate } from "node:crypto";
+import { promisify } from "node:util";
 import { type KeyPair, newKeys, privatePem } from "./certificate.ts";
-import { isSignedBy, signerOf } from "./x509/algorithms.ts";
+import { isSignedBy, requestSignerOf, signerOf } from "./x509/algorithms.ts";
 import {
   authorityOf,
   extensionIn,
@@ -10,6 +12,7 @@ import {
   type KeyUsage,
   SUBJECT_ALTERNATIVE_NAME,
   signCertificate,
+  signed,
   signedPem,
   spkiOf,
 } from "./x509/certificate.ts";
@@ -35,7 +38,11 @@ const EXTENSION_REQUEST = "1.2.840.113549.1.9.14";
 function parse(pem: string) {
   const [, base64] = /-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----([^-]*)-----END (?:NEW )?CERTIFICATE REQUEST-----/.exec(pem) ?? [];
   if (!base64) throw new Error("PEM block type must be CERTIFICATE REQUEST");
-  const [request, trailing] = elements(Buffer.from(base64, "base64"));
+  return parseDer(Buffer.from(base64, "base64"));
+}
+
+function parseDer(bytes: Uint8Array) {
+  const [request, trailing] = elements(bytes);
   if (!request || trailing) throw new Error("malformed DER: expected one certificate request");
   const [info, algorithm, signature] = parts(request, 3) as [Element, Element, Element];
   const [, name, publicKey, attributes] = parts(info, 3) as [Element, Element, Element, Element | undefined];
@@ -60,6 +67,43 @@ export function newRequest(name: Subject, hosts: readonly string[] = []): { requ
   const attributes = der(partsOf(0), ...(hosts.length > 0 ? [wanted()] : []));
   const info = sequence(der(Tag.integer, Uint8Array.of(0)), encodeSubject(name), spkiOf(publicKey), attributes);
   return { request: signedPem("CERTIFICATE REQUEST", info, signerOf(privateKey)), key: privatePem(privateKey) };
+}
+
+const generate = promisify(generateKeyPair);
+
+/** By the names of a podCertificate projection's keyType. In another thread, as an RSA key can take seconds. */
+const keyGenerators: Readonly<Record<string, () => Promise<{ publicKey: KeyObject; privateKey: KeyObject }>>> = {
+  RSA3072: () => generate("rsa", { modulusLength: 3072 }),
+  RSA4096: () => generate("rsa", { modulusLength: 4096 }),
+  ECDSAP256: () => generate("ec", { namedCurve: "P-256" }),
+  ECDSAP384: () => generate("ec", { namedCurve: "P-384" }),
+  ECDSAP521: () => generate("ec", { namedCurve: "P-521" }),
+  ED25519: () => generate("ed25519", {}),
+};
+
+/** A new key in PKCS #8 PEM, and a request in DER that only proves its possession. */
+export async function newStubRequest(keyType: string): Promise<{ key: string; request: Buffer }> {
+  if (!Object.hasOwn(keyGenerators, keyType)) throw new Error(`unknown key type ${JSON.stringify(keyType)}`);
+  const { publicKey, privateKey } = await keyGenerators[keyType]!();
+  const info = sequence(der(Tag.integer, Uint8Array.of(0)), sequence(), spkiOf(publicKey), der(partsOf(0)));
+  return { key: String(privateKey.export({ type: "pkcs8", format: "pem" })), request: signed(info, requestSignerOf(privateKey)) };
+}
+
+/** The key of a request in DER, and whether the request is signed with it. Throws if it is no request. */
+export function keyOfRequest(bytes: Uint8Array): { key: KeyObject; isSelfSigned(): boolean } {
+  const { info, algorithm, signature, publicKey } = parseDer(bytes);
+  const key = createPublicKey({ key: Buffer.from(publicKey.whole), format: "der", type: "spki" });
+  return {
+    key,
+    isSelfSigned() {
+      try {
+        return isSignedBy(key, info.whole, algorithm, signature);
+      } catch {
+        // An algorithm that is unknown, or does not fit the key.
+        return false;
+      }
+    },
+  };
 }
 
 /** Reads a request in PEM. Throws where it is none. */

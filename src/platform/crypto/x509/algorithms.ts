@@ -42,6 +42,10 @@ export function signerOf(key: KeyObject): Signer {
   };
 }
 
+/** The same for a key that signs its own request, which may also be an Ed25519 key. */
+export const requestSignerOf = (key: KeyObject): Signer =>
+  key.asymmetricKeyType === "ed25519" ? { algorithm: sequence(oid(ed25519.id)), sign: (bytes) => sign(null, bytes, key) } : signerOf(key);
+
 /** @param algorithm an AlgorithmIdentifier @param signature a BIT STRING */
 export function isSignedBy(key: KeyObject, bytes: Uint8Array, algorithm: Element, signature: Element): boolean {
   const id = oidOf(parts(algorithm, 1)[0]!);

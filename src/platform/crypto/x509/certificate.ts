@@ -1,7 +1,9 @@
 // Writes X.509 certificates of version 3 (RFC 5280, section 4.1).
+
 import { createHash, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
 import { type Signer, signerOf } from "./algorithms.ts";
 import { bitString, bytesOf, der, type Element, elements, namedBits, oid, oidOf, parts, partsOf, sequence, Tag, time } from "./der.ts";
+import { encodePem } from "./pem.ts";
 import { subjectField } from "./subject.ts";
 
 const extension = (id: string, value: Uint8Array, isCritical = false): Buffer =>
@@ -102,9 +104,8 @@ export function signCertificate(c: Contents, key: KeyObject): string {
 }
 
 /** Certificates and requests for them have the same form around what they say. */
-export function signedPem(label: string, content: Buffer, signer: Signer): string {
-  const whole = sequence(content, signer.algorithm, bitString(signer.sign(content)));
-  return `-----BEGIN ${label}-----\n${whole.toString("base64").replace(/.{64}(?=.)/g, "$&\n")}\n-----END ${label}-----\n`;
-}
+export const signed = (content: Buffer, signer: Signer): Buffer => sequence(content, signer.algorithm, bitString(signer.sign(content)));
+
+export const signedPem = (label: string, content: Buffer, signer: Signer): string => encodePem(label, signed(content, signer));
 
 export { keyIdentifier };
