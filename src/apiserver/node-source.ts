@@ -1,4 +1,5 @@
 // The watch cache as the Node authorizer asks it.
+import type * as certificatesV1 from "../api/gen/certificates/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type * as resourceV1 from "../api/gen/resource/v1.ts";
 import type * as storageV1 from "../api/gen/storage/v1.ts";
@@ -17,5 +18,9 @@ export function nodeSource(resources: Resources): NodeSource {
     volumes: () => volumes.all().map((e) => e.object as core.PersistentVolume),
     attachment: (name) => attachments.get(name)?.object as storageV1.VolumeAttachment | undefined,
     slice: (name) => slices.get(name)?.object as resourceV1.ResourceSlice | undefined,
+    certificateRequest: (namespace, name) =>
+      resources.find("certificates.k8s.io", "v1", "podcertificaterequests")?.bucket.get(objectKey(namespace, name))?.object as
+        | certificatesV1.PodCertificateRequest
+        | undefined,
   };
 }

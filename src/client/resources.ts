@@ -58,6 +58,8 @@ export const horizontalPodAutoscalers = builtin("autoscaling/v2/HorizontalPodAut
 export const endpointSlices = builtin("discovery.k8s.io/v1/EndpointSlice");
 export const clusterRoles = builtin("rbac.authorization.k8s.io/v1/ClusterRole");
 export const certificateSigningRequests = builtin("certificates.k8s.io/v1/CertificateSigningRequest");
+export const clusterTrustBundles = builtin("certificates.k8s.io/v1/ClusterTrustBundle");
+export const podCertificateRequests = builtin("certificates.k8s.io/v1/PodCertificateRequest");
 export const storageVersionMigrations = builtin("storagemigration.k8s.io/v1beta1/StorageVersionMigration");
 /** From Kubernetes 1.37 on. */
 export const storageVersionMigrationsV1 = builtin("storagemigration.k8s.io/v1/StorageVersionMigration");

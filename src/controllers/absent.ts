@@ -22,9 +22,4 @@ export const absent: Readonly<Record<string, Absent>> = {
   },
   "podgroup-protection-controller": { why: "PodGroups are not served", needs: ["GenericWorkload"] },
   "resourcepoolstatusrequest-controller": { why: "ResourcePoolStatusRequests are not served", needs: ["DRAResourcePoolStatus"] },
-  "podcertificaterequest-cleaner-controller": { why: "PodCertificateRequests are not served", needs: ["PodCertificateRequest"] },
-  "kube-apiserver-serving-clustertrustbundle-publisher-controller": {
-    why: "ClusterTrustBundles are not served",
-    needs: ["ClusterTrustBundle"],
-  },
 };

@@ -124,6 +124,20 @@ export const table: Record<string, Row> = {
     aliases: ["csrcleaner"],
     make: async (ctx) => (await import("./certificates/cleaner.ts")).certificateCleanerController(ctx),
   },
+  "podcertificaterequest-cleaner-controller": {
+    account: "podcertificaterequestcleaner",
+    make: async (ctx) =>
+      ctx.gates.atLeast("1.37") && ctx.gates.enabled("PodCertificateRequest")
+        ? (await import("./certificates/pod-request-cleaner.ts")).podCertificateRequestCleaner(ctx)
+        : undefined,
+  },
+  "kube-apiserver-serving-clustertrustbundle-publisher-controller": {
+    account: "kube-apiserver-serving-clustertrustbundle-publisher",
+    make: async (ctx, { rootCaPem }) =>
+      rootCaPem && ctx.gates.atLeast("1.37") && ctx.gates.enabled("ClusterTrustBundle")
+        ? (await import("./rootca/trust-bundle.ts")).trustBundlePublisher(ctx, rootCaPem)
+        : undefined,
+  },
   "resourcequota-controller": {
     account: "resourcequota-controller",
     aliases: ["resourcequota"],

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { defaultGates } from "../features/gates.ts";
 import type * as core from "../gen/core/v1.ts";
 import { pod } from "./pod.ts";
 
@@ -7,7 +8,7 @@ const defaulted = (resources: core.ResourceRequirements, ...containers: core.Res
     metadata: { name: "p" },
     spec: { resources, containers: containers.map((r, i) => ({ name: `c${i}`, resources: r })) },
   };
-  pod(made);
+  pod(made, defaultGates);
   return made.spec.resources;
 };
 
@@ -34,7 +35,7 @@ test("an image is pulled always where its tag may mean another one tomorrow", ()
   const digest = `sha256:${"a".repeat(64)}`;
   const policy = (image: string) => {
     const made: core.Pod = { metadata: { name: "p" }, spec: { containers: [{ name: "c", image }] } };
-    pod(made);
+    pod(made, defaultGates);
     return made.spec.containers[0]!.imagePullPolicy;
   };
   const images = ["a", "localhost:5000/a", "a:latest", `a:latest@${digest}`, "a:1", `a@${digest}`, "NO IMAGE"];

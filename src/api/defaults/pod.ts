@@ -1,10 +1,10 @@
 // Defaults of pods and pod templates (k8s.io/kubernetes/pkg/apis/core/v1 defaults).
 
+import type { FeatureGates } from "../features/gates.ts";
 import type * as core from "../gen/core/v1.ts";
 import { memo } from "../memo.ts";
-import { formatQuantity, parseQuantity, type Quantity } from "../quantity.ts";
 import { InvalidReference, parseReference } from "../rules/image-reference.ts";
-import { containerLimits, containerRequests, isPodLevel } from "../rules/resources.ts";
+import { defaultPodResources } from "./pod-resources.ts";
 import { defaultVolumeSource } from "./volume.ts";
 
 /** Always for a tag of latest, or none; IfNotPresent for any other, for digests, and for what is no image. */
@@ -104,31 +104,6 @@ function requestsFromLimits(c: { resources?: core.ResourceRequirements }): void 
   c.resources!.requests = { ...limits, ...c.resources!.requests };
 }
 
-type Resources = core.ResourceRequirements;
-
-/** Adds what is not said yet. */
-function fill(to: Resources, part: "limits" | "requests", from: Iterable<readonly [name: string, quantity: Quantity]>): void {
-  for (const [name, quantity] of from) if (to[part]?.[name] === undefined) to[part] = { ...to[part], [name]: formatQuantity(quantity) };
-}
-
-/** What a pod that is limited as a whole requests: as much as its containers together, or its limits where they don't say. */
-function wholeResources(spec: core.PodSpec): void {
-  const whole = spec.resources;
-  if (!whole || Object.keys({ ...whole.limits, ...whole.requests }).length === 0) return;
-  const isHuge = (name: string) => name.startsWith("hugepages-");
-  const huge = [...containerLimits(spec)].filter(([name]) => isHuge(name) && whole.requests?.[name] === undefined);
-  fill(whole, "limits", huge);
-  if (Object.keys(whole.limits ?? {}).length === 0) return;
-  const parts = [...containerRequests(spec)].filter(([name]) => isPodLevel(name) && !isHuge(name));
-  fill(whole, "requests", parts);
-  const limits = Object.entries(whole.limits ?? {}).filter(([name]) => isPodLevel(name));
-  fill(
-    whole,
-    "requests",
-    limits.map(([name, quantity]) => [name, parseQuantity(quantity)]),
-  );
-}
-
 /** The first of several addresses also has a field of its own, which counts where the two differ. */
 function addresses(status: core.PodStatus | undefined): void {
   if (!status) return;
@@ -136,7 +111,7 @@ function addresses(status: core.PodStatus | undefined): void {
   else if (status.podIPs?.length) status.podIP = status.podIPs[0]!.ip;
 }
 
-export function pod(p: core.Pod): void {
+export function pod(p: core.Pod, gates: FeatureGates): void {
   addresses(p.status);
   podSpec(p.spec);
   p.spec.enableServiceLinks ??= true;
@@ -147,7 +122,8 @@ export function pod(p: core.Pod): void {
     // A template is left as it was written, or it would differ from its source for ever.
     if (p.spec.hostNetwork) for (const port of c.ports ?? []) port.hostPort ||= port.containerPort;
   }
-  wholeResources(p.spec);
+  // With the fix the registry does it, after admission has given the containers their resources.
+  if (!gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
 }
 
 export function defaultPodTemplate(t: core.PodTemplateSpec | undefined): void {

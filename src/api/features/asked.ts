@@ -14,7 +14,7 @@ export function gatesOfFields(): Set<string> {
 }
 
 /** Gates that only have fields kept, on which nothing here acts yet. */
-const keptOnly: readonly Feature[] = ["CoordinatedLeaderElection", "GenericWorkload", "NodeDeclaredFeatures", "ResourceHealthStatus"];
+const keptOnly: readonly Feature[] = ["CoordinatedLeaderElection", "GenericWorkload"];
 
 /** Those of `given` that nobody in these components asks. */
 export function unasked(components: readonly string[], given: readonly string[]): string[] {

@@ -20,3 +20,15 @@ export function qosClass(spec: Partial<Pick<coreV1.PodSpec, "containers" | "init
   }
   return !any ? "BestEffort" : guaranteed ? "Guaranteed" : "Burstable";
 }
+
+/** The class that a new or resized pod gets. From 1.37 on, empty pod-level resources do not count. */
+export function assignedQosClass(
+  spec: Parameters<typeof qosClass>[0],
+  gates: { enabled(name: "PodLevelResourcesFixKubeletQOSClass"): boolean },
+): coreV1.PodQOSClass {
+  const isEmpty = Object.keys({ ...spec.resources?.requests, ...spec.resources?.limits }).length === 0;
+  return qosClass(isEmpty && gates.enabled("PodLevelResourcesFixKubeletQOSClass") ? { ...spec, resources: undefined } : spec);
+}
+
+/** The class that the API server assigned. A static pod has none until its kubelet reports one. */
+export const podQos = ({ spec, status }: Pick<coreV1.Pod, "spec" | "status">): coreV1.PodQOSClass => status?.qosClass ?? qosClass(spec);

@@ -115,7 +115,14 @@ export function taken(
     return greatest(refused ? undefined : wanted, has.resources[what], what === "requests" ? has.allocatedResources : undefined);
   };
   const requests = together(spec, (container) => ({ ...missing, ...most("requests")(container) }));
-  return { requests: ofPod(requests, spec), limits: limitsOfPod(together(spec, most("limits")), spec) };
+  const whole = (what: "requests" | "limits") => {
+    const wanted = spec.resources?.[what];
+    if (!wanted || !status?.resources) return wanted;
+    const all = greatest(refused ? undefined : wanted, status.resources[what], what === "requests" ? status.allocatedResources : undefined);
+    return Object.fromEntries(Object.entries(all).filter(([name]) => name in wanted));
+  };
+  const resized = { ...spec, resources: { requests: whole("requests"), limits: whole("limits") } };
+  return { requests: ofPod(requests, resized), limits: limitsOfPod(together(spec, most("limits")), resized) };
 }
 
 /** What a pod counts as on its node. Only one whose spec has changed can have other resources than it asks for. */

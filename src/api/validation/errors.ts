@@ -45,6 +45,10 @@ export class Errors {
   invalid(field: string, value: unknown, detail: string): void {
     this.#add("FieldValueInvalid", field, `Invalid value: ${shown(value)}: ${detail}`);
   }
+  /** For a value that is too large or too sensitive to show. */
+  invalidOmitted(field: string, detail: string): void {
+    this.#add("FieldValueInvalid", field, `Invalid value: ${detail}`);
+  }
   /** A value of another type than the schema's. */
   typeInvalid(field: string, value: unknown, detail: string): void {
     this.#add("FieldValueTypeInvalid", field, `Invalid value: ${shown(value)}: ${detail}`);

@@ -3,8 +3,7 @@
 
 import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
-import { isMirrorPod, isSidecar } from "../rules/pods.ts";
-import { qosClass } from "../rules/qos.ts";
+import { isMirrorPod } from "../rules/pods.ts";
 import type { Errors } from "./errors.ts";
 
 const MUTABLE =
@@ -90,60 +89,4 @@ export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata }: cor
     if (!now) errors.forbidden("spec.ephemeralContainers", `${what} removed`);
     else if (!deepEqual(now, before)) errors.forbidden("spec.ephemeralContainers", `${what} changed`);
   }
-}
-
-const resizable = new Set(["cpu", "memory"]);
-
-type Amounts = Record<string, string> | undefined;
-
-const onlyResizable = (now: Amounts, before: Amounts): boolean =>
-  [...Object.keys(now ?? {}), ...Object.keys(before ?? {})].every((name) => resizable.has(name) || now?.[name] === before?.[name]);
-
-/** Whether one container differs from another in nothing but CPU and memory. One with claims of devices counts as changed, as upstream. */
-function isResizeOf({ resources: now, ...rest }: core.Container, { resources: before, ...restBefore }: core.Container): boolean {
-  if (before?.claims?.length || !deepEqual(rest, restBefore)) return false;
-  return onlyResizable(now?.requests, before?.requests) && onlyResizable(now?.limits, before?.limits);
-}
-
-type List = readonly core.Container[] | undefined;
-
-/** Whether the containers are those that were there, in their order; says so if not. */
-function keepsOrder(name: "containers" | "initContainers", now: List = [], before: List = [], errors: Errors): boolean {
-  if (now.length !== before.length) {
-    errors.forbidden(`spec.${name}`, `${name} may not be added or removed on resize`);
-    return false;
-  }
-  const moved = before.flatMap((c, i) => (now[i]!.name === c.name ? [] : [i]));
-  for (const i of moved) errors.forbidden(`spec.${name}[${i}].name`, `${name} may not be renamed or reordered on resize`);
-  return moved.length === 0;
-}
-
-/** Through /resize: CPU and memory can change, and not go. */
-export function resizeUpdate({ spec }: core.Pod, { spec: old, metadata }: core.Pod, errors: Errors): void {
-  if (isMirrorPod({ metadata })) errors.forbidden("[]", "static pods cannot be resized");
-  if (old.os?.name === "windows") errors.forbidden("[]", "windows pods cannot be resized");
-  if (qosClass(spec) !== qosClass(old)) errors.invalid("spec", qosClass(old), "Pod QOS Class may not change as a result of resizing");
-  if ([spec, old].some(({ resources: r }) => Object.keys({ ...r?.requests, ...r?.limits }).length))
-    return errors.forbidden(
-      "[]",
-      "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled",
-    );
-  const lists = ["containers", "initContainers"] as const;
-  if (lists.filter((list) => !keepsOrder(list, spec[list], old[list], errors)).length) return;
-  const pairs = lists.flatMap((list) =>
-    (old[list] ?? []).map((before, i) => ({
-      now: spec[list]![i]!,
-      before,
-      at: `spec.${list}[${i}]`,
-      isFixed: list === "initContainers" && !isSidecar(before),
-    })),
-  );
-  for (const { now, before, at } of pairs.filter((pair) => !pair.isFixed))
-    for (const kind of ["requests", "limits"] as const)
-      if (Object.keys(before.resources?.[kind] ?? {}).some((name) => now.resources?.[kind]?.[name] === undefined))
-        errors.forbidden(`${at}.resources.${kind}`, `resource ${kind} cannot be removed`);
-  if (pairs.some(({ now, before, isFixed }) => !isFixed && !isResizeOf(now, before)))
-    errors.forbidden("spec", "only cpu and memory resources are mutable");
-  if (pairs.some(({ now, before, isFixed }) => isFixed && !deepEqual(now, before)))
-    errors.forbidden("spec", "resources for non-sidecar init containers are immutable");
 }

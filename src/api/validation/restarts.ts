@@ -18,17 +18,33 @@ function restartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Co
   // An empty one is there too.
   if (restartPolicy !== undefined && !policies.includes(restartPolicy))
     errors.notSupported(`${field}.restartPolicy`, restartPolicy, policies);
-  if (rules.length > 20) errors.tooLong(`${field}.restartPolicyRules`, 20);
+  const limit = (at: string, length: number, max: number) => {
+    if (length <= max) return;
+    if (errors.gates.atLeast("1.36")) errors.tooMany(at, length, max);
+    else errors.tooLong(at, max);
+  };
+  const actions = errors.gates.enabled("RestartAllContainersOnContainerExits") ? ["Restart", "RestartAllContainers"] : ["Restart"];
+  limit(`${field}.restartPolicyRules`, rules.length, 20);
   rules.forEach(({ action, exitCodes }, i) => {
     const at = `${field}.restartPolicyRules[${i}]`;
-    // The schema knows another, which is alpha and not here.
-    if (action !== "Restart") errors.notSupported(`${at}.action`, action, ["Restart"]);
+    if (!actions.includes(action ?? "")) errors.notSupported(`${at}.action`, action ?? "", actions);
     if (!exitCodes) errors.required(`${at}.exitCodes`, "must be specified");
     else {
       const { operator, values = [] } = exitCodes;
       if (!operators.includes(operator ?? "")) errors.notSupported(`${at}.exitCodes.operator`, operator ?? "", operators);
-      if (values.length > 255) errors.tooLong(`${at}.exitCodes.values`, 255);
+      limit(`${at}.exitCodes.values`, values.length, 255);
     }
+  });
+}
+
+function initResizePolicy({ resizePolicy }: core.Container, field: string, errors: Errors): void {
+  resizePolicy?.forEach(({ restartPolicy }, i) => {
+    if (restartPolicy === "RestartContainer")
+      errors.invalid(
+        `${field}.resizePolicy[${i}].restartPolicy`,
+        restartPolicy,
+        "must not be set to 'RestartContainer' for non-sidecar initContainers",
+      );
   });
 }
 
@@ -37,7 +53,9 @@ export function restarts(spec: core.PodSpec, field: string, errors: Errors): voi
     (spec[list] ?? []).forEach((c, i) => {
       const at = `${field}.${list}[${i}]`;
       stopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
-      if (list === "containers" || c.restartPolicy !== "Always") restartRules(c, at, errors);
+      const isSidecar = list === "initContainers" && c.restartPolicy === "Always";
+      if (list === "initContainers" && !isSidecar && errors.gates.atLeast("1.36")) initResizePolicy(c, at, errors);
+      if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) restartRules(c, at, errors);
       else if (c.restartPolicyRules?.length)
         errors.forbidden(`${at}.restartPolicyRules`, "restartPolicyRules are not allowed for init containers with restart policy Always");
     });

@@ -1,7 +1,9 @@
 // Volumes of a pod, and where containers mount them.
+
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label } from "../names.ts";
 import { compareQuantity } from "../quantity.ts";
+import { podCertificateProjection, trustBundleProjection } from "./certificate-projections.ts";
 import type { Errors } from "./errors.ts";
 import { relativePath } from "./paths.ts";
 import { fieldRef, resourceFieldRef } from "./references.ts";
@@ -44,22 +46,37 @@ function items(list: readonly core.KeyToPath[] | undefined, field: string, error
 
 function projected(source: core.ProjectedVolumeSource, field: string, errors: Errors): void {
   mode(source.defaultMode, `${field}.defaultMode`, errors);
+  const paths = new Set<string>();
+  const claim = (path: string | undefined, shown = path) => {
+    if (path && paths.has(path)) errors.invalid(field, shown, "conflicting duplicate paths");
+    if (path) paths.add(path);
+  };
+  const addPath = (path: string, at: string) => {
+    ownPath(path, at, errors);
+    claim(path);
+  };
   (source.sources ?? []).forEach((s, i) => {
     const at = `${field}.sources[${i}]`;
-    const kinds = Object.keys(s);
-    if (kinds.length > 1) errors.forbidden(at, "may not specify more than 1 volume type");
-    if (s.serviceAccountToken) {
-      const seconds = s.serviceAccountToken.expirationSeconds;
-      if (seconds !== undefined && seconds < 600)
-        errors.invalid(`${at}.serviceAccountToken.expirationSeconds`, seconds, "may not specify a duration less than 10 minutes");
-      if (!s.serviceAccountToken.path) errors.required(`${at}.serviceAccountToken.path`);
-      else relativePath(s.serviceAccountToken.path, `${at}.serviceAccountToken.path`, errors);
+    for (const type of ["secret", "configMap"] as const) {
+      const keyed = s[type];
+      if (keyed && !keyed.name) errors.required(`${at}.${type}.name`);
+      items(keyed?.items, `${at}.${type}.items`, errors);
+      for (const { path } of keyed?.items ?? []) claim(path, keyed?.name ?? "");
     }
-    if (s.configMap && !s.configMap.name) errors.required(`${at}.configMap.name`);
-    if (s.secret && !s.secret.name) errors.required(`${at}.secret.name`);
-    items(s.configMap?.items, `${at}.configMap.items`, errors);
-    items(s.secret?.items, `${at}.secret.items`, errors);
     downwardFiles(s.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
+    for (const { path } of s.downwardAPI?.items ?? []) claim(path);
+    if (s.serviceAccountToken) {
+      const { expirationSeconds: seconds, path } = s.serviceAccountToken;
+      const invalid = (why: string) =>
+        errors.invalid(`${at}.serviceAccountToken.expirationSeconds`, seconds, `may not specify a duration ${why}`);
+      if (seconds !== undefined && seconds < 600) invalid("less than 10 minutes");
+      if (seconds !== undefined && seconds > 2 ** 32) invalid("larger than 2^32 seconds");
+      if (!path) errors.required(`${field}.path`);
+      else ownPath(path, `${field}.path`, errors);
+    }
+    if (s.clusterTrustBundle) trustBundleProjection(s.clusterTrustBundle, `${at}.clusterTrustBundle`, errors, addPath);
+    if (s.podCertificate) podCertificateProjection(s.podCertificate, `${at}.podCertificate`, errors, addPath);
+    if (Object.keys(s).length > 1) errors.forbidden(at, "may not specify more than 1 volume type per source");
   });
 }
 

@@ -1,11 +1,12 @@
 // Who may approve and sign requests for certificates, and what nobody may ask
-// for: the plugins CertificateApproval, CertificateSigning and
-// CertificateSubjectRestriction.
+// for: the plugins CertificateApproval, CertificateSigning,
+// ClusterTrustBundleAttest and CertificateSubjectRestriction.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { forbidden } from "../../api/status.ts";
 import { readRequest } from "../../platform/crypto/certificate-request.ts";
+import { isAllowedForSigner } from "../auth/signers.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
 import type { AdmissionSource, MakePlugin } from "./model/admission.ts";
 
@@ -20,13 +21,9 @@ const isRequest = ({ kind }: AdmissionRequest): boolean => kind.group === GROUP 
 const refusal = ({ object }: AdmissionRequest, why: string) =>
   forbidden({ group: GROUP, resource: "certificatesigningrequests" }, object.metadata.name ?? "", why);
 
-/** A right to a signer is one by its name, or to all of its domain. */
 async function need(verb: "approve" | "sign", request: AdmissionRequest, source: AdmissionSource): Promise<void> {
-  const { user } = request.context;
   const { signerName } = (request.old as Request).spec;
-  const names = [signerName, `${signerName.split("/")[0]}/*`];
-  for (const name of names)
-    if (await source.allowed({ user, verb, path: "", resource: { group: GROUP, version: "*", resource: "signers", name } })) return;
+  if (await isAllowedForSigner(source.allowed, request.context.user, verb, signerName)) return;
   throw refusal(request, `user not permitted to ${verb} requests with signerName ${JSON.stringify(signerName)}`);
 }
 
@@ -43,6 +40,28 @@ export const certificateSigning: MakePlugin = (source) => ({
     if (!deepEqual(signed(request.object as Request), signed(request.old as Request))) return need("sign", request, source);
   },
 });
+
+/** Without what the garbage collector changes, which needs no permission for the signer. */
+function attested({ metadata, spec }: certificates.ClusterTrustBundle): object {
+  const { ownerReferences: _o, finalizers: _f, managedFields: _m, ...rest } = metadata;
+  return { metadata: rest, spec };
+}
+
+export const clusterTrustBundleAttest: MakePlugin = (source) => {
+  async function attest(bundle: certificates.ClusterTrustBundle, { old, context }: AdmissionRequest): Promise<void> {
+    const { signerName } = bundle.spec;
+    if (!signerName || (old && deepEqual(attested(bundle), attested(old as certificates.ClusterTrustBundle)))) return;
+    if (await isAllowedForSigner(source.allowed, context.user, "attest", signerName)) return;
+    const why = `user not permitted to attest for signerName ${JSON.stringify(signerName)}`;
+    throw forbidden({ group: GROUP, resource: "clustertrustbundles" }, bundle.metadata.name ?? "", why);
+  }
+  return {
+    validate(request) {
+      if (request.kind.group === GROUP && request.kind.kind === "ClusterTrustBundle" && request.operation !== "delete")
+        return attest(request.object as certificates.ClusterTrustBundle, request);
+    },
+  };
+};
 
 export const certificateSubjectRestriction: MakePlugin = () => ({
   async validate(request) {

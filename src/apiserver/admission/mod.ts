@@ -1,8 +1,9 @@
 // Admission: what is changed in, or refused of, a request that is allowed and
 // well formed, before it is stored.
+
 import type { ApiServerSettings } from "../model/settings.ts";
 import type { AdmissionRequest } from "../registry/registry.ts";
-import { certificateApproval, certificateSigning, certificateSubjectRestriction } from "./certificates.ts";
+import { certificateApproval, certificateSigning, certificateSubjectRestriction, clusterTrustBundleAttest } from "./certificates.ts";
 import { eventRateLimit } from "./event-rate-limit.ts";
 import { imagePolicyWebhook } from "./image-policy.ts";
 import { limitRanger } from "./limit-ranger.ts";
@@ -24,6 +25,7 @@ import {
 } from "./optional.ts";
 import { ownerReferencesPermissionEnforcement } from "./owners.ts";
 import { podSecurity } from "./pod-security/mod.ts";
+import { nodeDeclaredFeatureValidator, podResizeValidator } from "./pod-updates.ts";
 import { defaultTolerationSeconds, priority, runtimeClass } from "./pods.ts";
 import { mutatingAdmissionPolicy, validatingAdmissionPolicy } from "./policies/mod.ts";
 import { resourceQuota } from "./quota/mod.ts";
@@ -62,7 +64,10 @@ const table: Readonly<Record<string, MakePlugin>> = {
   PodTopologyLabels: podTopologyLabels,
   CertificateApproval: certificateApproval,
   CertificateSigning: certificateSigning,
+  ClusterTrustBundleAttest: clusterTrustBundleAttest,
   CertificateSubjectRestriction: certificateSubjectRestriction,
+  NodeDeclaredFeatureValidator: nodeDeclaredFeatureValidator,
+  PodResizeValidator: podResizeValidator,
   MutatingAdmissionPolicy: mutatingAdmissionPolicy,
   MutatingAdmissionWebhook: mutatingAdmissionWebhook,
   ValidatingAdmissionPolicy: validatingAdmissionPolicy,

@@ -7,9 +7,10 @@ import { RbacAuthorizer } from "./rbac.ts";
 
 const services = { verbs: ["get"], apiGroups: [""], resources: ["services"] };
 const none = () => undefined;
-const node = new NodeAuthorizer({ podsOn: () => [], pod: none, volume: none, volumes: () => [], attachment: none, slice: none }, [
-  services,
-]);
+const node = new NodeAuthorizer(
+  { podsOn: () => [], pod: none, volume: none, volumes: () => [], attachment: none, certificateRequest: () => undefined, slice: none },
+  [services],
+);
 const subject = { kind: "User", name: "jane" };
 const rbac = new RbacAuthorizer({
   clusterRole: () => ({ metadata: { name: "reader" }, rules: [services] }),

@@ -42,6 +42,7 @@ const authorizer = new NodeAuthorizer(
     volume: (name) => volumes.find((v) => v.metadata.name === name),
     volumes: () => volumes,
     attachment: () => undefined,
+    certificateRequest: () => undefined,
     slice: () => undefined,
   },
   nodeRules(defaultGates),

@@ -5,6 +5,7 @@
 //
 // Upstream keeps a graph of all pods and what they refer to. Here the pods of one
 // node are asked, which are few, so there is nothing that could be out of date.
+import type * as certificates from "../../api/gen/certificates/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
@@ -23,6 +24,7 @@ export interface NodeSource {
   volumes(): Iterable<core.PersistentVolume>;
   attachment(name: string): storage.VolumeAttachment | undefined;
   slice(name: string): resource.ResourceSlice | undefined;
+  certificateRequest(namespace: string, name: string): certificates.PodCertificateRequest | undefined;
 }
 
 type Asked = NonNullable<Attributes["resource"]>;
@@ -76,8 +78,7 @@ export class NodeAuthorizer {
       ["resource.k8s.io/resourceslices", (q) => this.#slice(q)],
       ["/nodes", ownNode],
       ["/pods", (q) => this.#pod(q)],
-      // What is not served yet has no rules either.
-      ["certificates.k8s.io/podcertificaterequests", () => ""],
+      ["certificates.k8s.io/podcertificaterequests", (q) => this.#certificateRequest(q)],
     ]);
   }
 
@@ -148,6 +149,14 @@ export class NodeAuthorizer {
       default:
         return "only the following verbs are allowed for a ResourceSlice: get, watch, list, create, update, patch, delete, deletecollection";
     }
+  }
+
+  #certificateRequest(q: Question): Answer {
+    if (q.subresource) return "nodes may not access the status subresource of PodCertificateRequests";
+    if (q.verb === "create") return true;
+    if (q.verb === "get") return this.#related(q, this.#source.certificateRequest(q.namespace, q.name)?.spec.nodeName === q.node);
+    if (!readVerbs.includes(q.verb)) return `nodes may not ${q.verb} podcertificaterequests`;
+    return q.narrowedBy("spec.nodeName") || "can only list/watch podcertificaterequests with nodeName field selector";
   }
 
   #pod(q: Question): Answer {

@@ -14,6 +14,7 @@ import { daemonSet as appsDaemonSet } from "../kinds/apps/daemon-set.ts";
 import { horizontalPodAutoscalerV1 as autoscalingHorizontalPodAutoscalerV1 } from "../kinds/autoscaling/horizontal-pod-autoscaler-v1.ts";
 import { job as batchJob } from "../kinds/batch/job.ts";
 import { certificateSigningRequest as certificatesCertificateSigningRequest } from "../kinds/certificates/certificate-signing-request.ts";
+import { podCertificateRequest as certificatesPodCertificateRequest } from "../kinds/certificates/pod-certificate-request.ts";
 import { persistentVolume as corePersistentVolume } from "../kinds/core/persistent-volume.ts";
 import { persistentVolumeClaim as corePersistentVolumeClaim } from "../kinds/core/persistent-volume-claim.ts";
 import { pod as corePod } from "../kinds/core/pod.ts";
@@ -47,6 +48,7 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "autoscaling/v1/HorizontalPodAutoscaler": autoscalingHorizontalPodAutoscalerV1,
   "batch/v1/Job": batchJob,
   "certificates.k8s.io/v1/CertificateSigningRequest": certificatesCertificateSigningRequest,
+  "certificates.k8s.io/v1/PodCertificateRequest": certificatesPodCertificateRequest,
   "v1/PersistentVolume": corePersistentVolume,
   "v1/PersistentVolumeClaim": corePersistentVolumeClaim,
   "v1/Pod": corePod,

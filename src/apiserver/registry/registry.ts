@@ -78,7 +78,7 @@ export interface Strategy<T = ApiObject> {
   readonly versions?: Versions;
   prepareCreate?(object: T, context: RequestContext, gates: FeatureGates): void;
   /** `old` is frozen. */
-  prepareUpdate?(next: T, old: T, context: RequestContext): void;
+  prepareUpdate?(next: T, old: T, context: RequestContext, gates: FeatureGates): void;
   prepareStatus?(next: T, old: T): void;
   /** Seconds that a deletion waits for, or undefined where the object goes at once. */
   gracePeriod?(object: T, asked: number | undefined): number | undefined;
@@ -114,7 +114,7 @@ export interface Subresource<Body = ApiObject> {
   /** GET: what it shows of the object. */
   read?(entry: Entry, resource: Resource): Entry;
   /** PUT and PATCH of the resource's own kind: what is taken over from the next state. */
-  prepare?(next: Body, old: Body): void;
+  prepare?(next: Body, old: Body, gates: FeatureGates): void;
   /** PUT and PATCH of another kind; `next` makes the new body from the current one. */
   write?(
     registry: Registry,

@@ -1,7 +1,9 @@
 // The steps of a write, in the order of pipeline.ts.
+
 import { decodeJson } from "../../api/codec/json.ts";
 import { copy, deepEqual, setKey } from "../../api/equal.ts";
 import { dropDisabled } from "../../api/features/fields.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, fieldAt, type KubeObject } from "../../api/object.ts";
@@ -16,7 +18,7 @@ import { runTask } from "./tasks.ts";
 
 export interface WriteOptions {
   /** Stands in for the strategy: what a subresource takes over from the next state. */
-  readonly prepare?: (next: Fresh, old: Stored) => void;
+  readonly prepare?: (next: Fresh, old: Stored, gates: FeatureGates) => void;
   /** The transform says itself who manages what: an apply does, and a binding changes nothing of it. */
   readonly tracked?: boolean;
   /** The UID of a patch is a field like others, where that of a whole object is a precondition. */
@@ -154,9 +156,9 @@ export function strategy(write: Write): void {
       else object.status = status;
     }
     resource.strategy.prepareCreate?.(object, context, registry.gates);
-  } else if (options.prepare) options.prepare(object, old);
+  } else if (options.prepare) options.prepare(object, old, registry.gates);
   else if (subresource === "status") prepareStatus(resource, object, old);
-  else prepareSpec(resource, object, old, context);
+  else prepareSpec(resource, object, old, context, registry.gates);
 }
 
 export function featureGates({ registry, resource, object, old }: Write): void {
@@ -202,13 +204,13 @@ function keepSystemFields(meta: Fresh["metadata"], old: KubeObject["metadata"]):
   if (old.generateName && !meta.generateName) meta.generateName = old.generateName;
 }
 
-function prepareSpec(resource: Resource, next: Fresh, old: Stored, context: Write["context"]): void {
+function prepareSpec(resource: Resource, next: Fresh, old: Stored, context: Write["context"], gates: FeatureGates): void {
   const { strategy, info } = resource;
   if (info.subresources.includes("status") && !info.statusWithSpec) {
     if (old.status === undefined) delete next.status;
     else next.status = old.status;
   }
-  strategy.prepareUpdate?.(next, old, context);
+  strategy.prepareUpdate?.(next, old, context, gates);
 }
 
 const kept = { labels: ["labels"], metadata: ["labels", "annotations", "ownerReferences", "finalizers"] } as const;

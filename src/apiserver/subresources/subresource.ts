@@ -1,13 +1,16 @@
 // The pieces that several subresources are made of.
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Entry } from "../storage/entry.ts";
 
 export const whole = (entry: Entry): Entry => entry;
 
 /** Everything but what `take` copies stays as it was. */
-export function only<T extends KubeObject>(take: (next: T, old: T) => Partial<T>): (next: T, old: T) => void {
-  return (next, old) => {
-    const taken = take({ ...next }, old);
+export function only<T extends KubeObject>(
+  take: (next: T, old: T, gates: FeatureGates) => Partial<T>,
+): (next: T, old: T, gates: FeatureGates) => void {
+  return (next, old, gates) => {
+    const taken = take({ ...next }, old, gates);
     for (const key of Object.keys(next) as (keyof T)[]) if (key !== "metadata") delete next[key];
     const { managedFields, resourceVersion } = next.metadata;
     Object.assign(next, old, taken);

@@ -1,7 +1,44 @@
 import type * as certificates from "../../gen/certificates/v1.ts";
+import { name, nameColumn, text, wide } from "../../printers/column.ts";
+import { outcomeOf, requestSpec, requestStatus } from "../../validation/pod-certificate-request.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = {
   gate: "PodCertificateRequest",
   storageVersion: "v1beta1",
+  unconditionalUpdate: false,
+  statusKeeps: "metadata",
+  immutable: ["spec"],
+  fields: {
+    "spec.signerName": (r) => r.spec?.signerName,
+    "spec.podName": (r) => r.spec?.podName,
+    "spec.nodeName": (r) => r.spec?.nodeName,
+  },
+  indexes: ["spec.nodeName"],
+  defaults(r) {
+    if (r.spec) r.spec.maxExpirationSeconds ??= 86_400;
+  },
+  validate(r, errors, old, subresource) {
+    if (!old) requestSpec(r.spec ?? {}, errors);
+    else if (subresource === "status") requestStatus(r.status ?? {}, old, Date.now(), errors);
+  },
+  table: {
+    columns: [
+      nameColumn,
+      ...["PodName", "ServiceAccountName", "NodeName", "SignerName", "State"].map((column) => text(column)),
+      wide("UnverifiedUserAnnotations"),
+    ],
+    cells: (r) => [
+      name(r),
+      r.spec.podName,
+      r.spec.serviceAccountName,
+      r.spec.nodeName,
+      r.spec.signerName,
+      outcomeOf(r.status)?.type ?? "Pending",
+      Object.entries(r.spec.unverifiedUserAnnotations ?? {})
+        .map((pair) => pair.join("="))
+        .sort()
+        .join() || "<none>",
+    ],
+  },
 };

@@ -11,6 +11,7 @@ import { agentOf, nodeOf } from "../../auth/node-identity.ts";
 import type { MakePlugin } from "../model/admission.ts";
 import { type FromNode, type Rule, refusal } from "./asked.ts";
 import { notDeparted, ownNode } from "./nodes.ts";
+import { ownPodCertificate } from "./pod-certificates.ts";
 import { ownPod } from "./pods.ts";
 import { podToken } from "./tokens.ts";
 import { claimOfOwnVolume, ownVolume } from "./volumes.ts";
@@ -80,6 +81,7 @@ const rules: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["storage.k8s.io/csinodes", ownCsiNode],
   ["resource.k8s.io/resourceslices", ownSlice],
   ["certificates.k8s.io/certificatesigningrequests", ownCertificate],
+  ["certificates.k8s.io/podcertificaterequests", ownPodCertificate],
 ]);
 
 /** For the other components of a kubun node, which RBAC lets write these resources. */

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { defaultGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { pod } from "./pod.ts";
 
@@ -7,7 +8,7 @@ const of = (...containers: core.Container[]): core.Pod => ({ metadata: { name: "
 
 test("a resize takes the resources alone, and shows validation containers that are not the pod's", () => {
   const resize = (next: core.Pod) => {
-    pod.subresources!.resize!.prepare!(next, of(container("a", "1"), container("b", "1")));
+    pod.subresources!.resize!.prepare!(next, of(container("a", "1"), container("b", "1")), defaultGates);
     return next.spec;
   };
   expect(resize(of(container("a", "2", "other"), container("b", "1")))).toEqual(of(container("a", "2"), container("b", "1")).spec);

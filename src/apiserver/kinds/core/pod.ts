@@ -1,8 +1,10 @@
 // Pods (k8s.io/kubernetes/pkg/registry/core/pod/strategy.go).
 
+import { defaultPodResources } from "../../../api/defaults/pod-resources.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { isTerminalPhase } from "../../../api/rules/pods.ts";
-import { qosClass } from "../../../api/rules/qos.ts";
+import { assignedQosClass } from "../../../api/rules/qos.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { binding } from "../../subresources/binding.ts";
 import { eviction } from "../../subresources/eviction.ts";
@@ -16,6 +18,21 @@ type Containers = core.Container[];
 function resized(before: Containers = [], next: Containers = []): Containers {
   if (before.length !== next.length || before.some((c, i) => c.name !== next[i]!.name)) return next;
   return before.map((c, i) => ({ ...c, resources: next[i]!.resources, resizePolicy: next[i]!.resizePolicy }));
+}
+
+function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: FeatureGates): core.PodSpec {
+  const spec = {
+    ...old,
+    containers: resized(old.containers, next?.containers),
+    ...(old.initContainers || next?.initContainers ? { initContainers: resized(old.initContainers, next?.initContainers) } : {}),
+  };
+  if (!gates.enabled("InPlacePodLevelResourcesVerticalScaling")) return spec;
+  const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
+  // A client that knows of no pod-level resources leaves them as they are.
+  if (next?.resources) spec.resources = next.resources;
+  else if (!isFixed) delete spec.resources;
+  if (isFixed) defaultPodResources(spec, gates);
+  return spec;
 }
 
 /** A client that knows of no observed generations leaves them as they are. */
@@ -32,7 +49,8 @@ export const pod: Strategy<core.Pod> = {
   prepareCreate(p, context, gates) {
     takeAppArmorAnnotations(p, context);
     mergeLabelKeys(p, gates);
-    p.status = { phase: "Pending", qosClass: qosClass(p.spec ?? {}) };
+    if (p.spec && gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
+    p.status = { phase: "Pending", qosClass: assignedQosClass(p.spec ?? {}, gates) };
     if (p.spec?.schedulingGates?.length && !p.spec.nodeName)
       p.status.conditions = [
         {
@@ -45,6 +63,9 @@ export const pod: Strategy<core.Pod> = {
           message: "Scheduling is blocked due to non-empty scheduling gates",
         },
       ];
+  },
+  prepareUpdate(next, old, _, gates) {
+    if (next.spec && old.spec.resources && gates.enabled("PodLevelResourcesFixDefaulting")) next.spec.resources ??= old.spec.resources;
   },
   prepareStatus(next, old) {
     next.metadata.deletionTimestamp = old.metadata.deletionTimestamp;
@@ -68,15 +89,7 @@ export const pod: Strategy<core.Pod> = {
     },
     resize: {
       read: whole,
-      prepare: only<core.Pod>((next, old) => ({
-        spec: {
-          ...old.spec,
-          containers: resized(old.spec.containers, next.spec?.containers),
-          ...(old.spec.initContainers || next.spec?.initContainers
-            ? { initContainers: resized(old.spec.initContainers, next.spec?.initContainers) }
-            : {}),
-        },
-      })),
+      prepare: only<core.Pod>((next, old, gates) => ({ spec: resizedSpec(next.spec, old.spec, gates) })),
     },
   },
 };

@@ -5,14 +5,14 @@ import { list, type Option, optionalText } from "../../../api/options/option.ts"
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { PluginConfigurations } from "../../../apiserver/admission/model/configuration.ts";
 
-/** All that 1.35 knows. Two do nothing, here as there, as their features are off: those of trust bundles and of declared features. */
+/** All that any supported version knows. */
 export const pluginNames: ReadonlySet<string> = new Set(
   (
     "AlwaysAdmit AlwaysDeny AlwaysPullImages CertificateApproval CertificateSigning CertificateSubjectRestriction ClusterTrustBundleAttest " +
     "DefaultIngressClass DefaultStorageClass DefaultTolerationSeconds DenyServiceExternalIPs EventRateLimit ExtendedResourceToleration " +
     "ImagePolicyWebhook LimitPodHardAntiAffinityTopology LimitRanger MutatingAdmissionPolicy MutatingAdmissionWebhook " +
     "NamespaceAutoProvision NamespaceExists NamespaceLifecycle NodeDeclaredFeatureValidator NodeRestriction " +
-    "OwnerReferencesPermissionEnforcement PersistentVolumeClaimResize PodNodeSelector PodSecurity PodTolerationRestriction " +
+    "OwnerReferencesPermissionEnforcement PersistentVolumeClaimResize PodNodeSelector PodResizeValidator PodSecurity PodTolerationRestriction " +
     "PodTopologyLabels Priority ResourceQuota RuntimeClass ServiceAccount StorageObjectInUseProtection TaintNodesByCondition " +
     "ValidatingAdmissionPolicy ValidatingAdmissionWebhook"
   ).split(" "),

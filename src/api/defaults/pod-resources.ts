@@ -1,0 +1,47 @@
+// Defaults of pod-level resources (KEP-2837).
+import type { FeatureGates } from "../features/gates.ts";
+import type * as core from "../gen/core/v1.ts";
+import { formatQuantity, parseQuantity, type Quantity } from "../quantity.ts";
+import { containerLimits, containerRequests, isPodLevel, quantities } from "../rules/resources.ts";
+
+/** Adds what is not set yet. */
+function fill(
+  to: core.ResourceRequirements,
+  part: "limits" | "requests",
+  from: Iterable<readonly [name: string, quantity: Quantity]>,
+): void {
+  for (const [name, quantity] of from)
+    if (isPodLevel(name) && to[part]?.[name] === undefined) to[part] = { ...to[part], [name]: formatQuantity(quantity) };
+}
+
+const isHuge = (name: string) => name.startsWith("hugepages-");
+
+/** A pod that sets any requests as much as its containers together, or its limits where they request nothing. */
+export function defaultPodResources(spec: core.PodSpec, gates: Pick<FeatureGates, "enabled">): void {
+  if (Object.keys({ ...spec.resources?.limits, ...spec.resources?.requests }).length === 0) return;
+  const whole = { ...spec.resources };
+  spec.resources = whole;
+  const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
+  const limits = [...containerLimits(spec)];
+  fill(
+    whole,
+    "limits",
+    limits.filter(([name]) => isHuge(name) && whole.requests?.[name] === undefined),
+  );
+  if (!isFixed && Object.keys(whole.limits ?? {}).length === 0) return;
+  fill(
+    whole,
+    "requests",
+    [...containerRequests(spec)].filter(([name]) => !isHuge(name)),
+  );
+  fill(whole, "requests", quantities(whole.limits));
+  if (!isFixed) return;
+  // A resource that every container limits is limited for the pod too, to no less than its request.
+  const containers = [...(spec.initContainers ?? []), ...(spec.containers ?? []), ...(spec.ephemeralContainers ?? [])];
+  for (const [name, sum] of limits) {
+    const request = whole.requests?.[name];
+    if (request === undefined || !containers.every((c) => c.resources?.limits?.[name] !== undefined)) continue;
+    const requested = parseQuantity(request);
+    fill(whole, "limits", [[name, requested.nano > sum.nano ? requested : sum]]);
+  }
+}

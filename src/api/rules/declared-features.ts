@@ -1,0 +1,35 @@
+// Features that a node declares in its status, and the pods that need them (KEP-5328;
+// k8s.io/component-helpers/nodedeclaredfeatures).
+import { deepEqual } from "../equal.ts";
+import type * as core from "../gen/core/v1.ts";
+import { isSidecar } from "./pods.ts";
+import { canRestartAll } from "./restarts.ts";
+
+/** Those that our kubelet has. Each is named after its feature gate. Sorted, as the API requires. */
+export const supportedFeatures = [
+  "InPlacePodLevelResourcesVerticalScaling",
+  "InPlacePodVerticalScalingInitContainers",
+  "RestartAllContainersOnContainerExits",
+] as const;
+
+/** status.declaredFeatures of a node with these gates. */
+export const declaredFeatures = (gates: {
+  enabled(name: "NodeDeclaredFeatures" | (typeof supportedFeatures)[number]): boolean;
+}): string[] => (gates.enabled("NodeDeclaredFeatures") ? supportedFeatures.filter((name) => gates.enabled(name)) : []);
+
+/** What a node must declare to run the pod. */
+export const featuresToRun = (spec: core.PodSpec): string[] => (canRestartAll(spec) ? ["RestartAllContainersOnContainerExits"] : []);
+
+/** What its node must declare for a running pod to change like this. */
+export function featuresToUpdate(old: core.PodSpec, spec: core.PodSpec): string[] {
+  const resizesInit = old.initContainers?.some(
+    (c, i) => !isSidecar(c) && !deepEqual(c.resources ?? {}, spec.initContainers?.[i]?.resources ?? {}),
+  );
+  return [
+    ...(deepEqual(old.resources, spec.resources) ? [] : ["InPlacePodLevelResourcesVerticalScaling"]),
+    ...(resizesInit ? ["InPlacePodVerticalScalingInitContainers"] : []),
+  ];
+}
+
+export const undeclared = (needed: readonly string[], declared: readonly string[] = []): string[] =>
+  needed.filter((name) => !declared.includes(name));

@@ -1,0 +1,45 @@
+// The clusterTrustBundle and podCertificate sources of projected volumes.
+import type * as core from "../gen/core/v1.ts";
+import { type Errors, internal } from "./errors.ts";
+import { labelSelector } from "./meta.ts";
+import { expirationRange, signerName, trustBundleName, userAnnotations } from "./signers.ts";
+
+/** Validates a path in the volume and claims it. */
+type AddPath = (path: string, field: string) => void;
+
+export function trustBundleProjection(source: core.ClusterTrustBundleProjection, field: string, errors: Errors, addPath: AddPath): void {
+  const { name, signerName: signer, labelSelector: selector, path = "" } = source;
+  if (name !== undefined && signer !== undefined) {
+    const shown = { ...internal(source, ["name", "signerName", "labelSelector", "optional"]), Path: path };
+    errors.invalid(field, shown, "only one of name and signerName may be used");
+  } else if (name !== undefined) {
+    if (!name) errors.required(`${field}.name`, "must be a valid object name");
+    for (const why of trustBundleName(name, name.split(":").slice(0, -1).join("/")))
+      errors.invalid(`${field}.name`, name, `not a valid clustertrustbundlename: ${why}`);
+    if (selector) errors.invalid(`${field}.labelSelector`, selector, "labelSelector must be unset if name is specified");
+  } else if (signer !== undefined) {
+    if (!signer) errors.required(`${field}.signerName`, "must be a valid signer name");
+    signerName(signer, `${field}.signerName`, errors);
+    labelSelector(selector, `${field}.labelSelector`, errors);
+  } else errors.required(field, "either name or signerName must be specified");
+  if (!path) errors.required(`${field}.path`);
+  addPath(path, `${field}.path`);
+}
+
+const keyTypes = ["RSA3072", "RSA4096", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"];
+const pathFields = ["credentialBundlePath", "keyPath", "certificateChainPath"] as const;
+
+export function podCertificateProjection(source: core.PodCertificateProjection, field: string, errors: Errors, addPath: AddPath): void {
+  const { keyType = "", maxExpirationSeconds: seconds } = source;
+  signerName(source.signerName, `${field}.signerName`, errors);
+  userAnnotations(source.userAnnotations, `${field}.userAnnotations`, errors);
+  if (!keyTypes.includes(keyType)) errors.notSupported(`${field}.keyType`, keyType, keyTypes, true);
+  const { min, max } = expirationRange(source.signerName);
+  if (seconds !== undefined && (seconds < min || seconds > max)) {
+    const bound = seconds < min ? `>= ${min}` : `<= ${max}`;
+    errors.invalid(`${field}.maxExpirationSeconds`, seconds, `if provided, maxExpirationSeconds must be ${bound}`);
+  }
+  const given = pathFields.filter((name) => source[name]);
+  for (const name of given) addPath(source[name]!, `${field}.${name}`);
+  if (given.length === 0) errors.required(field, "specify at least one of credentialBundlePath, keyPath, and certificateChainPath");
+}

@@ -1,0 +1,95 @@
+// What the subresource resize may change of a pod: CPU and memory, which can't be removed
+// (pkg/apis/core/validation, ValidatePodResize).
+import { deepEqual } from "../equal.ts";
+import type * as core from "../gen/core/v1.ts";
+import { isMirrorPod, isSidecar } from "../rules/pods.ts";
+import { assignedQosClass, podQos } from "../rules/qos.ts";
+import type { Errors } from "./errors.ts";
+
+type Resources = core.ResourceRequirements | undefined;
+type Containers = readonly core.Container[] | undefined;
+
+const parts = ["requests", "limits"] as const;
+const ONLY_CPU_AND_MEMORY = "only cpu and memory resources";
+
+const isSet = (resources: Resources) => Object.keys({ ...resources?.requests, ...resources?.limits }).length > 0;
+
+const changesOtherResources = (now: Resources, before: Resources): boolean =>
+  parts.some((part) =>
+    Object.keys({ ...now?.[part], ...before?.[part] }).some(
+      (name) => name !== "cpu" && name !== "memory" && now?.[part]?.[name] !== before?.[part]?.[name],
+    ),
+  );
+
+/** @param what "resource", or "pod-level resource" */
+function nothingRemoved(now: Resources, before: Resources, what: string, field: string, errors: Errors): void {
+  for (const part of parts)
+    if (Object.keys(before?.[part] ?? {}).some((name) => now?.[part]?.[name] === undefined))
+      errors.forbidden(`${field}.${part}`, `${what} ${part} cannot be removed`);
+}
+
+/** Before 1.37 a container with device claims counts as changed, as upstream. */
+function isResizeOf(
+  { resources: now, ...rest }: core.Container,
+  { resources: before, ...restBefore }: core.Container,
+  errors: Errors,
+): boolean {
+  const keepsClaims = deepEqual(errors.gates.atLeast("1.37") ? (now?.claims ?? []) : [], before?.claims ?? []);
+  return keepsClaims && deepEqual(rest, restBefore) && !changesOtherResources(now, before);
+}
+
+/** Whether the containers are those that were there, in their order; reports it if not. */
+function keepsOrder(name: "containers" | "initContainers", now: Containers = [], before: Containers = [], errors: Errors): boolean {
+  if (now.length !== before.length) {
+    errors.forbidden(`spec.${name}`, `${name} may not be added or removed on resize`);
+    return false;
+  }
+  const moved = before.flatMap((c, i) => (now[i]!.name === c.name ? [] : [i]));
+  for (const i of moved) errors.forbidden(`spec.${name}[${i}].name`, `${name} may not be renamed or reordered on resize`);
+  return moved.length === 0;
+}
+
+function podLevel(now: Resources, before: Resources, errors: Errors): void {
+  if (before && !now) return errors.forbidden("spec.resources", "pod-level resources cannot be removed");
+  nothingRemoved(now, before, "pod-level resource", "spec.resources", errors);
+  if (changesOtherResources(now, before)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable at pod-level`);
+}
+
+function initContainer(now: core.Container, before: core.Container, field: string, errors: Errors): void {
+  if (!isSidecar(before) && !errors.gates.enabled("InPlacePodVerticalScalingInitContainers")) {
+    if (!deepEqual(now, before)) errors.forbidden("spec", "resources for non-sidecar init containers are immutable");
+    return;
+  }
+  nothingRemoved(now.resources, before.resources, "resource", `${field}.resources`, errors);
+  if (!isResizeOf(now, before, errors)) {
+    if (errors.gates.atLeast("1.36")) errors.forbidden(field, `${ONLY_CPU_AND_MEMORY} for init or sidecar containers are mutable`);
+    else errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} for sidecar containers are mutable`);
+  }
+  if (!isSidecar(before) && !deepEqual(now, before) && now.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer"))
+    errors.forbidden(field, "non-sidecar init containers with a resize policy of RestartContainer cannot be resized");
+}
+
+export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Errors): void {
+  const { spec: old } = oldPod;
+  // The stored pod is validated against itself to excuse the errors that it already has. None of these is excused.
+  if (spec === old) return;
+  if (isMirrorPod(oldPod)) return errors.forbidden("[]", "static pods cannot be resized");
+  if (old.os?.name === "windows") return errors.forbidden("[]", "windows pods cannot be resized");
+  if (assignedQosClass(spec, errors.gates) !== podQos(oldPod))
+    errors.invalid("spec", podQos(oldPod), "Pod QOS Class may not change as a result of resizing");
+  if (isSet(spec.resources) || isSet(old.resources)) {
+    if (!errors.gates.enabled("InPlacePodLevelResourcesVerticalScaling"))
+      return errors.forbidden(
+        "[]",
+        "resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled",
+      );
+    podLevel(spec.resources, old.resources, errors);
+  }
+  if ((["containers", "initContainers"] as const).filter((list) => !keepsOrder(list, spec[list], old[list], errors)).length) return;
+  old.initContainers?.forEach((before, i) => initContainer(spec.initContainers![i]!, before, `spec.initContainers[${i}]`, errors));
+  old.containers.forEach((before, i) => {
+    const now = spec.containers[i]!;
+    nothingRemoved(now.resources, before.resources, "resource", `spec.containers[${i}].resources`, errors);
+    if (!isResizeOf(now, before, errors)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable`);
+  });
+}

@@ -1,0 +1,57 @@
+// Signer names, and what depends on them (pkg/apis/core/validation/names.go).
+import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
+import type { Errors } from "./errors.ts";
+import { ANNOTATION_BYTES } from "./meta.ts";
+
+const MAX_DOMAIN = 253;
+/** A domain, a slash, and a path that can hold a namespace and a name. */
+const MAX_SIGNER_NAME = 571;
+
+export function signerName(name: string | undefined, field: string, errors: Errors): void {
+  if (!name) return errors.required(field);
+  const [domain = "", path, extra] = name.split("/");
+  if (path === undefined || extra !== undefined)
+    return errors.invalid(field, name, "must be a fully qualified domain and path of the form 'example.com/signer-name'");
+  const firstInvalid = (segment: string, check: (label: string) => string[]) => {
+    const label = segment.split(".").find((l) => check(l).length > 0);
+    if (label !== undefined)
+      for (const why of check(label)) errors.invalid(field, segment, `validating label ${JSON.stringify(label)}: ${why}`);
+  };
+  if (domain.length > MAX_DOMAIN) errors.tooLong(field, MAX_DOMAIN);
+  firstInvalid(domain, dns1123Label);
+  if (!domain.includes(".")) errors.invalid(field, domain, "should be a domain with at least two segments separated by dots");
+  firstInvalid(path, dns1123Subdomain);
+  if (name.length > MAX_SIGNER_NAME) errors.tooLong(field, MAX_SIGNER_NAME);
+}
+
+/** What the names of a signer's ClusterTrustBundles start with. */
+export const trustBundlePrefix = (signer: string): string => `${signer.replaceAll("/", ":")}:`;
+
+/** @param signer "" for a ClusterTrustBundle without one */
+export function trustBundleName(name: string, signer: string): string[] {
+  if (!signer)
+    return name.includes(":") ? ['ClusterTrustBundle without signer name must not have ":" in its name'] : dns1123Subdomain(name);
+  const prefix = trustBundlePrefix(signer);
+  if (!name.startsWith(prefix)) return [`ClusterTrustBundle for signerName ${signer} must be named with prefix ${prefix}`];
+  return dns1123Subdomain(name.slice(prefix.length));
+}
+
+/** The range of a pod certificate's maxExpirationSeconds. */
+export const expirationRange = (signer = ""): { min: number; max: number } => ({
+  min: 3600,
+  max: /^([^/]*\.)?kubernetes\.io(\/|$)/.test(signer) ? 86_400 : 91 * 86_400,
+});
+
+/** What a pod passes to the signer of its certificate. */
+export function userAnnotations(map: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
+  let bytes = 0;
+  for (const [given, value] of Object.entries(map ?? {})) {
+    const key = given.toLowerCase();
+    const problems = qualifiedName(key);
+    if (!key) errors.required(field);
+    else if (problems.length > 0) errors.names(field, key, problems);
+    else if (!key.includes("/")) errors.invalid(field, key, 'must be a domain-prefixed key (such as "acme.io/foo")');
+    bytes += Buffer.byteLength(given) + Buffer.byteLength(value);
+  }
+  if (bytes > ANNOTATION_BYTES) errors.tooLong(field, ANNOTATION_BYTES);
+}

@@ -1,0 +1,48 @@
+// A kubelet may request certificates for its own pods, from the signers that these name.
+import type * as certificates from "../../../api/gen/certificates/v1.ts";
+import type * as core from "../../../api/gen/core/v1.ts";
+import { isMirrorPod } from "../../../api/rules/pods.ts";
+import { type FromNode, needed, refusal } from "./asked.ts";
+
+const quote = JSON.stringify;
+
+export async function ownPodCertificate(asked: FromNode): Promise<void> {
+  const { node, request, source } = asked;
+  const refuse = (why: string) => refusal(asked, why);
+  if (request.operation !== "create") throw refuse(`unexpected operation ${request.operation.toUpperCase()}`);
+  const { spec, metadata } = request.object as unknown as certificates.PodCertificateRequest;
+  const { namespace = "" } = metadata;
+  if (spec?.nodeName !== node)
+    throw refuse(`PodCertificateRequest.Spec.NodeName=${quote(spec?.nodeName ?? "")}, which is not the requesting node ${quote(node)}`);
+  const title = quote(`${namespace}/${spec.podName}`);
+  const mismatch = (why: string) => refuse(`PodCertificateRequest for pod ${title} ${why}`);
+
+  const nodeUid = (await needed<core.Node>(source, "nodes", undefined, node)).metadata.uid;
+  if (spec.nodeUID !== nodeUid)
+    throw mismatch(`names node UID ${quote(spec.nodeUID)}, inconsistent with the running node (${quote(nodeUid)})`);
+
+  const pod = await needed<core.Pod>(source, "pods", namespace, spec.podName);
+  if (spec.podUID !== pod.metadata.uid)
+    throw mismatch(`contains pod UID (${quote(spec.podUID)}) which differs from running pod ${quote(pod.metadata.uid)}`);
+  if (pod.spec.nodeName !== node) throw refuse(`pod ${title} is not running on node ${quote(node)} named in the PodCertificateRequest`);
+  if (isMirrorPod(pod)) throw refuse(`pod ${title} is a mirror pod`);
+
+  const { serviceAccountName: name } = spec;
+  if (name !== pod.spec.serviceAccountName)
+    throw mismatch(
+      `contains serviceAccountName (${quote(name)}) that differs from running pod (${quote(pod.spec.serviceAccountName ?? "")})`,
+    );
+  const accountUid = (await needed<core.ServiceAccount>(source, "serviceaccounts", namespace, name)).metadata.uid;
+  if (spec.serviceAccountUID !== accountUid)
+    throw mismatch(
+      `names service account UID ${quote(spec.serviceAccountUID)}, which differs from the running service account (${quote(accountUid)})`,
+    );
+
+  const { signerName = "" } = spec;
+  if (pod.spec.volumes?.some((v) => v.projected?.sources?.some((s) => s.podCertificate?.signerName === signerName))) return;
+  // An administrator can allow further signers: the signer stands in place of a resource.
+  const resource = { group: request.kind.group, version: "v1", resource: signerName.replaceAll("/", ":"), namespace, name };
+  if (await source.allowed({ user: request.context.user, verb: "request-serviceaccounts-podcertificate-signer", path: "", resource }))
+    return;
+  throw refuse(`pod ${title} does not mount a podCertificate projected volume for signer ${quote(signerName)}`);
+}

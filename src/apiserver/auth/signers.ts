@@ -1,0 +1,15 @@
+// Authorization for signers, which are no stored resource.
+import type { Allowed, UserInfo } from "../model/request.ts";
+
+/** Permission is granted by the signer's name, or for its whole domain. */
+export async function isAllowedForSigner(
+  allowed: Allowed,
+  user: UserInfo,
+  verb: "approve" | "attest" | "sign",
+  signerName: string,
+): Promise<boolean> {
+  for (const name of [signerName, `${signerName.split("/")[0]}/*`])
+    if (await allowed({ user, verb, path: "", resource: { group: "certificates.k8s.io", version: "*", resource: "signers", name } }))
+      return true;
+  return false;
+}

@@ -1,0 +1,45 @@
+// Publishes the API server's CA as the only ClusterTrustBundle of its signer.
+import { createHash } from "node:crypto";
+import { isAlreadyExists } from "../../api/status.ts";
+import { trustBundlePrefix } from "../../api/validation/signers.ts";
+import { clusterTrustBundles } from "../../client/resources.ts";
+import { WorkQueue } from "../../client/workqueue.ts";
+import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import { create, remove, update, type Write } from "../framework/write.ts";
+
+const SIGNER = "kubernetes.io/kube-apiserver-serving";
+
+export function trustBundlePublisher(ctx: ControllerContext, pem: string): Controller {
+  const sink = ctx.events("kube-apiserver-serving-clustertrustbundle-publisher");
+  const bundles = ctx.informers.for(clusterTrustBundles, { fieldSelector: `spec.signerName=${SIGNER}` });
+  const name = trustBundlePrefix(SIGNER) + createHash("sha256").update(pem).digest("hex").slice(0, 24);
+  const spec = { signerName: SIGNER, trustBundle: pem };
+  const write = (what: Write) => execute(ctx.transport, sink, what);
+  const queue = new WorkQueue(
+    "ca_cert_publisher_cluster_trust_bundles",
+    async () => {
+      const present = bundles.lister.get(name);
+      try {
+        if (!present)
+          await write(
+            create(clusterTrustBundles, { apiVersion: "certificates.k8s.io/v1", kind: "ClusterTrustBundle", metadata: { name }, spec }),
+          );
+        else if (present.spec.trustBundle !== pem) await write(update(clusterTrustBundles, { ...present, spec }));
+      } catch (error) {
+        if (!isAlreadyExists(error)) throw error;
+      }
+      // Last, so that pods that select the signer always find a bundle.
+      for (const other of [...bundles.lister.list()]) if (other.metadata.name !== name) await write(remove(clusterTrustBundles, other));
+    },
+    queueOptions(ctx, 1),
+  );
+  const sync = () => queue.add(SIGNER);
+  bundles.on({ add: sync, update: sync, delete: sync });
+  return {
+    start() {
+      queue.start();
+      sync();
+    },
+    stop: () => queue.stop(),
+  };
+}
