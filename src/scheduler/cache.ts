@@ -18,7 +18,7 @@ interface Placed {
 }
 
 /** What of a node decides where it stands among others. */
-const marks = ({ metadata, spec }: coreV1.Node) => JSON.stringify([metadata.labels, spec?.taints]);
+const marks = ({ metadata, spec, status }: coreV1.Node) => JSON.stringify([metadata.labels, spec?.taints, status?.declaredFeatures]);
 
 export class Cache {
   readonly columns: Columns;
@@ -31,7 +31,7 @@ export class Cache {
   /** Image name → row → bytes. */
   readonly #images = new Map<string, Map<number, number>>();
   #present = 0;
-  /** Grows when a node comes, goes or changes its labels or taints, so that what is derived from them can be kept. */
+  /** Grows when a node comes, goes or changes its labels, taints or declared features, so that what is derived can be kept. */
   generation = 0;
 
   constructor(columns = new Columns()) {

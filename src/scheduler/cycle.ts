@@ -2,6 +2,7 @@
 
 import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
 import { portsConflict } from "../api/rules/host-ports.ts";
 import { matchesAffinity, matchesRequired, namedNodes, preference, preferredKey, requiredKey } from "../api/rules/node-affinity.ts";
 import { disliked, toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
@@ -201,10 +202,13 @@ export class Cycle {
     return into;
   }
 
-  #affinityBytes(spec: coreV1.PodSpec, { addedAffinity }: Profile, key: string): Uint8Array {
-    const matches = ({ node }: NodeInfo) =>
-      node && matchesRequired(spec, node) && matchesAffinity(addedAffinity, node) ? 0 : MASK_AFFINITY;
-    const named = namedNodes(spec);
+  /** `spec` is undefined where node affinity is not checked. Declared features share its bit: both depend on the Node alone. */
+  #affinityBytes(spec: coreV1.PodSpec | undefined, features: readonly string[], { addedAffinity }: Profile, key: string): Uint8Array {
+    const fits = (node: coreV1.Node) =>
+      (!spec || (matchesRequired(spec, node) && matchesAffinity(addedAffinity, node))) &&
+      undeclared(features, node.status?.declaredFeatures).length === 0;
+    const matches = ({ node }: NodeInfo) => (node && fits(node) ? 0 : MASK_AFFINITY);
+    const named = spec && namedNodes(spec);
     if (named) {
       // Each pod of a DaemonSet names its own: all others need not be looked at, nor the answer be kept.
       const own = new Uint8Array(this.#cache.columns.rows).fill(MASK_AFFINITY);
@@ -223,12 +227,13 @@ export class Cycle {
   }
 
   #affinityOf({ pod: { spec }, profile }: PodInfo): { key: string; bytes: Uint8Array } | undefined {
-    if (!profile.on.filter.has("NodeAffinity")) return undefined;
-    const required = requiredKey(spec);
-    const added = profile.addedAffinity?.requiredDuringSchedulingIgnoredDuringExecution;
-    if (required === undefined && !added) return undefined;
-    const key = added ? JSON.stringify([required, added]) : required!;
-    return { key, bytes: this.#affinityBytes(spec, profile, key) };
+    const isOn = profile.on.filter.has("NodeAffinity");
+    const required = isOn ? requiredKey(spec) : undefined;
+    const added = isOn ? profile.addedAffinity?.requiredDuringSchedulingIgnoredDuringExecution : undefined;
+    const features = profile.on.filter.has("NodeDeclaredFeatures") ? featuresToRun(spec) : [];
+    if (required === undefined && !added && features.length === 0) return undefined;
+    const key = added || features.length > 0 ? JSON.stringify([required, added, features]) : required!;
+    return { key, bytes: this.#affinityBytes(isOn ? spec : undefined, features, profile, key) };
   }
 
   #mask(info: PodInfo, topology: TopologyRules | undefined, verdict: OwnVerdict | undefined): number {

@@ -7,7 +7,7 @@ import {
   VERDICT_TAINT,
   VERDICT_UNSCHEDULABLE,
 } from "../../wasm/scheduler/layout.ts";
-import { matchesAffinity, namedNodes } from "../api/rules/node-affinity.ts";
+import { matchesAffinity, matchesRequired, namedNodes } from "../api/rules/node-affinity.ts";
 import type { Cache } from "./cache.ts";
 import type { Plugin } from "./hints.ts";
 import type { NodeInfo } from "./node-info.ts";
@@ -62,8 +62,10 @@ export function* refusals(info: PodInfo, at: NodeInfo, cache: Cache, { volumes, 
   if (verdict & VERDICT_UNSCHEDULABLE) yield never("NodeUnschedulable", "node(s) were unschedulable");
   if (verdict & VERDICT_NODE_NAME) yield never("NodeName", "node(s) didn't match the requested node name");
   if (verdict & VERDICT_TAINT) yield never("TaintToleration", "node(s) had untolerated taint(s)");
-  if (mask & MASK_AFFINITY) {
-    const enforced = !matchesAffinity(info.profile.addedAffinity, at.node!);
+  const enforced = mask & MASK_AFFINITY && !matchesAffinity(info.profile.addedAffinity, at.node!);
+  const isAffinity =
+    mask & MASK_AFFINITY && info.profile.on.filter.has("NodeAffinity") && (enforced || !matchesRequired(info.pod.spec, at.node!));
+  if (isAffinity) {
     yield never("NodeAffinity", `node(s) didn't match ${enforced ? "scheduler-enforced node affinity" : "Pod's node affinity/selector"}`);
   }
   if (mask & MASK_PORTS) yield { plugin: "NodePorts", reasons: [PORTS_TAKEN], resolvable: true };
@@ -80,6 +82,7 @@ export function* refusals(info: PodInfo, at: NodeInfo, cache: Cache, { volumes, 
   if (mask & MASK_LIMITS) yield { plugin: "NodeVolumeLimits", reasons: [limits?.(at) ?? ""], resolvable: true };
   if (mask & MASK_VOLUMES) yield never("VolumeBinding", volumes?.refusal(at.node!) ?? "");
   yield* ofOthers.filter(({ plugin }) => plugin !== "VolumeRestrictions");
+  if (mask & MASK_AFFINITY && !isAffinity) yield never("NodeDeclaredFeatures", "node(s) didn't match Pod's required features");
   const others = own?.get(at);
   if (others) yield others;
 }

@@ -1,6 +1,8 @@
 // Which events of the cluster may help a pod that a plugin turned away
 // (KEP-4247, queueing hints).
+
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
 import { hostPorts } from "../api/rules/host-ports.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
 import { matchesRequired } from "../api/rules/node-affinity.ts";
@@ -19,6 +21,7 @@ export type Plugin =
   | "NodeName"
   | "TaintToleration"
   | "NodeAffinity"
+  | "NodeDeclaredFeatures"
   | "NodePorts"
   | "NodeResourcesFit"
   | "VolumeBinding"
@@ -29,7 +32,7 @@ export type Plugin =
 
 export type ClusterEvent =
   | { resource: "node"; change: "added" | "removed"; node: coreV1.Node }
-  | { resource: "node"; change: "allocatable" | "labels" | "taints"; node: coreV1.Node; before: coreV1.Node }
+  | { resource: "node"; change: "allocatable" | "labels" | "taints" | "features"; node: coreV1.Node; before: coreV1.Node }
   /** Of pods that have a node. Those that are "leaving" still use what they have. */
   | { resource: "pod"; change: "added" | "leaving" | "removed" | "resized"; pod: coreV1.Pod }
   | { resource: "pod"; change: "labels"; pod: coreV1.Pod; before: coreV1.Pod }
@@ -100,6 +103,10 @@ const hints: Record<Plugin, Hint> = {
   NodeName: onNode(["added"], (pod, node) => pod.spec.nodeName === node.metadata.name),
   TaintToleration: onNode(["added", "taints"], (pod, node) => !untolerated(node.spec?.taints ?? [], pod.spec.tolerations ?? [])),
   NodeAffinity: onNode(["added", "labels"], (pod, node) => matchesRequired(pod.spec, node)),
+  NodeDeclaredFeatures: onNode(
+    ["added", "features"],
+    (pod, node) => undeclared(featuresToRun(pod.spec), node.status?.declaredFeatures).length === 0,
+  ),
   NodePorts: (pod, event) =>
     onNode(["added"], any)(pod, event) || (event.resource === "pod" && event.change === "removed" && hostPorts(event.pod.spec).length > 0),
   VolumeBinding: (pod, event) =>
@@ -149,9 +156,10 @@ const same = (a: unknown, b: unknown) => JSON.stringify(a ?? null) === JSON.stri
 /** What an update of a node may mean to pods that wait. */
 export function nodeEvents(before: coreV1.Node, node: coreV1.Node): ClusterEvent[] {
   const events: ClusterEvent[] = [];
-  const changed = (change: "allocatable" | "labels" | "taints") => events.push({ resource: "node", change, node, before });
+  const changed = (change: "allocatable" | "labels" | "taints" | "features") => events.push({ resource: "node", change, node, before });
   if (!same(before.status?.allocatable, node.status?.allocatable)) changed("allocatable");
   if (!same(before.metadata.labels, node.metadata.labels)) changed("labels");
+  if (!same(before.status?.declaredFeatures, node.status?.declaredFeatures)) changed("features");
   if (!same(before.spec?.taints, node.spec?.taints) || (before.spec?.unschedulable ?? false) !== (node.spec?.unschedulable ?? false))
     changed("taints");
   return events;

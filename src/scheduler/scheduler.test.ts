@@ -12,6 +12,17 @@ describe("Scheduler", () => {
     await until("the event", async () => (await c.events()).includes("Normal Scheduled Successfully assigned default/web to a"));
   });
 
+  test("keeps a pod from nodes that do not declare a feature that it needs, until one does", async () => {
+    await using c = await cluster(node("a"));
+    const restarting = pod("web");
+    restarting.spec.containers[0]!.restartPolicyRules = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
+    await c.create(restarting);
+    expect((await c.refused("web")).message).toContain("1 node(s) didn't match Pod's required features.");
+    const status = { declaredFeatures: ["RestartAllContainersOnContainerExits"] };
+    await c.api.patch({ ...nodes, name: "a", subresource: "status" }, "merge", { status });
+    await c.bound("web");
+  });
+
   test("says in upstream's words why no node takes a pod", async () => {
     await using c = await cluster(
       node("small", { cpu: "1" }),

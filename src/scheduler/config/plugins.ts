@@ -30,6 +30,7 @@ export const builtIn: Readonly<Record<string, BuiltIn>> = {
   NodeResourcesBalancedAllocation: { points: scores },
   ImageLocality: { points: ["score"] },
   DefaultBinder: { points: ["bind"] },
+  NodeDeclaredFeatures: { points: filters },
 };
 
 export const isBuiltIn = (name: string, point: Point): boolean => builtIn[name]?.points.includes(point) ?? false;

@@ -1,7 +1,9 @@
 // The stages that hold where nobody gives others: what KWOK's "fast" ones do, without
 // templates, as thousands of pods may come at once.
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { supportedFeatures } from "../../api/rules/declared-features.ts";
 import { conditionsOfNode } from "./conditions.ts";
 import type { Rule, Step, Surroundings } from "./rule.ts";
 
@@ -51,6 +53,8 @@ export function nodeStatus(node: core.Node, now: string): object {
     ...(addresses.some((a) => a.type === "Hostname") ? {} : { addresses: [...addresses, { type: "Hostname", address: name }] }),
     allocatable: allocatable ?? capacity ?? offered,
     capacity: capacity ?? allocatable ?? offered,
+    // The API server drops them where their feature gate is off.
+    declaredFeatures: node.status?.declaredFeatures ?? supportedFeatures,
     nodeInfo: {
       architecture: nodeInfo?.architecture || "amd64",
       bootID: nodeInfo?.bootID ?? "",
