@@ -40,6 +40,7 @@ export function kubeletConfiguration(
     enableSystemLogHandler: true,
     cgroupsPerQOS: true,
     cpuCFSQuota: true,
+    cpuCFSQuotaPeriod: duration(fields.cpuCFSQuotaPeriod),
     authentication: { x509: {}, webhook: { enabled: true, cacheTTL: duration(TOKEN_TTL) }, anonymous: { enabled: false } },
     authorization: { mode: "Webhook", webhook: { cacheAuthorizedTTL: duration(ALLOWED_TTL), cacheUnauthorizedTTL: duration(DENIED_TTL) } },
     runtimeRequestTimeout: duration(CALL_TIMEOUT),

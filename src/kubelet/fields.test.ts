@@ -25,8 +25,19 @@ const elsewhere: Record<string, string> = {
   "PodResourceClaim.resourceClaimTemplateName": "a controller makes the claim, whose name is in the pod's status",
   "EphemeralVolumeSource.volumeClaimTemplate": "a controller makes the claim",
   "EphemeralContainerCommon.volumeDevices": "the apiserver refuses it",
-  ClusterTrustBundleProjection: "refused as a whole",
-  PodCertificateProjection: "refused as a whole",
+  LabelSelector: "a rule of api/rules",
+  "PodSpec.schedulingGroup": "the scheduler's",
+  "PodSpec.evictionResponders": "for the EvictionRequest API",
+  ...Object.fromEntries(
+    [
+      ...["Secret", "DownwardAPI", "ConfigMap", "Projected"].map((type) => `${type}VolumeSource.defaultUser`),
+      "VolumeMount.bindMountOptions",
+      "SeccompProfile.oci",
+      "SecurityContext.cgroupOptions",
+      "Container.hostCgroupNamespace",
+      "EphemeralContainerCommon.hostCgroupNamespace",
+    ].map((name) => [name, "not implemented; its feature gate is off by default up to 1.37"]),
+  ),
   IntOrString: "no message in JSON",
 };
 

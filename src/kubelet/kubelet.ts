@@ -8,6 +8,7 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
 import { UsageError } from "../api/options/usage-error.ts";
 import { toBytes, toMilli } from "../api/quantity.ts";
+import { declaredFeatures } from "../api/rules/declared-features.ts";
 import { isMirrorPod } from "../api/rules/pods.ts";
 import { EventRecorder } from "../client/events.ts";
 import { Informer } from "../client/informer.ts";
@@ -18,12 +19,14 @@ import { cgroups, hasController } from "../platform/linux/cgroup.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
 import { realPath } from "../platform/real-path.ts";
+import type { RpcListener } from "../rpc/server.ts";
 import { DeviceDrivers } from "./claims/drivers.ts";
 import { ObjectCache } from "./config/objects.ts";
 import { ContainerLogLinks, logDirectories, removeDeadLinks } from "./container-log-links.ts";
 import { type Cri, dial, rpcMessage } from "./cri/client.ts";
 import { Pleg } from "./cri/pleg.ts";
 import { cgroupDriverOf, labelsContainers } from "./cri/runtime-settings.ts";
+import { usesDevices } from "./device-health.ts";
 import { EvictionManager } from "./eviction/manager.ts";
 import { ImageCollector } from "./images/collector.ts";
 import { LogRotation } from "./log-rotation.ts";
@@ -87,6 +90,7 @@ export class Kubelet implements Component {
   #events: EventRecorder | undefined;
   #server: { readonly port: number; readonly address: string; stop(): Promise<void> } | undefined;
   #podResources: ReturnType<typeof servePodResources> | undefined;
+  #podsApi: Promise<RpcListener | undefined> | undefined;
   #eviction: EvictionManager | undefined;
   readonly #shutdownGroups: readonly ShutdownGroup[];
   #shutdown: NodeShutdown | undefined;
@@ -108,12 +112,20 @@ export class Kubelet implements Component {
     this.#thresholds = thresholdsOf(this.#options);
     this.#shutdownGroups = shutdownGroups(this.#options);
     this.#drivers = new CsiDrivers(transport, options.nodeName);
-    this.#deviceDrivers = new DeviceDrivers({ transport, nodeName: options.nodeName, log: this.#log });
+    this.#deviceDrivers = new DeviceDrivers({
+      transport,
+      nodeName: options.nodeName,
+      healthChanged: gatesOf(this.#options).enabled("ResourceHealthStatus") ? () => this.#deviceHealthChanged() : undefined,
+      log: this.#log,
+    });
     this.#devices = new Devices({
       rootDir: this.#options.rootDir,
       held: () => heldDevices(this.#pleg, this.#pods),
       isActive: (uid) => this.#isActive(uid),
-      changed: () => void this.#node?.update(),
+      changed: () => {
+        void this.#node?.update();
+        this.#deviceHealthChanged();
+      },
       log: this.#log,
     });
   }
@@ -129,7 +141,8 @@ export class Kubelet implements Component {
 
   async start(): Promise<void> {
     const o = this.#options;
-    const sysctls = new SysctlAllowlist(o.allowedUnsafeSysctls);
+    const gates = gatesOf(o);
+    const sysctls = new SysctlAllowlist(o.allowedUnsafeSysctls, gates);
     // The root directory may be one that the user made for everybody. Volumes in these have the modes that pods ask for.
     for (const name of ["pods", "plugins"]) makePrivateDirectory(join(o.rootDir, name));
     const events = new EventRecorder(o.transport, { component: "kubelet", host: o.nodeName, log: this.#log });
@@ -205,6 +218,7 @@ export class Kubelet implements Component {
       rootDir: o.rootDir,
       port: () => this.#server?.port ?? 10250,
       runtimeVersion: `${version.runtimeName}://${version.runtimeVersion}`,
+      declaredFeatures: declaredFeatures(gates),
       allocatable: room,
       pressure: () => this.#eviction?.conditions ?? [],
       devices: () => this.#devices.resources(),
@@ -221,6 +235,7 @@ export class Kubelet implements Component {
       place: {
         room: { ...room, ...context.allocatable(), pods: o.maxPods },
         sysctls,
+        declaredFeatures: gates.enabled("NodeDeclaredFeatures") ? declaredFeatures(gates) : undefined,
         pinnedBy: context.topology?.pinnedBy,
         swaps: (pod, container) => swapLimit(pod, container, context.node) > 0,
         apparmor: this.#machine.apparmor,
@@ -291,7 +306,12 @@ export class Kubelet implements Component {
     const { claims, topology } = context;
     const holders = { devices: this.#devices, claims, topology, active: () => manager.active };
     this.#podResources = servePodResources({ ...holders, rootDir: o.rootDir, gates: context.node.gates, log: this.#log });
-    await Promise.all([plugins.start(), this.#devices.start(), this.#podResources]);
+    if (gates.enabled("PodsAPI")) this.#podsApi = import("./pods-api.ts").then(({ servePods }) => servePods(o.rootDir, manager, this.#log));
+    await Promise.all([plugins.start(), this.#devices.start(), this.#podResources, this.#podsApi]);
+  }
+
+  #deviceHealthChanged(): void {
+    for (const pod of this.#pods?.active ?? []) if (usesDevices(pod)) this.#pods?.runtimeChanged(pod.metadata.uid!);
   }
 
   #isActive(uid: string): boolean {
@@ -394,6 +414,7 @@ export class Kubelet implements Component {
       configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
       described: describe("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
       requests: this.#requests,
+      logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),
       imageCalls: this.#options.imageCalls,
       figures: () => ({
         evictions: this.#eviction?.evictions ?? new Map(),
@@ -418,6 +439,7 @@ export class Kubelet implements Component {
     this.#deviceDrivers.stop();
     this.#probes?.stop();
     this.#pleg?.stop();
+    await (await this.#podsApi)?.close();
     await this.#pods?.stop();
     await Promise.all([this.#statuses?.stop(), this.#node?.stop(), this.#events?.stop(), this.#server?.stop()]);
     await Promise.all([this.#cri?.close(), this.#drivers.close(), this.#devices.stop(), (await this.#podResources)?.close()]);

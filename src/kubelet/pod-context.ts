@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { gatesOf } from "../api/features/gates.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as nodeV1 from "../api/gen/node/v1.ts";
+import { toBytes } from "../api/quantity.ts";
 import type { EventRecorder } from "../client/events.ts";
 import type { Informer } from "../client/informer.ts";
 import { persistentVolumeClaims, persistentVolumes, runtimeClasses, secrets } from "../client/resources.ts";
@@ -12,10 +13,12 @@ import type { Logger } from "../platform/log.ts";
 import type { DeviceDrivers } from "./claims/drivers.ts";
 import { ClaimManager } from "./claims/manager.ts";
 import type { ObjectCache } from "./config/objects.ts";
+import { PodCertificates } from "./config/pod-certificates.ts";
 import { TokenManager } from "./config/tokens.ts";
 import { logDirectories } from "./container-log-links.ts";
 import type { Cri } from "./cri/client.ts";
 import type { Pleg } from "./cri/pleg.ts";
+import { deviceHealth } from "./device-health.ts";
 import { ImageManager } from "./images/manager.ts";
 import { IMAGES_FOLDER, PullRecords } from "./images/pull-records.ts";
 import { Backoff } from "./model/backoff.ts";
@@ -84,6 +87,16 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const inherited = hostDns(o.resolvConf, log);
   const { memory, hugePages, info } = machine;
   const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: parts.cgroupDriver };
+  const gates = gatesOf(o);
+  // Only v1 of the certificate kinds is served.
+  const servesCertificates = gates.atLeast("1.37");
+  const certificates = new PodCertificates({
+    transport: o.transport,
+    objects,
+    nodeName: o.nodeName,
+    warn: (pod, reason, message) => recorder(context, pod)("Warning", reason, message),
+  });
+  const claims = new ClaimManager({ rootDir: o.rootDir, transport: o.transport, drivers: parts.deviceDrivers, log });
   const context: PodContext = {
     cri,
     pleg,
@@ -105,6 +118,8 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       localVolumesDir: o.localVolumesDir,
       objects,
       tokens,
+      trustBundles: servesCertificates && gates.enabled("ClusterTrustBundleProjection") ? (pod) => objects.trustBundles(pod) : undefined,
+      certificates: servesCertificates && gates.enabled("PodCertificateRequest") ? certificates : undefined,
       csi: csiHost({
         transport: o.transport,
         drivers: parts.csiDrivers,
@@ -120,11 +135,13 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     }),
     devices: parts.devices,
     topology,
-    claims: new ClaimManager({ rootDir: o.rootDir, transport: o.transport, drivers: parts.deviceDrivers, log }),
+    claims,
+    deviceHealth: (pod, container) => deviceHealth(pod, container, { gates, claims, devices: parts.devices, drivers: parts.deviceDrivers }),
     cgroups: new PodCgroups(
       layout,
       {
         pids: o.podPidsLimit,
+        cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
         cpu: parts.cpuForPods,
         memory: memoryLimit,
         hugePages,
@@ -149,7 +166,12 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       singleProcessOOMKill: o.singleProcessOOMKill,
       hasCgroupFile: (name) => context.cgroups.hasMemoryFile(name),
       seccompDefault: o.seccompDefault,
-      gates: gatesOf(o),
+      gates,
+      cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
+      memoryThrottling:
+        gates.enabled("MemoryQoS") && o.memoryThrottlingFactor !== undefined
+          ? { factor: o.memoryThrottlingFactor, allocatable: toBytes(resources.memory) }
+          : undefined,
       users: new PodUsers(o.rootDir),
     },
     dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: inherited() }),

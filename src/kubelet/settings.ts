@@ -123,6 +123,26 @@ const shutdownPeriods: Option<readonly ShutdownGroup[]> = {
       }),
 };
 
+const factor: Option<number | undefined> = {
+  placeholder: "FACTOR",
+  fallback: undefined,
+  help: "throttle a container at this fraction of the way from its memory request to its limit; requires cgroup v2 and MemoryQoS",
+  parse(s) {
+    if (!(Number(s) > 0 && Number(s) <= 1)) throw new Error("must be greater than 0 and at most 1");
+    return Number(s);
+  },
+};
+
+const quotaPeriod: Option<number> = {
+  ...duration(100, "period of the CPU quota that enforces CPU limits, from 1ms to 1s"),
+  flag: "cpu-cfs-quota-period",
+  parse(s) {
+    const ms = parseDuration(s) / 1e6;
+    if (ms < 1 || ms > 1000) throw new Error("must be between 1ms and 1s");
+    return ms;
+  },
+};
+
 export const kubeletOptions = {
   kubernetesVersion,
   featureGates: nodeGates,
@@ -193,6 +213,9 @@ export const kubeletOptions = {
     "NoSwap",
     "swap for pods; LimitedSwap gives Burstable containers swap in proportion to their memory request, and requires cgroup v2",
   ),
+  memoryThrottlingFactor: factor,
+  cpuCFSQuotaPeriod: quotaPeriod,
+  enableSystemLogQuery: bool(false, "serve the journal and the files of /var/log by service name at /logs/?query="),
   failSwapOn: bool(false, "refuse to start if swap is enabled on the node"),
   singleProcessOOMKill: {
     ...bool(false, "on cgroup v2, OOM-kill single processes instead of the whole container"),

@@ -1,5 +1,6 @@
 // Drivers of devices that have registered on the node, and what becomes of the
 // devices that they publish when they leave (upstream's pkg/kubelet/cm/dra/plugin).
+
 import { isNotFound } from "../../api/status.ts";
 import { resourceSlices } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -8,6 +9,7 @@ import type { Channel } from "../../rpc/client.ts";
 import type { DRAPlugin } from "../../rpc/gen/kubelet/dra_pb.ts";
 import type { Client } from "../../rpc/model/types.ts";
 import type { PluginHandler, PluginInfo } from "../plugins/registry.ts";
+import type { DriverHealth, Health } from "./health.ts";
 
 export type DriverClient = Client<typeof DRAPlugin>;
 
@@ -15,11 +17,19 @@ interface Plugin {
   endpoint: string;
   channel: Channel;
   client: DriverClient;
+  health: DriverHealth | undefined;
+}
+
+function close(plugin: Plugin): void {
+  plugin.health?.stop();
+  plugin.channel.close();
 }
 
 export interface DriversOptions {
   transport: ApiTransport;
   nodeName: string;
+  /** Without it the health of devices is not watched. */
+  healthChanged?: (() => void) | undefined;
   log: Logger;
   /** Milliseconds that a driver may be away before its devices are taken from the API. */
   patience?: number;
@@ -60,6 +70,11 @@ export class DeviceDrivers implements PluginHandler {
     return found.client;
   }
 
+  healthOf(driver: string, pool: string, device: string): Health {
+    const reports = (this.#plugins.get(driver) ?? []).flatMap(({ health }) => health?.of(pool, device) ?? []);
+    return reports.at(-1) ?? { health: "Unknown", message: "" };
+  }
+
   async register({ name, endpoint, versions }: PluginInfo): Promise<void> {
     const version = versions.find((v) => v === V1 || v === V1BETA1);
     if (!version)
@@ -70,14 +85,17 @@ export class DeviceDrivers implements PluginHandler {
     if (plugins.some((p) => p.endpoint === endpoint))
       throw new Error(`endpoint ${endpoint} already registered for DRA driver plugin ${name}`);
     // Loaded with the first driver: most nodes have none.
-    const [{ connect, createClient }, { DRAPlugin: current }, { DRAPlugin: older }] = await Promise.all([
+    const [{ connect, createClient }, { DRAPlugin: current }, { DRAPlugin: older }, { DriverHealth }] = await Promise.all([
       import("../../rpc/client.ts"),
       import("../../rpc/gen/kubelet/dra_pb.ts"),
       import("../../rpc/gen/kubelet/dra_v1beta1_pb.ts"),
+      import("./health.ts"),
     ]);
     const channel = connect({ unix: endpoint });
     const client = version === V1 ? createClient(current, channel) : createClient(older, channel);
-    this.#plugins.set(name, [...plugins, { endpoint, channel, client }]);
+    const health = this.#o.healthChanged && new DriverHealth(this.#o.healthChanged);
+    void health?.watch(channel, versions);
+    this.#plugins.set(name, [...plugins, { endpoint, channel, client, health }]);
     this.#looking ??= setInterval(() => void this.#look(), LOOK);
     this.#looking.unref?.();
     await this.#look();
@@ -85,7 +103,7 @@ export class DeviceDrivers implements PluginHandler {
 
   gone(name: string, endpoint: string): void {
     const plugins = this.#plugins.get(name) ?? [];
-    plugins.find((p) => p.endpoint === endpoint)?.channel.close();
+    plugins.filter((p) => p.endpoint === endpoint).forEach(close);
     this.#plugins.set(
       name,
       plugins.filter((p) => p.endpoint !== endpoint),
@@ -93,7 +111,7 @@ export class DeviceDrivers implements PluginHandler {
   }
 
   async unregister(name: string): Promise<void> {
-    for (const { channel } of this.#plugins.get(name) ?? []) channel.close();
+    this.#plugins.get(name)?.forEach(close);
     this.#plugins.delete(name);
     this.#away(name);
   }
@@ -102,7 +120,7 @@ export class DeviceDrivers implements PluginHandler {
     this.#stopped = true;
     clearInterval(this.#looking);
     for (const timer of this.#leaving.values()) clearTimeout(timer);
-    for (const { channel } of [...this.#plugins.values()].flat()) channel.close();
+    [...this.#plugins.values()].flat().forEach(close);
   }
 
   /** A driver that was killed leaves its sockets behind. */

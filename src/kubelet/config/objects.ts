@@ -1,11 +1,13 @@
-// The ConfigMaps and Secrets that pods of this node refer to: each watched by
+// The objects that pods of this node refer to. Each ConfigMap and Secret is watched by
 // itself while a pod uses it (upstream's watch-based manager), so that the
 // kubelet needs no right to list all of them and a change arrives at once.
+import type * as certificatesV1 from "../../api/gen/certificates/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { notFound } from "../../api/status.ts";
-import { Informer } from "../../client/informer.ts";
-import { type Collection, configMaps, secrets } from "../../client/resources.ts";
+import { Informer, type Selection } from "../../client/informer.ts";
+import { type Collection, clusterTrustBundles, configMaps, podCertificateRequests, secrets } from "../../client/resources.ts";
+import type { Lister } from "../../client/store.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
 interface Entry {
@@ -36,13 +38,30 @@ export class ObjectCache {
     return this.#get(secrets, pod, name);
   }
 
+  async trustBundles(pod: coreV1.Pod): Promise<Iterable<certificatesV1.ClusterTrustBundle>> {
+    return (await this.#watch(clusterTrustBundles, pod, {})).list();
+  }
+
+  /** Those of the pod. A node may watch only with a selector for itself. */
+  certificateRequests(pod: coreV1.Pod, nodeName: string): Promise<Lister<certificatesV1.PodCertificateRequest>> {
+    const { namespace, name } = pod.metadata;
+    return this.#watch(podCertificateRequests, pod, { namespace, fieldSelector: `spec.nodeName=${nodeName},spec.podName=${name}` });
+  }
+
   async #get<T extends KubeObject>(of: Collection<T>, pod: coreV1.Pod, name: string): Promise<T> {
     const namespace = pod.metadata.namespace ?? "";
-    const key = `${of.resource}/${namespace}/${name}`;
+    const object = (await this.#watch(of, pod, { namespace, fieldSelector: `metadata.name=${name}` })).get(`${namespace}/${name}`);
+    // As upstream's kubelet says it: in the singular, whatever the apiserver's own answer would be.
+    if (!object) throw notFound({ group: of.group, resource: of.resource.replace(/s$/, "") }, name);
+    return object;
+  }
+
+  async #watch<T extends KubeObject>(of: Collection<T>, pod: coreV1.Pod, selection: Selection): Promise<Lister<T>> {
+    const key = `${of.resource}/${selection.namespace}/${selection.fieldSelector}`;
     let entry = this.#entries.get(key);
     if (!entry) {
       const users = new Set<string>();
-      const informer = new Informer<KubeObject>(this.#transport, of, { namespace, fieldSelector: `metadata.name=${name}` });
+      const informer = new Informer<KubeObject>(this.#transport, of, selection);
       entry = { informer, users };
       this.#entries.set(key, entry);
       const tell = () => {
@@ -59,10 +78,7 @@ export class ObjectCache {
       });
       await Promise.race([entry.informer.synced, late]).finally(() => clearTimeout(timer));
     }
-    const object = entry.informer.lister.get(`${namespace}/${name}`);
-    // As upstream's kubelet says it: in the singular, whatever the apiserver's own answer would be.
-    if (!object) throw notFound({ group: of.group, resource: of.resource.replace(/s$/, "") }, name);
-    return object as T;
+    return entry.informer.lister as Lister<T>;
   }
 
   /** A pod is gone: what only it used is watched no longer. */

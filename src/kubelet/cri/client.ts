@@ -114,6 +114,7 @@ export function toContainer(status: pb.ContainerStatus, sandboxId: string): Runt
     logPath: status.logPath,
     ending: info.ending,
     resources: info.resources,
+    ...(info.podLimits ? { podLimits: info.podLimits } : {}),
     ...(info.devices ? { devices: info.devices } : {}),
     recursiveReadOnly: status.mounts.filter((m) => m.recursiveReadOnly).map((m) => m.containerPath),
     ...(user ? { user: { uid: Number(user.uid), gid: Number(user.gid), supplementalGroups: user.supplementalGroups.map(Number) } } : {}),

@@ -1,7 +1,7 @@
 // Paths of the cgroups of pods, as upstream's kubelet names them for each cgroup driver.
 import { basename } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { qosClass } from "../../api/rules/qos.ts";
+import { podQos } from "../../api/rules/qos.ts";
 
 export const cgroupDrivers = ["cgroupfs", "systemd"] as const;
 export type CgroupDriver = (typeof cgroupDrivers)[number];
@@ -37,8 +37,7 @@ export const podsCgroup = (layout: CgroupLayout): string => below(layout, "kubep
 export const qosCgroup = (layout: CgroupLayout, qos: coreV1.PodQOSClass): string => below(layout, ...tier(qos));
 
 /** /kubepods/burstable/podUID or /kubepods.slice/kubepods-burstable.slice/kubepods-burstable-podUID.slice. */
-export const podCgroup = (layout: CgroupLayout, pod: coreV1.Pod): string =>
-  below(layout, ...tier(qosClass(pod.spec)), `pod${pod.metadata.uid}`);
+export const podCgroup = (layout: CgroupLayout, pod: coreV1.Pod): string => below(layout, ...tier(podQos(pod)), `pod${pod.metadata.uid}`);
 
 /** Where the cgroup of a pod can be when its spec is no longer known. */
 export const possibleCgroups = (layout: CgroupLayout, uid: string): string[] =>

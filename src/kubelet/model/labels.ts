@@ -19,6 +19,8 @@ const POD_GRACE_ANNOTATION = "io.kubernetes.pod.terminationGracePeriod";
 const PRE_STOP_ANNOTATION = "io.kubernetes.container.preStopHandler";
 /** The resources that a container was made with; no label of upstream's tells them. */
 const RESOURCES_ANNOTATION = "kubun.dev/resources";
+/** The pod-level limits at that time, which hold for a container without its own. */
+const POD_LIMITS_ANNOTATION = "kubun.dev/pod-limits";
 /** The devices that a container was given. */
 const DEVICES_ANNOTATION = "kubun.dev/devices";
 const PORTS_ANNOTATION = "io.kubernetes.container.ports";
@@ -51,7 +53,7 @@ export function podLabels(pod: coreV1.Pod): Record<string, string> {
 }
 
 export function sandboxAnnotations(pod: coreV1.Pod, rootDir: string): Record<string, string> {
-  return { ...pod.metadata.annotations, [OWNER_ANNOTATION]: rootDir };
+  return { [CONFIG_SOURCE_ANNOTATION]: "api", ...pod.metadata.annotations, [OWNER_ANNOTATION]: rootDir };
 }
 
 export const containerLabels = (pod: coreV1.Pod, container: coreV1.Container): Record<string, string> => ({
@@ -76,6 +78,7 @@ export function containerAnnotations(
     [MESSAGE_PATH_ANNOTATION]: container.terminationMessagePath ?? "",
     [MESSAGE_POLICY_ANNOTATION]: container.terminationMessagePolicy ?? "File",
     [RESOURCES_ANNOTATION]: JSON.stringify(container.resources ?? {}),
+    ...(pod.spec.resources ? { [POD_LIMITS_ANNOTATION]: JSON.stringify(pod.spec.resources.limits ?? {}) } : {}),
     ...(devices ? { [DEVICES_ANNOTATION]: JSON.stringify(devices) } : {}),
     ...(grace === undefined ? {} : { [POD_GRACE_ANNOTATION]: String(grace) }),
     ...(container.lifecycle?.preStop ? { [PRE_STOP_ANNOTATION]: JSON.stringify(container.lifecycle.preStop) } : {}),
@@ -90,6 +93,7 @@ export interface ContainerInfo {
   terminationMessagePath: string;
   terminationMessagePolicy: string;
   resources?: coreV1.ResourceRequirements;
+  podLimits?: Record<string, string>;
   devices?: DeviceIds;
   /** What its end needs, for the day when nothing else is left of its pod. */
   ending: ContainerEnding;
@@ -122,6 +126,7 @@ export function containerInfo(annotations: Record<string, string>): ContainerInf
     terminationMessagePath: annotations[MESSAGE_PATH_ANNOTATION] ?? "",
     terminationMessagePolicy: annotations[MESSAGE_POLICY_ANNOTATION] ?? "File",
     resources: parsed(annotations[RESOURCES_ANNOTATION]),
+    podLimits: parsed(annotations[POD_LIMITS_ANNOTATION]),
     devices: parsed(annotations[DEVICES_ANNOTATION]),
     ending: {
       grace: parsed(annotations[POD_GRACE_ANNOTATION]),

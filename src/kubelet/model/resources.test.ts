@@ -10,7 +10,7 @@ const pod = (requests?: Record<string, string>, limits?: Record<string, string>)
 
 test("CPU becomes shares, quota and weight within the kernel's ranges", () => {
   expect([0, 1, 250, 1000, 1_000_000].map(cpuShares)).toEqual([2, 2, 256, 1024, 262_144]);
-  expect([0, 5, 250, 2000].map(cpuQuota)).toEqual([0, 1000, 25_000, 200_000]);
+  expect([0, 5, 250, 2000].map((milli) => cpuQuota(milli))).toEqual([0, 1000, 25_000, 200_000]);
   expect([2, 1024, 262_144].map(cpuWeight)).toEqual([1, 39, 10_000]);
 });
 

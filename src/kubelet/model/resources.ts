@@ -4,7 +4,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes, toMilli } from "../../api/quantity.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
-import { qosClass } from "../../api/rules/qos.ts";
+import { podQos } from "../../api/rules/qos.ts";
 import { amount, podLimits, podRequests } from "../../api/rules/resources.ts";
 import { SYSTEM_NODE_CRITICAL } from "../../api/rules/well-known.ts";
 
@@ -12,13 +12,15 @@ import { SYSTEM_NODE_CRITICAL } from "../../api/rules/well-known.ts";
 const milliCpu = (text: string | undefined): number => (text === undefined ? 0 : toMilli(text));
 const bytes = (text: string | undefined): number => (text === undefined ? 0 : toBytes(text));
 
-const PERIOD_MICROS = 100_000;
+/** Microseconds. */
+export const DEFAULT_CPU_PERIOD = 100_000;
 
 /** cpu.shares for a request: 1024 a CPU, from 2 to 262144. */
 export const cpuShares = (milli: number): number => (milli === 0 ? 2 : Math.min(262_144, Math.max(2, Math.floor((milli * 1024) / 1000))));
 
 /** Microseconds of CPU time a period; 0 is no limit, the least that counts is 1000. */
-export const cpuQuota = (milli: number): number => (milli === 0 ? 0 : Math.max(1000, Math.floor((milli * PERIOD_MICROS) / 1000)));
+export const cpuQuota = (milli: number, period = DEFAULT_CPU_PERIOD): number =>
+  milli === 0 ? 0 : Math.max(1000, Math.floor((milli * period) / 1000));
 
 const memoryRequest = ({ resources }: Pick<coreV1.Container, "resources">): number =>
   bytes(resources?.requests?.memory ?? resources?.limits?.memory);
@@ -37,7 +39,7 @@ function share(spec: coreV1.PodSpec): number {
 export function oomScoreAdj(pod: coreV1.Pod, container: coreV1.Container, nodeMemory: number): number {
   const { spec } = pod;
   if ((spec.priority ?? 0) >= SYSTEM_NODE_CRITICAL) return -997;
-  const qos = qosClass(spec);
+  const qos = podQos(pod);
   if (qos === "Guaranteed") return -997;
   if (qos === "BestEffort") return 1000;
   const adjust = (request: number) => 1000 - Math.trunc((1000 * (request + share(spec))) / nodeMemory);
@@ -54,14 +56,20 @@ export interface LinuxResources {
   oomScoreAdj: bigint;
 }
 
-export function containerResources(pod: coreV1.Pod, container: coreV1.Container, nodeMemory: number): LinuxResources {
+export function containerResources(
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  nodeMemory: number,
+  period = DEFAULT_CPU_PERIOD,
+): LinuxResources {
   const { limits, requests } = container.resources ?? {};
   // One without a limit has all of what its pod may use.
   const whole = pod.spec.resources?.limits;
+  const cpuLimit = milliCpu(limits?.cpu) || milliCpu(whole?.cpu);
   return {
-    cpuPeriod: BigInt(PERIOD_MICROS),
-    cpuQuota: BigInt(cpuQuota(milliCpu(limits?.cpu) || milliCpu(whole?.cpu))),
-    cpuShares: BigInt(cpuShares(milliCpu(requests?.cpu ?? limits?.cpu))),
+    cpuPeriod: BigInt(period),
+    cpuQuota: BigInt(cpuQuota(cpuLimit, period)),
+    cpuShares: BigInt(cpuShares(requests?.cpu === undefined ? cpuLimit : milliCpu(requests.cpu))),
     memoryLimitInBytes: BigInt(bytes(limits?.memory) || bytes(whole?.memory)),
     oomScoreAdj: BigInt(oomScoreAdj(pod, container, nodeMemory)),
   };

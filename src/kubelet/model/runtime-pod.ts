@@ -24,6 +24,8 @@ export interface RuntimeContainer {
   ending?: ContainerEnding;
   /** What it was made with. */
   resources?: coreV1.ResourceRequirements;
+  /** The pod-level limits at that time. */
+  podLimits?: Record<string, string>;
   devices?: DeviceIds;
   /** Where it has mounts that are read-only with all that is mounted in them. */
   recursiveReadOnly?: readonly string[];

@@ -41,6 +41,7 @@ export interface NodeAgentOptions {
   rootDir: string;
   port(): number;
   runtimeVersion: string;
+  declaredFeatures?: readonly string[];
   /** What of the node is for pods. */
   allocatable: Record<string, string>;
   /** Resources of device plugins. */
@@ -194,6 +195,7 @@ export class NodeAgent {
       port: this.#o.port(),
       storage: fileSystem(this.#o.rootDir).total,
       runtimeVersion: this.#o.runtimeVersion,
+      declaredFeatures: this.#o.declaredFeatures,
       runtimeHandlers: this.#handlers,
       ...(this.#features ? { features: this.#features } : {}),
       images: this.#images,

@@ -25,6 +25,7 @@ export interface NodeInput {
   runtimeVersion: string;
   runtimeHandlers: coreV1.NodeRuntimeHandler[];
   features?: coreV1.NodeFeatures;
+  declaredFeatures?: readonly string[] | undefined;
   images: coreV1.ContainerImage[];
   volumesInUse: readonly string[];
   /** What keeps the node from being ready. */
@@ -114,6 +115,7 @@ export function nodeStatus(input: NodeInput, before: coreV1.NodeStatus = {}): co
     ...(input.volumesInUse.length > 0 || before.volumesInUse?.length ? { volumesInUse: [...input.volumesInUse] } : {}),
     ...(input.runtimeHandlers.length > 0 ? { runtimeHandlers: input.runtimeHandlers } : {}),
     ...(input.features ? { features: input.features } : {}),
+    ...(input.declaredFeatures?.length || before.declaredFeatures?.length ? { declaredFeatures: [...(input.declaredFeatures ?? [])] } : {}),
   };
 }
 

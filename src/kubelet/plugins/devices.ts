@@ -167,6 +167,11 @@ export class Devices implements PluginHandler {
     );
   }
 
+  /** A device counts as healthy until its plugin reports otherwise. */
+  isHealthy(resource: string, id: string): boolean {
+    return this.#plugins.get(resource)?.devices.get(id) ?? true;
+  }
+
   /** What a container has been given, also before it is made. */
   heldBy(pod: string, container: string): PlacedDevice[] {
     return [...this.#given]

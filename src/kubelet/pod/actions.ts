@@ -8,6 +8,7 @@ import { restartsAfter } from "../../api/rules/restarts.ts";
 import { isMadeFrom } from "../model/labels.ts";
 import { findContainer, isLive, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
+import { containersToRemove } from "./restart-all.ts";
 
 export type KillReason = "LivenessProbe" | "StartupProbe" | "Changed" | "Unknown";
 
@@ -31,6 +32,8 @@ export interface PodActions {
   ephemeralContainers: coreV1.EphemeralContainer[];
   containers: coreV1.Container[];
   kill: Kill[];
+  /** To kill and remove in this order, for a restart of all containers. Nothing else is done then. */
+  reset?: RuntimeContainer[];
 }
 
 /** Whether a regular container has to be started. */
@@ -48,15 +51,24 @@ interface SandboxDecision {
   id?: string;
 }
 
+/** Why the pod needs a new sandbox; undefined if it can use its newest. */
+export function sandboxProblem(pod: coreV1.Pod, { sandboxes }: RuntimePod): string | undefined {
+  const [latest] = sandboxes;
+  if (!latest) return "no pod sandbox exists";
+  if (sandboxes.filter((s) => s.ready).length > 1) return "multiple pod sandboxes are ready and need to be reconciled";
+  if (!latest.ready) return "pod sandbox is not ready";
+  if (latest.hostNetwork !== Boolean(pod.spec.hostNetwork)) return NETWORK_CHANGED;
+  return !pod.spec.hostNetwork && latest.ips.length === 0 ? "pod sandbox has no IP address" : undefined;
+}
+
+const NETWORK_CHANGED = "network namespace mode changed and sandbox needs to be recreated";
+
 function sandboxDecision(pod: coreV1.Pod, rt: RuntimePod): SandboxDecision {
-  const latest = rt.sandboxes[0];
+  const [latest] = rt.sandboxes;
   if (!latest) return { create: true, attempt: 0 };
-  const ready = rt.sandboxes.filter((s) => s.ready).length;
-  const again = { create: true, attempt: latest.attempt + 1, id: latest.id };
-  if (ready !== 1 || !latest.ready) return again;
-  if (latest.hostNetwork !== Boolean(pod.spec.hostNetwork)) return { ...again, id: undefined };
-  if (!pod.spec.hostNetwork && latest.ips.length === 0) return again;
-  return { create: false, attempt: latest.attempt, id: latest.id };
+  const problem = sandboxProblem(pod, rt);
+  if (!problem) return { create: false, attempt: latest.attempt, id: latest.id };
+  return { create: true, attempt: latest.attempt + 1, id: problem === NETWORK_CHANGED ? undefined : latest.id };
 }
 
 /** Whether every init container has run, seen from what the runtime holds. */
@@ -109,7 +121,7 @@ function initActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Verdicts, action
       return false;
     }
     if (status.exitCode === 0) continue;
-    if (!restartsAfter(c, pod.spec, status.exitCode) || (!c.restartPolicy && pod.spec.restartPolicy === "Never")) {
+    if (!restartsAfter(c, pod.spec, status.exitCode)) {
       actions.killPod = true;
       return false;
     }
@@ -171,6 +183,8 @@ export function computePodActions(pod: coreV1.Pod, rt: RuntimePod, verdicts: Ver
     containers: [],
     kill: [],
   };
+  const reset = containersToRemove(pod, rt);
+  if (reset.length > 0) return { ...actions, killPod: false, createSandbox: false, reset };
   if (sandbox.create) {
     if (pod.spec.restartPolicy === "Never" && sandbox.attempt !== 0 && rt.containers.length > 0) {
       actions.createSandbox = false;

@@ -3,9 +3,10 @@
 // only here (upstream's pkg/kubelet/lifecycle predicate handler).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { featuresToRun, undeclared } from "../../api/rules/declared-features.ts";
 import { hostPorts, portsConflict } from "../../api/rules/host-ports.ts";
 import { matchesRequired } from "../../api/rules/node-affinity.ts";
-import { qosClass } from "../../api/rules/qos.ts";
+import { podQos } from "../../api/rules/qos.ts";
 import { amount, podRequests } from "../../api/rules/resources.ts";
 import { untolerated } from "../../api/rules/taints.ts";
 import { nodeTaints } from "../../api/rules/well-known.ts";
@@ -29,6 +30,8 @@ export interface Place {
   sysctls: SysctlAllowlist;
   /** Whether the kernel has AppArmor, and it is on. */
   apparmor: boolean;
+  /** What the node declares; absent without the feature gate NodeDeclaredFeatures. */
+  declaredFeatures?: readonly string[] | undefined;
   /** The policy by which guaranteed pods get CPUs or memory of their own, if any. */
   pinnedBy?: string;
   /** Whether a container gets swap. */
@@ -62,7 +65,7 @@ const wantsAppArmor = (spec: coreV1.PodSpec): boolean =>
   );
 
 /** What no change to the other pods of the node could help. */
-function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor }: Place): Refusal | undefined {
+function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor, declaredFeatures }: Place): Refusal | undefined {
   const forbidden = sysctls.refusal(spec);
   if (forbidden) return { reason: "SysctlForbidden", message: forbidden };
   if (!apparmor && wantsAppArmor(spec))
@@ -75,6 +78,9 @@ function unfit({ metadata, spec }: coreV1.Pod, { node, sysctls, apparmor }: Plac
     return { reason: "PodOSNotSupported", message: "Failed to admit pod as the OS field doesn't match node OS" };
   if (spec.securityContext?.supplementalGroupsPolicy === "Strict" && !node.status?.features?.supplementalGroupsPolicy)
     return { reason: "SupplementalGroupsPolicyNotSupported", message: "SupplementalGroupsPolicy=Strict is not supported in this node" };
+  const missing = declaredFeatures ? undeclared(featuresToRun(spec), declaredFeatures) : [];
+  if (missing.length > 0)
+    return { reason: "PodFeatureUnsupported", message: `Pod requires node features that are not available: ${missing.join(", ")}` };
   return undefined;
 }
 
@@ -98,7 +104,7 @@ function strained(pod: coreV1.Pod, conditions: readonly coreV1.NodeConditionType
   if (conditions.length === 0 || isCritical(pod)) return undefined;
   const onlyMemory = conditions.every((type) => type === "MemoryPressure");
   const taint: coreV1.Taint = { key: nodeTaints.memory, effect: "NoSchedule" };
-  if (onlyMemory && (qosClass(pod.spec) !== "BestEffort" || !untolerated([taint], pod.spec.tolerations ?? []))) return undefined;
+  if (onlyMemory && (podQos(pod) !== "BestEffort" || !untolerated([taint], pod.spec.tolerations ?? []))) return undefined;
   return { reason: "Evicted", message: `The node had condition: [${conditions.join(" ")}]. ` };
 }
 

@@ -4,13 +4,15 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
-import { qosClass } from "../../api/rules/qos.ts";
+import { podQos } from "../../api/rules/qos.ts";
 import { amount, podRequests } from "../../api/rules/resources.ts";
 import { isStaticPod } from "../model/labels.ts";
 import { type Place, refusal } from "./admission.ts";
 
-/** By the container's name. */
+/** By the container's name, and under POD_LEVEL what the pod has as a whole. */
 type Given = ReadonlyMap<string, coreV1.ResourceRequirements>;
+
+const POD_LEVEL = "";
 
 /** Why a pod has not what it asks for: Deferred may come true when others go, Infeasible never. */
 export interface PendingResize {
@@ -20,16 +22,22 @@ export interface PendingResize {
 
 const PENDING = "PodResizePending";
 
-const givenTo = ({ spec }: coreV1.Pod): Given => new Map(lasting(spec).map((c) => [c.name, c.resources ?? {}]));
+const containersOf = (spec: coreV1.PodSpec) => [...(spec.initContainers ?? []), ...spec.containers];
+
+const givenTo = ({ spec }: coreV1.Pod): Given =>
+  new Map([[POD_LEVEL, spec.resources ?? {}], ...containersOf(spec).map((c) => [c.name, c.resources ?? {}] as const)]);
 
 /** The pod as if it asked for what it was given; itself where that is the same. */
 export function withGiven(pod: coreV1.Pod, given: Given): coreV1.Pod {
-  const differs = (c: coreV1.Container) => given.has(c.name) && !deepEqual(given.get(c.name), c.resources ?? {});
-  if (!lasting(pod.spec).some(differs)) return pod;
+  const differs = (c: Pick<coreV1.Container, "name" | "resources">) =>
+    given.has(c.name) && !deepEqual(given.get(c.name), c.resources ?? {});
+  const differsAsWhole = differs({ name: POD_LEVEL, resources: pod.spec.resources });
+  if (!differsAsWhole && !containersOf(pod.spec).some(differs)) return pod;
   const held = (c: coreV1.Container) => (differs(c) ? { ...c, resources: given.get(c.name)! } : c);
   const { initContainers } = pod.spec;
   const spec = {
     ...pod.spec,
+    ...(differsAsWhole ? { resources: given.get(POD_LEVEL)! } : {}),
     containers: pod.spec.containers.map(held),
     ...(initContainers ? { initContainers: initContainers.map(held) } : {}),
   };
@@ -51,7 +59,7 @@ function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: Place): boole
 
 function resizeRefusal(pod: coreV1.Pod, held: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): PendingResize | undefined {
   if (isStaticPod(pod)) return { reason: "Infeasible", message: "In-place resize of static-pods is not supported" };
-  if (place.pinnedBy && qosClass(pod.spec) === "Guaranteed")
+  if (place.pinnedBy && podQos(pod) === "Guaranteed")
     return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${place.pinnedBy}` };
   if (changesSwap(pod, held, place)) return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
   const wants = podRequests(pod.spec);
@@ -81,6 +89,7 @@ export class Allocations {
     const statuses = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
     const given = new Map(givenTo(pod));
     if (condition) for (const { name, resources } of statuses) if (resources && given.has(name)) given.set(name, resources);
+    if (condition && pod.spec.resources && pod.status?.resources) given.set(POD_LEVEL, pod.status.resources);
     this.#given.set(pod.metadata.uid!, given);
     const held = withGiven(pod, given);
     if (held === pod || !condition) return { pod };
@@ -106,7 +115,7 @@ export class Allocations {
       const [wants, has] = [podRequests(pod.spec), podRequests(this.#held(pod).spec)];
       return Number([...wants].some(([name, requested]) => requested > (has.get(name) ?? 0)));
     };
-    const guaranteed = (pod: coreV1.Pod) => Number(qosClass(pod.spec) === "Guaranteed");
+    const guaranteed = (pod: coreV1.Pod) => Number(podQos(pod) === "Guaranteed");
     return [...waiting].sort(
       (a, b) => grows(a) - grows(b) || (b.spec.priority ?? 0) - (a.spec.priority ?? 0) || guaranteed(b) - guaranteed(a),
     );
@@ -132,6 +141,7 @@ export function resizeMessage(what: string, { metadata, spec }: coreV1.Pod, erro
   const text = JSON.stringify({
     initContainers: spec.initContainers?.length ? spec.initContainers.map(summary) : undefined,
     containers: spec.containers.map(summary),
+    resources: spec.resources && summary({ name: POD_LEVEL, resources: spec.resources }).resources,
     generation: metadata.generation,
     error,
   });

@@ -3,7 +3,7 @@
 
 import { existsSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { qosClass } from "../../api/rules/qos.ts";
+import { podQos } from "../../api/rules/qos.ts";
 import { podRequests } from "../../api/rules/resources.ts";
 import { cgroupDir } from "../../platform/linux/cgroup.ts";
 import { type CgroupLimits, limitCgroup, raisedLimits, releaseCgroup } from "../../platform/linux/cgroup-limits.ts";
@@ -11,11 +11,13 @@ import type { Logger } from "../../platform/log.ts";
 import { type CgroupLayout, podCgroup, podsCgroup, possibleCgroups, qosCgroup } from "../model/cgroup-names.ts";
 import { type HugePages, hugePageLimits } from "../model/huge-pages.ts";
 import { metrics } from "../model/metrics.ts";
-import { cpuQuota, cpuShares, podTotals } from "../model/resources.ts";
+import { cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, podTotals } from "../model/resources.ts";
 
 export interface PodLimits {
   /** Processes that a pod may have; -1 for as many as it likes. */
   pids: number;
+  /** Of CPU quotas, in microseconds. */
+  cpuPeriod?: number;
   /** Milli-CPUs that are not reserved, which set the weight of all pods against the rest of the machine. */
   cpu: number;
   /** Bytes of memory that all of them may use together; undefined for all that there is. */
@@ -57,8 +59,8 @@ export class PodCgroups {
   }
 
   /** Counts the current CPU request of a running pod toward the weight of its QoS class. */
-  async account({ metadata, spec }: coreV1.Pod): Promise<void> {
-    if (qosClass(spec) !== "Burstable") return;
+  async account({ metadata, spec, status }: coreV1.Pod): Promise<void> {
+    if (podQos({ spec, status }) !== "Burstable") return;
     const request = podRequests(spec).get("cpu") ?? 0;
     if (this.#burstable.get(metadata.uid!) === request) return;
     this.#burstable.set(metadata.uid!, request);
@@ -91,10 +93,11 @@ export class PodCgroups {
 
   #limitsOf(pod: coreV1.Pod): CgroupLimits {
     const { cpuRequest, cpuLimit, memoryLimit } = podTotals(pod.spec);
-    const { pids, hugePages, hasOwnCpus } = this.#limits;
+    const { pids, cpuPeriod, hugePages, hasOwnCpus } = this.#limits;
     return {
       cpuShares: cpuShares(cpuRequest),
-      cpuQuota: cpuLimit && !hasOwnCpus(pod) ? cpuQuota(cpuLimit) : undefined,
+      cpuQuota: cpuLimit && !hasOwnCpus(pod) ? cpuQuota(cpuLimit, cpuPeriod) : undefined,
+      cpuPeriod: cpuLimit && cpuPeriod !== DEFAULT_CPU_PERIOD ? cpuPeriod : undefined,
       memory: memoryLimit || undefined,
       pids: pids > 0 ? pids : undefined,
       hugePages: hugePageLimits(hugePages, (resource) => podRequests(pod.spec).get(resource) ?? 0),

@@ -3,6 +3,7 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
+import { type Amounts, podLimits, podRequests } from "../../api/rules/resources.ts";
 import { dottedSysctl } from "../../platform/linux/sysctl.ts";
 import { Protocol, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CgroupLayout, podCgroup } from "../model/cgroup-names.ts";
@@ -10,7 +11,7 @@ import { expand, TextBudget } from "../model/expand.ts";
 import { containerAnnotations, containerLabels, sandboxAnnotations, sandboxLabels } from "../model/labels.ts";
 import { memoryControls, type NodeMemory } from "../model/memory.ts";
 import type { NodePaths } from "../model/node-paths.ts";
-import { containerResources, cpuQuota, cpuShares, podTotals } from "../model/resources.ts";
+import { containerResources, cpuQuota, cpuShares, DEFAULT_CPU_PERIOD } from "../model/resources.ts";
 import type { ContainerConfig, ImageUser, MountConfig, SandboxConfig } from "../model/runtime-config.ts";
 import type { DeviceGrant } from "../plugins/devices.ts";
 import { type DnsConfig, kernelHostname } from "./dns.ts";
@@ -27,6 +28,8 @@ export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
   clusterDomain: string;
   /** Containers that name no profile of seccomp get the runtime's. */
   seccompDefault: boolean;
+  /** Of CPU quotas, in microseconds. */
+  cpuPeriod?: number;
   gates: FeatureGates;
   users: Pick<PodUsers, "of">;
 }
@@ -40,45 +43,52 @@ export const containerLogPath = (name: string, restartCount: number) => `${name}
 
 export const seccompRoot = (rootDir: string) => `${rootDir}/seccomp`;
 
+function sandboxResources(requests: Amounts, limits: Amounts, period = DEFAULT_CPU_PERIOD) {
+  const cpuLimit = limits.get("cpu") ?? 0;
+  return {
+    cpuShares: BigInt(cpuShares(requests.get("cpu") ?? cpuLimit)),
+    cpuQuota: BigInt(cpuQuota(cpuLimit, period)),
+    cpuPeriod: BigInt(period),
+    memoryLimitInBytes: BigInt(limits.get("memory") ?? 0),
+  };
+}
+
 export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, node: NodeFacts): SandboxConfig {
   const ports = lasting(pod.spec).flatMap((c) => c.ports ?? []);
-  const totals = podTotals(pod.spec);
-  const resources = {
-    cpuShares: BigInt(cpuShares(totals.cpuRequest)),
-    cpuQuota: BigInt(totals.cpuLimit === undefined ? 0 : cpuQuota(totals.cpuLimit)),
-    cpuPeriod: 100_000n,
-    memoryLimitInBytes: BigInt(totals.memoryLimit ?? 0),
-  };
+  // A runtime that sizes a virtual machine by these adds the overhead itself.
+  const { overhead: given, ...spec } = pod.spec;
+  const overhead = given && podRequests({ containers: [], overhead: given });
   return {
     metadata: { name: pod.metadata.name ?? "", namespace: pod.metadata.namespace ?? "", uid: pod.metadata.uid ?? "", attempt },
     hostname: pod.spec.hostNetwork && !pod.spec.hostnameOverride ? "" : kernelHostname(pod, node.clusterDomain, node.hostname),
     logDirectory: podLogDirectory(node.podLogsDir, pod),
     dnsConfig: dns,
-    portMappings: pod.spec.hostNetwork
-      ? []
-      : ports
-          .filter((p) => p.hostPort)
-          .map((p) => ({
-            protocol: protocols[p.protocol ?? "TCP"] ?? Protocol.TCP,
-            containerPort: p.containerPort,
-            hostPort: p.hostPort!,
-            hostIp: p.hostIP ?? "",
-          })),
+    portMappings: ports.map((p) => ({
+      protocol: protocols[p.protocol ?? "TCP"] ?? Protocol.TCP,
+      containerPort: p.containerPort,
+      hostPort: p.hostPort ?? 0,
+      hostIp: p.hostIP ?? "",
+    })),
     labels: sandboxLabels(pod),
     annotations: sandboxAnnotations(pod, node.rootDir),
     linux: {
       cgroupParent: podCgroup(node, pod),
       securityContext: sandboxSecurity(pod.spec, node.users.of(pod)),
       sysctls: Object.fromEntries((pod.spec.securityContext?.sysctls ?? []).map((s) => [dottedSysctl(s.name), s.value])),
-      resources,
+      resources: sandboxResources(podRequests(spec), podLimits(spec), node.cpuPeriod),
+      overhead: overhead ? sandboxResources(overhead, overhead, node.cpuPeriod) : {},
     },
   };
 }
 
 /** All limits of a container, when it is made and when it is resized. */
-export function linuxResources(pod: coreV1.Pod, container: coreV1.Container, node: NodeMemory & Pick<Enforcement, "hasController">) {
+export function linuxResources(
+  pod: coreV1.Pod,
+  container: coreV1.Container,
+  node: NodeMemory & Pick<NodeFacts, "hasController" | "cpuPeriod">,
+) {
   const resources = {
-    ...containerResources(pod, container, node.memory),
+    ...containerResources(pod, container, node.memory, node.cpuPeriod),
     // The OCI runtime refuses a container with a limit that no controller can hold.
     ...(node.hasController("cpu") ? {} : { cpuPeriod: 0n, cpuQuota: 0n, cpuShares: 0n }),
     ...(node.hasController("memory") ? {} : { memoryLimitInBytes: 0n }),

@@ -6,6 +6,7 @@ import { isSidecar } from "../../api/rules/pods.ts";
 import { restartsAfter } from "../../api/rules/restarts.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
+import { isRestartingAll, removedForRestart } from "./restart-all.ts";
 
 /** Why a container is not running, kept from the last try to start it. */
 export interface WaitReason {
@@ -20,6 +21,7 @@ export interface ContainerView {
   ready(containerId: string): boolean;
   /** What a container has by now; undefined where nobody knows better than the pod. */
   resources?(container: RuntimeContainer): coreV1.ResourceRequirements | undefined;
+  deviceHealth?(container: coreV1.Container): coreV1.ResourceStatus[];
 }
 
 /** RFC 3339 in whole seconds, as metav1.Time. */
@@ -98,6 +100,10 @@ function one(
     if (current.user) status.user = { linux: current.user };
     if (previous) status.lastState = { terminated: terminated(view, previous) };
     else if (old?.lastState?.terminated && old.restartCount === current.restartCount) status.lastState = old.lastState;
+  } else if (old?.containerID && kind !== "ephemeral" && !over && isRestartingAll(pod, rt)) {
+    status.state = { waiting: removedForRestart };
+    status.lastState = { terminated: { exitCode: 137, ...removedForRestart } };
+    status.restartCount = old.restartCount + 1;
   } else if (old) {
     // Known before, gone from the runtime: what is known of it stays.
     if (old.state?.terminated) {
@@ -149,6 +155,8 @@ function one(
     status.resources = { ...(limits && { limits }), ...(requests && { requests }) };
     if (c.resources?.requests) status.allocatedResources = c.resources.requests;
   }
+  const health = kind === "regular" ? view.deviceHealth?.(c) : undefined;
+  if (health?.length) status.allocatedResourcesStatus = health;
   return status;
 }
 

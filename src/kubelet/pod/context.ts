@@ -33,6 +33,8 @@ export interface PodContext {
   /** Only with a policy of CPUs, memory or topology. */
   topology?: TopologyManager;
   claims: Pick<ClaimManager, "prepare" | "unprepare" | "devicesOf" | "preparedFor" | "reconcile">;
+  /** The allocatedResourcesStatus of a container. */
+  deviceHealth(pod: coreV1.Pod, container: coreV1.Container): coreV1.ResourceStatus[];
   statuses: StatusManager;
   transport: ApiTransport;
   events: EventSink;

@@ -32,6 +32,7 @@ export class PodManager {
   readonly #o: PodManagerOptions;
   readonly #workers = new Map<string, PodWorker>();
   readonly #listeners = new Map<string, Set<() => void>>();
+  readonly #watchers = new Set<() => void>();
   readonly #allocations = new Allocations();
   /** Pods that ask for more than they have, as they ask for it. */
   readonly #unsettled = new Map<string, coreV1.Pod>();
@@ -46,6 +47,21 @@ export class PodManager {
 
   get pods(): coreV1.Pod[] {
     return [...this.#workers.values()].map((w) => ({ ...w.pod, status: w.status }));
+  }
+
+  /** Whether all pods of the node are known. */
+  get isSynced(): boolean {
+    return this.#synced;
+  }
+
+  /** Calls back when `pods` may have changed. */
+  onChange(fn: () => void): Disposable {
+    this.#watchers.add(fn);
+    return { [Symbol.dispose]: () => void this.#watchers.delete(fn) };
+  }
+
+  #changed(): void {
+    for (const fn of this.#watchers) fn();
   }
 
   /** Those that take up room on the node. */
@@ -76,13 +92,19 @@ export class PodManager {
   put(pod: coreV1.Pod): void {
     const uid = pod.metadata.uid!;
     const worker = this.#workers.get(uid);
+    this.#changed();
     if (worker) {
       this.#o.context.statuses.observed(pod);
       this.#settle(worker, pod);
       return this.#retryResizes(uid);
     }
     const taken = this.#allocations.take(pod);
-    const made = new PodWorker(this.#o.context, taken.pod, (id) => this.#gone(id));
+    const made = new PodWorker(
+      this.#o.context,
+      taken.pod,
+      (id) => this.#gone(id),
+      () => this.#changed(),
+    );
     if (taken.pending) {
       this.#unsettled.set(uid, pod);
       made.pendingResize = taken.pending;
@@ -125,6 +147,7 @@ export class PodManager {
     this.#workers.delete(uid);
     this.#unsettled.delete(uid);
     this.#allocations.forget(uid);
+    this.#changed();
     this.#retryResizes();
   }
 

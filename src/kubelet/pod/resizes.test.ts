@@ -79,3 +79,22 @@ test("a resize that restarts a container is in progress until the next one exist
   expect(resizes.isInProgress(wanted, runtime({ ...old, state: "exited" }))).toBe(true);
   expect(resizes.isInProgress(wanted, runtime({ ...running("a", cpu("200m")), id: "next" }))).toBe(false);
 });
+
+test("a pod-level limit is applied to the containers that have none of their own, and to a running init container", async () => {
+  const resizes = new Resizes();
+  const { done, ctx } = node();
+  const limited = (limit: string, init = "100m"): coreV1.Pod => ({
+    metadata: { name: "p", uid: "u" },
+    spec: {
+      resources: cpu(limit),
+      initContainers: [{ name: "init", resources: cpu(init) }],
+      containers: [{ name: "a" }, { name: "b", resources: cpu("100m") }],
+    },
+  });
+  const rt = runtime(running("init", cpu("100m")), running("a", {}), running("b", cpu("100m")));
+  expect(await resizes.carryOut(ctx, limited("1"), rt)).toBe(false);
+  expect(resizes.isInProgress(limited("2"), rt)).toBe(true);
+  await resizes.carryOut(ctx, limited("2", "300m"), rt);
+  expect(done).toEqual(["pod more", "id-init 30000", "id-a 200000", "pod all"]);
+  expect(resizes.isInProgress(limited("2", "300m"), rt)).toBe(false);
+});

@@ -4,9 +4,10 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
-import { lasting } from "../../api/rules/pods.ts";
+import { cgroupUsage } from "../../platform/linux/cgroup.ts";
 import { rpcMessage } from "../cri/client.ts";
-import { type PodTotals, podTotals } from "../model/resources.ts";
+import { podCgroup } from "../model/cgroup-names.ts";
+import { podTotals } from "../model/resources.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { PodActions } from "./actions.ts";
 import { resizeMessage } from "./allocations.ts";
@@ -19,18 +20,37 @@ type ResizeContext = Pick<PodContext, "cri" | "cgroups" | "node" | "events">;
 interface Resize {
   container: RuntimeContainer;
   spec: coreV1.Container;
+  before: Resources;
+  after: Resources;
 }
 
 /** What of CPU and memory differs. */
 const changes = (before: Resources, after: Resources): string[] =>
   ["cpu", "memory"].filter((name) => before.limits?.[name] !== after.limits?.[name] || before.requests?.[name] !== after.requests?.[name]);
 
-export class Resizes {
-  /** By container, what it was given since it was made. */
-  readonly #given = new Map<string, Resources>();
+/** What a container was given. */
+interface Given {
+  readonly own: Resources;
+  readonly podLimits: Resources["limits"];
+}
 
-  /** What the pod as a whole was given; undefined until its worker has looked at it once. */
-  #totals: PodTotals | undefined;
+const wantedBy = (pod: coreV1.Pod, container: coreV1.Container): Given => ({
+  own: container.resources ?? {},
+  podLimits: pod.spec.resources?.limits,
+});
+
+/** A container without a CPU or memory limit has that of its pod. */
+function effective({ own, podLimits = {} }: Given): Resources {
+  const inherited = Object.entries(podLimits).filter(([name]) => name === "cpu" || name === "memory");
+  return inherited.length === 0 ? own : { ...own, limits: { ...Object.fromEntries(inherited), ...own.limits } };
+}
+
+export class Resizes {
+  /** By container ID. */
+  readonly #given = new Map<string, Given>();
+
+  /** The spec whose totals the pod's cgroup has; undefined until its worker has looked at it once. */
+  ofPod: coreV1.PodSpec | undefined;
 
   /** The containers may have their new resources, and the pod's cgroup not yet. */
   #isApplying = false;
@@ -38,27 +58,43 @@ export class Resizes {
   /** By name, the last container that was stopped for a resize. */
   readonly #restarting = new Map<string, string>();
 
-  /** What a container has now; undefined for one that another kubelet made. */
-  has(container: RuntimeContainer): Resources | undefined {
-    return this.#given.get(container.id) ?? container.resources;
+  /** What a running container has now, as its status shows it; undefined for one that has not been looked at. */
+  has({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
+    if (state !== "running") return undefined;
+    const given = this.#given.get(id) ?? (resources && { own: resources, podLimits });
+    if (!given) return undefined;
+    // Upstream reads the cgroup's values only into the lists that the container has. Its CPU weight follows an inherited limit too.
+    const { limits } = effective(given);
+    const { requests } = given.own;
+    return { limits: given.own.limits && limits, requests: requests && limits?.cpu ? { cpu: limits.cpu, ...requests } : requests };
   }
 
   #due(pod: coreV1.Pod, rt: RuntimePod): Resize[] {
-    return lasting(pod.spec).flatMap((spec) => {
+    return [...(pod.spec.initContainers ?? []), ...pod.spec.containers].flatMap((spec) => {
       const container = findContainer(rt, spec.name);
       if (container?.state !== "running") return [];
-      const wanted = spec.resources ?? {};
+      const wanted = wantedBy(pod, spec);
       // One that does not tell was made by another kubelet, from what the pod said then.
-      if (!this.has(container)) this.#given.set(container.id, wanted);
-      return deepEqual(this.has(container), wanted) ? [] : [{ container, spec }];
+      const given = this.#given.get(container.id) ?? {
+        own: container.resources ?? wanted.own,
+        podLimits: container.podLimits ?? wanted.podLimits,
+      };
+      if (!container.resources || (wanted.podLimits && !container.podLimits)) this.#given.set(container.id, given);
+      const [before, after] = [effective(given), effective(wanted)];
+      return deepEqual(before, after) && deepEqual(given.own, wanted.own) ? [] : [{ container, spec, before, after }];
     });
+  }
+
+  /** Whether the pod's cgroup does not have the totals of the pod yet. */
+  #isPodDue({ spec }: coreV1.Pod): boolean {
+    return this.ofPod !== undefined && this.ofPod !== spec && !deepEqual(podTotals(this.ofPod), podTotals(spec));
   }
 
   /** Adds the containers to start anew to what is to be done for their pod. */
   addRestarts(actions: PodActions, pod: coreV1.Pod, rt: RuntimePod): void {
-    if (actions.killPod) return;
-    for (const { container, spec } of this.#due(pod, rt)) {
-      const changed = changes(this.has(container) ?? {}, spec.resources ?? {});
+    if (actions.killPod || actions.reset) return;
+    for (const { container, spec, before, after } of this.#due(pod, rt)) {
+      const changed = changes(before, after);
       const restarts = spec.resizePolicy?.some((p) => p.restartPolicy === "RestartContainer" && changed.includes(p.resourceName));
       if (!restarts || actions.kill.some((k) => k.container === container)) continue;
       this.#restarting.set(spec.name, container.id);
@@ -70,7 +106,9 @@ export class Resizes {
   /** Whether a container does not yet have the resources that the pod was granted. */
   isInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
     const awaitsSuccessor = this.#restarting.entries().some(([name, id]) => findContainer(rt, name)?.id === id);
-    return this.#isApplying || awaitsSuccessor || this.#due(pod, rt).length > 0;
+    return (
+      this.#isApplying || awaitsSuccessor || this.#due(pod, rt).length > 0 || (this.#isPodDue(pod) && pod.spec.resources !== undefined)
+    );
   }
 
   /** What went wrong at the last try; undefined when all have what they are to have. */
@@ -96,9 +134,14 @@ export class Resizes {
   }
 
   /** Throws where a container uses more than it would be left with: the kernel would end it, or refuse. */
-  async #checkMemory(ctx: ResizeContext, due: readonly Resize[]): Promise<void> {
-    for (const { container, spec } of due) {
-      const [limit, old] = [spec.resources, this.has(container)].map((r) => toBytes(r?.limits?.memory ?? "0"));
+  async #checkMemory(ctx: ResizeContext, pod: coreV1.Pod, due: readonly Resize[]): Promise<void> {
+    const [podLimit, podLimitBefore] = [pod.spec, this.ofPod!].map((spec) => podTotals(spec).memoryLimit);
+    const isLowered = pod.spec.resources && podLimit && podLimit < (podLimitBefore ?? Number.POSITIVE_INFINITY);
+    const podUsed = isLowered ? Number(cgroupUsage(podCgroup(ctx.node, pod))?.memory ?? 0) : 0;
+    if (podLimit && podUsed >= podLimit)
+      throw new Error(`cannot decrease memory limits: attempting to set pod memory limit (${podLimit}) below current usage (${podUsed})`);
+    for (const { container, spec, before, after } of due) {
+      const [limit, old] = [after, before].map((r) => toBytes(r.limits?.memory ?? "0"));
       if (!limit || (old && limit >= old)) continue;
       const { stats } = await ctx.cri.runtime.containerStats({ containerId: container.id });
       const used = Number(stats?.memory?.usageBytes?.value ?? stats?.memory?.workingSetBytes?.value ?? 0n);
@@ -111,20 +154,20 @@ export class Resizes {
 
   async #carryOut(ctx: ResizeContext, pod: coreV1.Pod, rt: RuntimePod): Promise<boolean> {
     const due = this.#due(pod, rt);
-    const totals = podTotals(pod.spec);
-    this.#totals ??= totals;
-    if (due.length === 0 && deepEqual(this.#totals, totals)) return false;
+    this.ofPod ??= pod.spec;
+    const isPodLevel = !deepEqual(this.ofPod.resources, pod.spec.resources);
+    if (due.length === 0 && !isPodLevel && !this.#isPodDue(pod)) return false;
     this.#isApplying = due.length > 0;
-    await this.#checkMemory(ctx, due);
+    await this.#checkMemory(ctx, pod, due);
     await ctx.cgroups.resize(pod, "more");
     for (const { container, spec } of due) {
       const linux = linuxResources(pod, spec, ctx.node);
       await ctx.cri.runtime.updateContainerResources({ containerId: container.id, linux });
-      this.#given.set(container.id, spec.resources ?? {});
+      this.#given.set(container.id, wantedBy(pod, spec));
     }
     await ctx.cgroups.resize(pod, "all");
-    this.#totals = totals;
-    if (due.length === 0) return false;
+    this.ofPod = pod.spec;
+    if (due.length === 0 && !isPodLevel) return true;
     recorder(ctx, pod)("Normal", "ResizeCompleted", resizeMessage("completed", pod));
     return true;
   }

@@ -1,6 +1,7 @@
 // Security contexts of pods and containers as the runtime takes them.
 
 import { globSync } from "node:fs";
+import { join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import {
@@ -39,20 +40,24 @@ function seccomp(profile: coreV1.SeccompProfile | undefined, root: string) {
     case "RuntimeDefault":
       return { profileType: SecurityProfile_ProfileType.RuntimeDefault };
     case "Localhost":
-      return { profileType: SecurityProfile_ProfileType.Localhost, localhostRef: `${root}/${profile.localhostProfile}` };
+      return { profileType: SecurityProfile_ProfileType.Localhost, localhostRef: join(root, profile.localhostProfile ?? "") };
     default:
       return { profileType: SecurityProfile_ProfileType.Unconfined };
   }
 }
 
+/** In both of the CRI's forms: older runtimes read only the name. */
 function apparmor(profile: coreV1.AppArmorProfile | undefined) {
+  const { RuntimeDefault, Unconfined, Localhost } = SecurityProfile_ProfileType;
   switch (profile?.type) {
     case "RuntimeDefault":
-      return { profileType: SecurityProfile_ProfileType.RuntimeDefault };
+      return { apparmor: { profileType: RuntimeDefault }, apparmorProfile: "runtime/default" };
     case "Unconfined":
-      return { profileType: SecurityProfile_ProfileType.Unconfined };
-    case "Localhost":
-      return { profileType: SecurityProfile_ProfileType.Localhost, localhostRef: profile.localhostProfile ?? "" };
+      return { apparmor: { profileType: Unconfined }, apparmorProfile: "unconfined" };
+    case "Localhost": {
+      const { localhostProfile: name = "" } = profile;
+      return { apparmor: { profileType: Localhost, localhostRef: name }, apparmorProfile: `localhost/${name}` };
+    }
     default:
       return undefined;
   }
@@ -60,7 +65,7 @@ function apparmor(profile: coreV1.AppArmorProfile | undefined) {
 
 function namespaces(spec: coreV1.PodSpec, users: UserNamespace | undefined) {
   return {
-    ...(users ? { usernsOptions: users } : {}),
+    usernsOptions: users ?? { mode: NamespaceMode.NODE },
     network: spec.hostNetwork ? NamespaceMode.NODE : NamespaceMode.POD,
     ipc: spec.hostIPC ? NamespaceMode.NODE : NamespaceMode.POD,
     pid: spec.hostPID ? NamespaceMode.NODE : spec.shareProcessNamespace ? NamespaceMode.POD : NamespaceMode.CONTAINER,
@@ -70,7 +75,7 @@ function namespaces(spec: coreV1.PodSpec, users: UserNamespace | undefined) {
 function groups(spec: coreV1.PodSpec): bigint[] {
   const context = spec.securityContext;
   const list = [...(context?.fsGroup === undefined ? [] : [context.fsGroup]), ...(context?.supplementalGroups ?? [])];
-  return [...new Set(list)].map(BigInt);
+  return list.map(BigInt);
 }
 
 const groupsPolicy = (spec: coreV1.PodSpec) =>
@@ -122,8 +127,10 @@ export function containerSecurity(
   // On the host's users its root could set the whole machine by /proc.
   if (own?.procMount === "Unmasked" && !own.privileged && pod.spec.hostUsers !== false)
     throw new ConfigError("`hostUsers` must be false to use `Unmasked`");
-  const unmasked = own?.privileged || own?.procMount === "Unmasked";
+  // Runtimes mask nothing in a privileged container, whatever they are sent.
+  const unmasked = own?.procMount === "Unmasked";
   const profile = apparmor(own?.appArmorProfile ?? all?.appArmorProfile);
+  const shared = namespaces(pod.spec, users);
   const selinux = own?.seLinuxOptions ?? all?.seLinuxOptions;
   const user =
     runAsUser !== undefined
@@ -137,19 +144,20 @@ export function containerSecurity(
     ...user,
     ...(runAsGroup === undefined ? {} : { runAsGroup: int(runAsGroup) }),
     namespaceOptions: {
-      ...namespaces(pod.spec, users),
-      ...(targetId ? { pid: NamespaceMode.TARGET, targetId } : {}),
+      ...shared,
+      // A pod whose containers share a PID namespace has no other to join.
+      ...(targetId && shared.pid === NamespaceMode.CONTAINER ? { pid: NamespaceMode.TARGET, targetId } : {}),
     },
     supplementalGroups: groups(pod.spec),
     supplementalGroupsPolicy: groupsPolicy(pod.spec),
     privileged: own?.privileged ?? false,
     readonlyRootfs: own?.readOnlyRootFilesystem ?? false,
     noNewPrivs: own?.allowPrivilegeEscalation === false,
-    capabilities: { addCapabilities: own?.capabilities?.add ?? [], dropCapabilities: own?.capabilities?.drop ?? [] },
+    ...(own?.capabilities ? { capabilities: { addCapabilities: own.capabilities.add, dropCapabilities: own.capabilities.drop } } : {}),
     seccomp: seccomp(own?.seccompProfile ?? all?.seccompProfile ?? { type: seccompDefault ? "RuntimeDefault" : "Unconfined" }, seccompRoot),
     maskedPaths: unmasked ? [] : maskedPaths,
     readonlyPaths: unmasked ? [] : readonlyPaths,
-    ...(profile ? { apparmor: profile } : {}),
+    ...profile,
     ...(selinux ? { selinuxOptions: selinux } : {}),
   };
 }

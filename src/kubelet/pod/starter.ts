@@ -22,6 +22,7 @@ import { Grace } from "./grace.ts";
 import { hostsFile } from "./hosts-file.ts";
 import { gracePeriod, killContainer } from "./killer.ts";
 import { HookError, runHook } from "./lifecycle-hooks.ts";
+import { removedForRestart } from "./restart-all.ts";
 import { serviceEnv } from "./service-env.ts";
 import { unenforced } from "./unenforced.ts";
 import { unlessAborted } from "./unless-aborted.ts";
@@ -173,6 +174,8 @@ function restartsBefore(pod: coreV1.Pod, name: string): number {
   const all = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
   const old = all.find((s) => s.name === name);
   if (!old) return 0;
+  // Its removal has counted as the restart.
+  if (old.state?.waiting && !old.containerID && old.lastState?.terminated?.reason === removedForRestart.reason) return old.restartCount;
   return old.containerID || old.lastState?.terminated ? old.restartCount + 1 : old.restartCount;
 }
 

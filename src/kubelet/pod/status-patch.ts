@@ -21,6 +21,7 @@ export function statusPatch(before: coreV1.PodStatus, after: coreV1.PodStatus): 
     // Written by others, and not by every status that a kubelet makes.
     if (b[key] === undefined && !kubeletFields.has(key)) continue;
     if (key === "podIPs" || key === "hostIPs") patch[key] = addressPatch(a[key] as Addresses, b[key] as Addresses);
+    else if (key === "resources" || key === "allocatedResources") patch[key] = { $patch: "replace", ...(b[key] as object) };
     else patch[key] = b[key] ?? null;
   }
   const conditions = (after.conditions ?? []).filter(

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
+import { defaultGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
@@ -12,6 +13,7 @@ const input = (overrides: Partial<StatusInput> = {}): StatusInput => ({
   reasons: new Map<string, WaitReason>(),
   started: () => true,
   ready: () => true,
+  gates: defaultGates,
   verdicts: verdicts(),
   now,
   hostIPs: ["192.0.2.1"],

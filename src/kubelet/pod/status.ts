@@ -1,19 +1,23 @@
 // The status of a pod from its containers: phase, conditions and addresses
 // (upstream's generateAPIPodStatus and getPhase).
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar, isTerminalPhase, lasting, sidecarsOf } from "../../api/rules/pods.ts";
 import { qosClass } from "../../api/rules/qos.ts";
-import { restartsAfter } from "../../api/rules/restarts.ts";
+import { canRestartAll, restartsAfter } from "../../api/rules/restarts.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isStaticPod } from "../model/labels.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
-import { hasInitialized } from "./actions.ts";
+import { hasInitialized, sandboxProblem } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
 import { type ContainerView, containerStatuses } from "./container-status.ts";
 import type { Ended } from "./lifecycle.ts";
+import { podResourcesStatus } from "./pod-resources-status.ts";
+import { containersToRemove, RESTARTING_CONDITION, removedForRestart } from "./restart-all.ts";
 
 export interface StatusInput extends ContainerView {
+  gates: FeatureGates;
   verdicts: Verdicts;
   /** Milliseconds since the epoch. */
   now: number;
@@ -24,6 +28,8 @@ export interface StatusInput extends ContainerView {
   pendingResize?: PendingResize;
   /** It was granted other resources than its containers have. */
   resizing?: boolean;
+  /** The spec whose resources the pod's cgroup has; absent while that is the current one. */
+  podResources?: coreV1.PodSpec | undefined;
   /** What went wrong when it was to be given them. */
   failedResize?: string;
   /** Why the kubelet ended the pod: DeadlineExceeded, Evicted, … */
@@ -31,6 +37,9 @@ export interface StatusInput extends ContainerView {
   /** The kubelet ends the pod: nothing of it waits to be started again. */
   ending?: boolean;
 }
+
+const runsAgain = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
+  end.reason === removedForRestart.reason || restartsAfter(c, pod.spec, end.exitCode);
 
 type Counts = { pendingInit: number; pendingSidecars: number; failedInit: number };
 
@@ -45,8 +54,8 @@ function initCounts(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[]): Counts
     }
     const end = s?.state?.terminated ?? (s?.state?.waiting ? s.lastState?.terminated : undefined);
     if (!end) counts.pendingInit++;
-    else if (end.exitCode !== 0 && !restartsAfter(c, pod.spec, end.exitCode)) counts.failedInit++;
-    else if (end.exitCode !== 0) counts.pendingInit++;
+    else if (end.exitCode !== 0 && !runsAgain(c, pod, end)) counts.failedInit++;
+    else if (end.exitCode !== 0 && end.reason !== removedForRestart.reason) counts.pendingInit++;
   }
   return counts;
 }
@@ -73,7 +82,7 @@ export function podPhase(
     if (s?.state?.running) running++;
     else if (end) {
       stopped++;
-      if (!restartsAfter(c, pod.spec, end.exitCode)) final++;
+      if (!runsAgain(c, pod, end)) final++;
       if (s?.state?.terminated && end.exitCode === 0) succeeded++;
     } else if (s?.state?.waiting) waiting++;
     else unknown++;
@@ -103,9 +112,9 @@ function initializedCondition(pod: coreV1.Pod, init: coreV1.ContainerStatus[], r
     const s = init.find((x) => x.name === c.name);
     return isSidecar(c) ? !s?.started : !s?.ready;
   });
-  // Sidecars that restart later don't take it back.
+  // Sidecars that restart later don't take it back, nor does a restart of all containers.
   const begun = regular.some((s) => s.state?.running || s.state?.terminated || s.lastState?.terminated);
-  if (incomplete.length === 0 || (begun && incomplete.every(isSidecar))) return ok("Initialized");
+  if (incomplete.length === 0 || begun) return ok("Initialized");
   return no("Initialized", "ContainersNotInitialized", `containers with incomplete status: [${incomplete.map((c) => c.name).join(" ")}]`);
 }
 
@@ -134,6 +143,18 @@ function readyCondition(pod: coreV1.Pod, containers: Draft): Draft {
   return texts.length === 0 ? ok("Ready") : no("Ready", "ReadinessGatesNotReady", texts.join(", "));
 }
 
+function restartingCondition(phase: string, isRestarting: boolean): Draft {
+  if (isTerminalPhase(phase as coreV1.PodPhase)) return no(RESTARTING_CONDITION, phase === "Failed" ? "PodFailed" : "PodCompleted");
+  if (!isRestarting) return { type: RESTARTING_CONDITION, status: "False" };
+  return { ...ok(RESTARTING_CONDITION), reason: "RestartAllContainersStarted", message: "container exited with restart policy rule" };
+}
+
+function sandboxCondition(problem: string | undefined, gates: FeatureGates): Draft {
+  const type = "PodReadyToStartContainers";
+  if (!problem) return ok(type);
+  return gates.atLeast("1.37") ? no(type, "PodSandboxNotReady", problem) : { type, status: "False" };
+}
+
 const PENDING = "PodResizePending";
 const IN_PROGRESS = "PodResizeInProgress";
 
@@ -146,6 +167,7 @@ const ownedConditions: ReadonlySet<string> = new Set([
   "PodScheduled",
   PENDING,
   IN_PROGRESS,
+  RESTARTING_CONDITION,
 ]);
 
 const BY_KUBELET = "TerminationByKubelet";
@@ -159,7 +181,7 @@ function dated(draft: Draft, before: coreV1.PodCondition | undefined, pod: coreV
   const isSame = before?.status === draft.status && (draft.type !== PENDING || before.reason === draft.reason);
   return {
     type: draft.type,
-    ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
+    ...(pod.metadata.generation && draft.type !== RESTARTING_CONDITION ? { observedGeneration: pod.metadata.generation } : {}),
     status: draft.status,
     lastTransitionTime: isSame && before.lastTransitionTime ? before.lastTransitionTime : timestamp(now),
     ...(draft.reason ? { reason: draft.reason } : {}),
@@ -174,6 +196,9 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   const statuses = containerStatuses(pod, rt, input, over);
   const initialized = hasInitialized(pod, rt, input.verdicts);
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
+  const isRestarting = !over && containersToRemove(pod, rt).length > 0;
+  // The containers that are killed for the restart look as if they had failed for good.
+  if (isRestarting && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
   // A pod that has ended stays ended.
   if (isTerminalPhase(old.phase)) phase = old.phase;
   if (input.ended) phase = "Failed";
@@ -182,11 +207,12 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   const sandboxUp = sandbox?.ready === true && (sandbox.hostNetwork || sandbox.ips.length > 0);
   const ready = containersReady(pod, [...statuses.init, ...statuses.regular], phase);
   const drafts: Draft[] = [
-    sandboxUp ? ok("PodReadyToStartContainers") : { type: "PodReadyToStartContainers", status: "False" },
+    sandboxCondition(sandboxProblem(pod, rt), input.gates),
     initializedCondition(pod, statuses.init, statuses.regular, phase),
     readyCondition(pod, ready),
     ready,
     ok("PodScheduled"),
+    ...(canRestartAll(pod.spec) ? [restartingCondition(phase, isRestarting)] : []),
     ...(input.pendingResize ? [{ ...ok(PENDING), ...input.pendingResize }] : []),
     ...(input.failedResize
       ? [{ ...ok(IN_PROGRESS), reason: "Error", message: input.failedResize }]
@@ -231,6 +257,9 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
     ...(statuses.init.length > 0 && !rejected ? { initContainerStatuses: statuses.init } : {}),
     ...(rejected ? {} : { containerStatuses: statuses.regular }),
     ...(statuses.ephemeral.length > 0 ? { ephemeralContainerStatuses: statuses.ephemeral } : {}),
+    ...(input.gates.enabled("InPlacePodLevelResourcesVerticalScaling") && !rejected
+      ? podResourcesStatus(pod.spec, phase === "Running" ? (input.podResources ?? pod.spec) : undefined)
+      : {}),
     qosClass: old.qosClass ?? qosClass(pod.spec),
   };
 }

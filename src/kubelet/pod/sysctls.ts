@@ -1,6 +1,6 @@
 // Which kernel parameters pods may set on a node (Kubernetes documentation,
 // "Using sysctls in a Kubernetes Cluster"; upstream's pkg/kubelet/sysctl).
-
+import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { sysctlNamespace } from "../../api/rules/sysctls.ts";
 import { dottedSysctl } from "../../platform/linux/sysctl.ts";
@@ -12,6 +12,8 @@ const safe = [
     .split(" ")
     .map((name) => `net.ipv4.${name}`),
 ];
+
+const safeSince137 = ["net.ipv4.tcp_notsent_lowat", "net.ipv4.tcp_slow_start_after_idle"];
 
 const MAX_LENGTH = 253;
 const SEGMENT = "[a-z0-9]([-_a-z0-9]*[a-z0-9])?";
@@ -26,8 +28,8 @@ export class SysctlAllowlist {
   readonly #prefixes: string[] = [];
 
   /** `patterns` are what is allowed besides the safe ones; one that ends in "*" is a beginning. Throws an Error, in upstream's words. */
-  constructor(patterns: readonly string[] = []) {
-    for (const given of [...safe, ...patterns]) {
+  constructor(patterns: readonly string[] = [], gates: FeatureGates = defaultGates) {
+    for (const given of [...safe, ...(gates.atLeast("1.37") ? safeSince137 : []), ...patterns]) {
       if (given.length > MAX_LENGTH || !allowedPattern.test(given))
         throw new Error(`sysctl ${JSON.stringify(given)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`);
       const pattern = dottedSysctl(given);

@@ -38,6 +38,7 @@ function troubledNode() {
     log: logger("worker-test"),
     runtimeName: "test",
     hostIPs: ["10.0.0.1"],
+    deviceHealth: () => [],
     node: {
       rootDir: dir,
       podLogsDir: join(dir, "logs"),

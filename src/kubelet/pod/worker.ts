@@ -7,7 +7,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
-import { isLive } from "../model/runtime-pod.ts";
+import { isLive, type RuntimeContainer } from "../model/runtime-pod.ts";
 import { AttachLimitError } from "../volumes/plugin.ts";
 import { computePodActions, type Kill, type PodActions } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
@@ -15,7 +15,7 @@ import { Attempts } from "./attempts.ts";
 import { collect } from "./collect.ts";
 import { type PodContext, podTitle, recorder } from "./context.ts";
 import { Grace } from "./grace.ts";
-import { gracePeriod, killContainer, killPod } from "./killer.ts";
+import { gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
 import { type Effect, type Ended, type Stage, type Step, step, timeLeft } from "./lifecycle.ts";
 import { cleanUp, deleteObject, removeRemains } from "./removal.ts";
 import { Resizes } from "./resizes.ts";
@@ -28,6 +28,8 @@ const FIRST_RETRY = 500;
 const MAX_RETRY = 10_000;
 /** Milliseconds within which a container is replaced before anybody is told that the one before ended: upstream looks as often. */
 const REPLACED_WITHIN = 1000;
+/** Milliseconds between two restarts of all containers, which have no backoff. Upstream is as slow by polling its runtime. */
+const MIN_RESET_INTERVAL = 1000;
 /** What is due by the machine's clock is looked at so often, as upstream does with all pods. */
 const CLOCK_PERIOD = 60_000;
 
@@ -46,6 +48,7 @@ export class PodWorker {
   readonly #volumes: PodVolumes;
   readonly #starts: Starts;
   readonly #done: (uid: string) => void;
+  readonly #published: (() => void) | undefined;
   readonly #cleaned = Promise.withResolvers<void>();
   #pod: coreV1.Pod;
   #status: coreV1.PodStatus | undefined;
@@ -66,17 +69,19 @@ export class PodWorker {
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
+  #lastReset = Number.NEGATIVE_INFINITY;
   #replacingTimer: ReturnType<typeof setTimeout> | undefined;
 
   /** Why the pod has not the resources that it asks for. */
   pendingResize: PendingResize | undefined;
 
-  /** `done` is called when nothing of the pod is left. */
-  constructor(ctx: PodContext, pod: coreV1.Pod, done: (uid: string) => void) {
+  /** `done` is called when nothing of the pod is left, `published` when it has a new status. */
+  constructor(ctx: PodContext, pod: coreV1.Pod, done: (uid: string) => void, published?: () => void) {
     this.#ctx = ctx;
     this.#pod = pod;
     this.uid = pod.metadata.uid!;
     this.#done = done;
+    this.#published = published;
     this.#volumes = new PodVolumes(ctx);
     this.#starts = new Starts({
       ctx,
@@ -211,6 +216,9 @@ export class PodWorker {
       started: (id) => probes.started(id),
       ready: (id) => probes.ready(id),
       resources: (container) => this.#resizes.has(container),
+      deviceHealth: (container) => this.#ctx.deviceHealth(pod, container),
+      podResources: this.#resizes.ofPod,
+      gates: this.#ctx.node.gates,
       verdicts: probes,
       now: Date.now(),
       hostIPs: this.#ctx.hostIPs,
@@ -228,6 +236,7 @@ export class PodWorker {
     if (pod.status?.phase === "Pending" && status.phase === "Running")
       metrics.podStart.observe((performance.now() - this.#firstSeen) / 1000);
     this.#status = status;
+    this.#published?.();
     if (!this.#removed) statuses.set(this.#pod, status);
     return status;
   }
@@ -356,6 +365,7 @@ export class PodWorker {
     let rt = ctx.pleg.get(this.uid);
     let acted = false;
 
+    if (actions.reset) return this.#reset(pod, actions.reset);
     if (actions.killPod) {
       if (rt.sandboxes.length > 0 || rt.containers.some(isLive)) {
         if (actions.createSandbox && actions.sandboxId)
@@ -400,6 +410,15 @@ export class PodWorker {
     if (acted) this.#dirty = true;
     this.publish();
     collect(ctx, ctx.pleg.get(this.uid));
+  }
+
+  async #reset(pod: coreV1.Pod, containers: readonly RuntimeContainer[]): Promise<void> {
+    const wait = this.#lastReset + MIN_RESET_INTERVAL - performance.now();
+    if (wait > 0) return this.#wakeIn(wait);
+    this.#lastReset = performance.now();
+    await resetContainers(this.#ctx, pod, containers);
+    await this.#ctx.pleg.refresh(this.uid);
+    this.#dirty = true;
   }
 
   /** Notes what grace is given meanwhile, so that a deletion can shorten it. */

@@ -9,12 +9,13 @@ import { containerResources } from "../model/resources.ts";
 import type { PodContext } from "../pod/context.ts";
 import { cgroupDisks, type Disk, nodeDisks } from "../stats/disk-io.ts";
 import { type Interface, type InterfaceCounters, interfacesOf, podNetwork } from "../stats/network.ts";
+import { type Pressure, pressureOf } from "../stats/pressure.ts";
 import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, type Usage } from "../stats/usage.ts";
 
 /** The machine, all pods, a pod or a container. */
 interface Group {
   labels: Labels;
-  usage: Usage & Partial<Pick<ContainerUsage, "rootfs" | "startedAt">>;
+  usage: Usage & Partial<Pick<ContainerUsage, "rootfs" | "startedAt" | "pressure">>;
   limits?: ReturnType<typeof containerResources>;
   /** Of those with a quota. */
   throttling?: ReturnType<typeof cgroupThrottling>;
@@ -84,6 +85,22 @@ const ofDisks: Row<Disk>[] = [
   ["container_fs_writes_bytes_total", "counter", "Cumulative count of bytes written to a block device.", (disk) => disk.writtenBytes],
 ];
 
+const ofPressure = (["cpu", "memory", "io"] as const).flatMap((resource) =>
+  (
+    [
+      ["stalled", "full", "no task"],
+      ["waiting", "some", "some tasks"],
+    ] as const
+  ).map(
+    ([name, kind, who]): Row<Pressure> => [
+      `container_pressure_${resource}_${name}_seconds_total`,
+      "counter",
+      `Total time in seconds in which ${who} of the container could ${kind === "some" ? "not " : ""}make progress for lack of ${resource}.`,
+      (pressure) => pressure[resource] && pressure[resource][kind].total / 1e6,
+    ],
+  ),
+);
+
 const seconds = (ms: number | undefined) => ms && Math.floor(ms / 1000);
 
 /** Queries tell containers from the sums above them by an empty `container` or `image`, so all have every label. */
@@ -95,7 +112,7 @@ function ofContainer(context: PodContext, pod: coreV1.Pod, told: ContainerUsage,
   const path = containerCgroup(podCgroup(context.node, pod), name);
   const own = groupUsage(path);
   const spec = [...pod.spec.containers, ...(pod.spec.initContainers ?? [])].find((c) => c.name === container);
-  const limits = spec && containerResources(pod, spec, context.node.memory);
+  const limits = spec && containerResources(pod, spec, context.node.memory, context.node.cpuPeriod);
   return {
     labels: labelsOf(path, { container, image, name, namespace, pod: told.pod }),
     usage: { ...told, ...own },
@@ -157,8 +174,12 @@ export async function cadvisorMetrics(context: PodContext, pods: readonly coreV1
     (g.network?.links ?? []).map((link) => [{ ...g.network!.labels, interface: link.name }, link, g] as const),
   );
   const devices = groups.flatMap((g) => (g.disks ?? []).map((disk) => [{ ...g.labels, device: disk.device }, disk, g] as const));
+  const pressures = context.node.gates.enabled("KubeletPSI")
+    ? groups.map((g) => [g.labels, g.usage.pressure ?? pressureOf(g.labels.id!), g] as const)
+    : [];
   return [
     ...families(ofGroups, wholes),
+    ...families(ofPressure, pressures),
     ...families(ofLinks, links),
     ...families(ofDisks, devices),
     family("machine_cpu_cores", "Number of logical CPU cores.", "gauge", [[{}, availableParallelism()]]),

@@ -39,6 +39,8 @@ export interface KubeletServerOptions {
   figures(): NodeFigures;
   /** What is wrong with the kubelet, if anything. */
   trouble(): string | undefined;
+  /** Whether /logs/ takes queries. */
+  logQuery?: boolean;
   imageCalls?: ((method: string, args: unknown) => Promise<object>) | undefined;
   log: Logger;
 }
@@ -85,7 +87,13 @@ const routes: Record<string, Handler> = {
     reply.json(await summary(s.options.context, s.options.pods.pods, s.options.nodeName));
   },
   containerLogs: (s, parts, query, reply) => containerLogs(s.options.context, s.options.pods, parts, query, reply),
-  logs: (_, parts, __, reply) => systemLogs(parts, reply),
+  logs: async (s, parts, parameters, reply) => {
+    if (!s.options.logQuery) return systemLogs(parts, reply);
+    const { parseLogQuery, queryLogs } = await import("./log-query.ts");
+    const query = parseLogQuery(parameters);
+    if (query && parts.some(Boolean)) throw new HttpError(406, "path not allowed in query mode\n");
+    return query ? queryLogs(query, reply) : systemLogs(parts, reply);
+  },
   images: async (s, [method = ""], _, reply, body) => {
     if (!s.options.imageCalls || !body) throw new HttpError(404, "404 page not found\n");
     reply.json(await s.options.imageCalls(method, await body()));

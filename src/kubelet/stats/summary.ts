@@ -1,13 +1,15 @@
 // GET /stats/summary (k8s.io/kubelet/pkg/apis/stats/v1alpha1).
+
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type DiskUsage, sumOfUsage } from "../../platform/linux/disk-usage.ts";
-import { podsCgroup } from "../model/cgroup-names.ts";
+import { containerCgroup, podCgroup, podsCgroup } from "../model/cgroup-names.ts";
 import { fileSystem } from "../node/machine.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { VolumeUsage } from "../volumes/usage.ts";
 import { nodeNetwork, podNetwork } from "./network.ts";
+import { type Pressure, pressureOf } from "./pressure.ts";
 import { podStorage } from "./storage.ts";
 import { type ContainerUsage, containerUsages, groupUsage, nodeUsage, ownUsage, podUsage, type Usage } from "./usage.ts";
 
@@ -23,11 +25,15 @@ function cpuRate(key: string, usage: Usage, seen: Map<string, Usage>): number | 
   return Math.round(((usage.cpu - before.cpu) * 1e9) / ((usage.time - before.time) / 1000));
 }
 
-function shape(key: string, usage: Usage, seen: Map<string, Usage>) {
+/** @param reported by the runtime, which may name its cgroups otherwise */
+const pressure = ({ node }: PodContext, cgroup: string, reported?: Pressure): Pressure =>
+  node.gates.enabled("KubeletPSI") ? (reported ?? pressureOf(cgroup)) : {};
+
+function shape(key: string, usage: Usage, seen: Map<string, Usage>, psi: Pressure = {}) {
   const rate = cpuRate(key, usage, seen);
   const time = iso(usage.time);
   return {
-    cpu: { time, ...(rate === undefined ? {} : { usageNanoCores: rate }), usageCoreNanoSeconds: Math.round(usage.cpu * 1e9) },
+    cpu: { time, ...(rate === undefined ? {} : { usageNanoCores: rate }), usageCoreNanoSeconds: Math.round(usage.cpu * 1e9), psi: psi.cpu },
     memory: {
       time,
       availableBytes: usage.available,
@@ -36,7 +42,9 @@ function shape(key: string, usage: Usage, seen: Map<string, Usage>) {
       rssBytes: usage.rss,
       pageFaults: usage.pageFaults,
       majorPageFaults: usage.majorPageFaults,
+      psi: psi.memory,
     },
+    ...(psi.io ? { io: { time, psi: psi.io } } : {}),
     ...(usage.swap === undefined ? {} : { swap: { time, swapUsageBytes: usage.swap } }),
   };
 }
@@ -63,6 +71,7 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
   const { uid, name, namespace } = pod.metadata;
   const [storage, net] = await Promise.all([podStorage(context, pod), podNetwork(context, pod)]);
   const usage = podUsage(context, pod);
+  const cgroup = podCgroup(context.node, pod);
   const time = iso(Date.now());
   const disk = diskOf(context.node.rootDir);
   const fileSystemOf = {
@@ -80,12 +89,12 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
       return {
         name: c.container,
         startTime: iso(c.startedAt),
-        ...shape(`${uid}/${c.container}/${c.startedAt}`, c, seen),
+        ...shape(`${uid}/${c.container}/${c.startedAt}`, c, seen, pressure(context, containerCgroup(cgroup, c.id), c.pressure)),
         ...(c.rootfs ? { rootfs: { ...fileSystemOf, ...used(c.rootfs) } } : {}),
         ...(logs ? { logs: { ...fileSystemOf, ...used(logs) } } : {}),
       };
     }),
-    ...(usage ? { ...shape(uid!, usage, seen), process_stats: { process_count: usage.processes } } : {}),
+    ...(usage ? { ...shape(uid!, usage, seen, pressure(context, cgroup)), process_stats: { process_count: usage.processes } } : {}),
     ...(net ? { network: net } : {}),
     volume: Array.from(storage.volumes, ([volume, { claim, ...found }]) => ({
       time,
@@ -98,10 +107,13 @@ async function podStats(context: PodContext, pod: coreV1.Pod, containers: readon
   };
 }
 
-function systemContainers({ node }: PodContext, seen: Map<string, Usage>) {
-  const parts = { kubelet: ownUsage(), pods: groupUsage(podsCgroup(node)) };
+function systemContainers(context: PodContext, seen: Map<string, Usage>) {
+  const cgroup = podsCgroup(context.node);
+  const parts = { kubelet: ownUsage(), pods: groupUsage(cgroup) };
   const startTime = iso(performance.timeOrigin);
-  return Object.entries(parts).flatMap(([name, usage]) => (usage ? [{ name, startTime, ...shape(name, usage, seen) }] : []));
+  return Object.entries(parts).flatMap(([name, usage]) =>
+    usage ? [{ name, startTime, ...shape(name, usage, seen, name === "pods" ? pressure(context, cgroup) : {}) }] : [],
+  );
 }
 
 export async function summary(context: PodContext, pods: readonly coreV1.Pod[], nodeName: string): Promise<unknown> {
@@ -113,7 +125,7 @@ export async function summary(context: PodContext, pods: readonly coreV1.Pod[], 
       nodeName,
       startTime: iso(Date.now() - Number(readFileSync("/proc/uptime", "utf8").split(" ")[0]) * 1000),
       systemContainers: systemContainers(context, seen),
-      ...shape("node", nodeUsage(), seen),
+      ...shape("node", nodeUsage(), seen, pressure(context, "/")),
       network: nodeNetwork(),
       fs: diskOf(context.node.rootDir),
       runtime: {

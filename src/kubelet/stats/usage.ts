@@ -1,12 +1,15 @@
 // What the node, its pods and their containers use of CPU and memory.
+
 import { readFileSync } from "node:fs";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { cgroupUsage } from "../../platform/linux/cgroup.ts";
 import type { DiskUsage } from "../../platform/linux/disk-usage.ts";
+import type { PsiData, PsiStats } from "../../rpc/gen/cri/runtime_pb.ts";
 import { isUnimplemented, millis } from "../cri/client.ts";
 import { podCgroup } from "../model/cgroup-names.ts";
 import { POD_UID_LABEL } from "../model/labels.ts";
 import type { PodContext } from "../pod/context.ts";
+import type { Pressure, Stalls } from "./pressure.ts";
 
 export interface Usage {
   /** Seconds of CPU time. */
@@ -38,7 +41,19 @@ export interface ContainerUsage extends Usage {
   startedAt: number;
   /** What it has written to its own layer. */
   rootfs?: DiskUsage;
+  /** As far as the runtime reports it. */
+  pressure?: Pressure;
 }
+
+/** The CRI counts nanoseconds. */
+const stallOf = (data: PsiData | undefined) => ({
+  total: Number((data?.Total ?? 0n) / 1000n),
+  avg10: data?.Avg10 ?? 0,
+  avg60: data?.Avg60 ?? 0,
+  avg300: data?.Avg300 ?? 0,
+});
+
+const stallsOf = (psi: PsiStats | undefined): Stalls | undefined => psi && { full: stallOf(psi.Full), some: stallOf(psi.Some) };
 
 /** What each running container uses, of one pod or of all, as the runtime tells. */
 export async function containerUsages(context: PodContext, podUid?: string): Promise<ContainerUsage[]> {
@@ -72,6 +87,7 @@ export async function containerUsages(context: PodContext, podUid?: string): Pro
       pageFaults: Number(s.memory?.pageFaults?.value ?? 0n),
       majorPageFaults: Number(s.memory?.majorPageFaults?.value ?? 0n),
       time: millis(s.cpu?.timestamp ?? 0n) || Date.now(),
+      ...(s.cpu?.psi ? { pressure: { cpu: stallsOf(s.cpu.psi), memory: stallsOf(s.memory?.psi), io: stallsOf(s.io?.psi) } } : {}),
       ...(s.writableLayer?.usedBytes
         ? { rootfs: { bytes: Number(s.writableLayer.usedBytes.value), inodes: Number(s.writableLayer.inodesUsed?.value ?? 0n) } }
         : {}),

@@ -248,9 +248,10 @@ export class VolumeManager {
     return failed;
   }
 
-  /** Milliseconds since the epoch when a pod's tokens want to be renewed; undefined without any. */
+  /** Milliseconds since the epoch when a pod's tokens or certificates want to be renewed; undefined without any. */
   renewal(uid: string): number | undefined {
-    return this.#options.tokens.renewal(uid);
+    const due = [this.#options.tokens.renewal(uid), this.#options.certificates?.renewal(uid)].filter((at) => at !== undefined);
+    return due.length > 0 ? Math.min(...due) : undefined;
   }
 
   /** Takes a pod's volumes down; the rest of its folder goes too unless it is kept for its last words. */
@@ -261,6 +262,7 @@ export class VolumeManager {
     this.#work.delete(uid);
     this.#found.delete(uid);
     this.#options.tokens.forget(uid);
+    this.#options.certificates?.forget(uid);
     for (const plugin of this.#plugins.values()) {
       if ("resolve" in plugin || !plugin.tearDown) continue;
       const folder = this.#folderOf(uid, plugin);

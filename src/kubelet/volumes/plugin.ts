@@ -4,6 +4,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as storageV1 from "../../api/gen/storage/v1.ts";
 import type { ObjectCache } from "../config/objects.ts";
+import type { PodCertificates } from "../config/pod-certificates.ts";
 import type { TokenManager } from "../config/tokens.ts";
 import type { CsiDriver } from "../model/csi-driver.ts";
 import type { Allocatable, PodAddresses } from "../model/field-path.ts";
@@ -39,6 +40,10 @@ export class AttachLimitError extends VolumeError {
 export interface VolumeHost {
   objects: Pick<ObjectCache, "configMap" | "secret">;
   tokens: Pick<TokenManager, "get">;
+  /** Absent where the cluster has no ClusterTrustBundles. */
+  trustBundles?: ObjectCache["trustBundles"] | undefined;
+  /** Absent where it has no PodCertificateRequests. */
+  certificates?: PodCertificates | undefined;
   allocatable(): Allocatable;
   addresses(podUid: string): PodAddresses;
   claim(namespace: string, name: string): Promise<coreV1.PersistentVolumeClaim>;

@@ -1,4 +1,5 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { trustAnchors } from "../config/trust-anchors.ts";
 import type { Payload } from "./atomic-writer.ts";
 import { configMapFiles } from "./config-map.ts";
 import { downwardFiles } from "./downward-api.ts";
@@ -13,24 +14,39 @@ function commonUser({ spec }: coreV1.Pod): number | undefined {
   return users.size === 1 ? [...users][0] : undefined;
 }
 
-async function tokenFile(projection: coreV1.ServiceAccountTokenProjection, { pod, host, mode }: RenderInput): Promise<Payload> {
-  const token = await host.tokens.get(pod, projection);
-  // One user for all containers may own its token; otherwise everyone may read it.
+/** Files that only the pod's user or group may read, if it has one. Those without a path are left out. */
+function privateFiles({ pod, mode }: RenderInput, ...files: readonly [path: string | undefined, text: string][]): Payload {
   const uid = commonUser(pod);
   const isPrivate = uid !== undefined || pod.spec.securityContext?.fsGroup !== undefined;
-  const file = { data: Buffer.from(token), mode: isPrivate ? 0o600 : mode, ...(uid === undefined ? {} : { uid }) };
-  return new Map([[projection.path, file]]);
+  const access = { mode: isPrivate ? 0o600 : mode, ...(uid === undefined ? {} : { uid }) };
+  return new Map(files.flatMap(([path, text]) => (path ? [[path, { data: Buffer.from(text), ...access }]] : [])));
 }
 
-async function filesOf(part: coreV1.VolumeProjection, input: RenderInput): Promise<Payload> {
+const needsGate = (source: string, gate: string) =>
+  new VolumeError(`${source} projections need Kubernetes 1.37 or later with the feature gate ${gate}`);
+
+async function trustBundleFile(projection: coreV1.ClusterTrustBundleProjection, input: RenderInput): Promise<Payload> {
+  const { trustBundles } = input.host;
+  if (!trustBundles && !projection.optional) throw needsGate("clusterTrustBundle", "ClusterTrustBundleProjection");
+  return privateFiles(input, [projection.path, trustAnchors((await trustBundles?.(input.pod)) ?? [], projection)]);
+}
+
+async function certificateFiles(projection: coreV1.PodCertificateProjection, index: number, input: RenderInput): Promise<Payload> {
+  const { certificates } = input.host;
+  if (!certificates) throw needsGate("podCertificate", "PodCertificateRequest");
+  const { key, chain } = await certificates.get(input.pod, `${input.name}/${index}`, projection);
+  const { credentialBundlePath, keyPath, certificateChainPath } = projection;
+  return privateFiles(input, [credentialBundlePath, key + chain], [keyPath, key], [certificateChainPath, chain]);
+}
+
+async function filesOf(part: coreV1.VolumeProjection, index: number, input: RenderInput): Promise<Payload> {
   if (part.configMap) return configMapFiles(part.configMap, input);
   if (part.secret) return secretFiles(part.secret, input);
   if (part.downwardAPI) return downwardFiles(part.downwardAPI.items, input);
-  if (part.serviceAccountToken) return tokenFile(part.serviceAccountToken, input);
-  if (part.podCertificate) throw new VolumeError("podCertificate projections are not supported");
-  if (!part.clusterTrustBundle) return new Map();
-  if (!part.clusterTrustBundle.optional) throw new VolumeError("clusterTrustBundle projections are not supported");
-  return new Map([[part.clusterTrustBundle.path, { data: Buffer.alloc(0), mode: input.mode }]]);
+  const { serviceAccountToken: token } = part;
+  if (token) return privateFiles(input, [token.path, await input.host.tokens.get(input.pod, token)]);
+  if (part.podCertificate) return certificateFiles(part.podCertificate, index, input);
+  return part.clusterTrustBundle ? trustBundleFile(part.clusterTrustBundle, input) : new Map();
 }
 
 export const projected = rendered({
@@ -38,7 +54,10 @@ export const projected = rendered({
   folder: "projected",
   inMemory: true,
   async files({ sources }, input) {
-    const parts = await Promise.all((sources ?? []).map((part) => filesOf(part, input)));
+    const reading = (sources ?? []).map((part, i) => filesOf(part, i, input));
+    // Also after a failure: a source that is still being read would request its certificate again with the next try.
+    await Promise.allSettled(reading);
+    const parts = await Promise.all(reading);
     // Of two files with one path the later stays.
     return new Map(parts.flatMap((part) => [...part]));
   },

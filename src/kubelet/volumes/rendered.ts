@@ -12,6 +12,8 @@ export const DEFAULT_MODE = 0o644;
 /** Of what a volume is made. */
 export interface RenderInput {
   pod: coreV1.Pod;
+  /** Of the volume. */
+  name: string;
   host: VolumeHost;
   /** Of files that don't say their own. */
   mode: number;
@@ -31,8 +33,8 @@ export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "pro
     type: kind.type,
     folder: kind.folder,
     live: true,
-    async setUp(source, { pod, path, host }) {
-      const payload = await kind.files(source, { pod, host, mode: source.defaultMode ?? DEFAULT_MODE });
+    async setUp(source, { pod, name, path, host }) {
+      const payload = await kind.files(source, { pod, name, host, mode: source.defaultMode ?? DEFAULT_MODE });
       if (kind.inMemory) await ensureTmpfs(path, { mode: 0o755, size: memorySize(pod, {}, host.allocatable().memory) });
       else {
         await mkdir(path, { recursive: true });

@@ -9,8 +9,10 @@ import { cgroupDir, cgroupDirs, cgroups, createCgroup, hasController, removeCgro
 export interface CgroupLimits {
   /** 1024 per CPU, from 2 to 262144. */
   cpuShares?: number | undefined;
-  /** Microseconds per period of 100 ms. */
+  /** Microseconds per period. */
   cpuQuota?: number | undefined;
+  /** Microseconds; 100 000 unless set. */
+  cpuPeriod?: number | undefined;
   /** Bytes. */
   memory?: number | undefined;
   pids?: number | undefined;
@@ -22,16 +24,20 @@ export interface CgroupLimits {
 export const cpuWeight = (shares: number): number => Math.max(1, Math.floor(1 + ((shares - 2) * 9999) / 262_142));
 
 /** The interface files that hold the limits. The name of each begins with that of its controller. */
-export function limitFiles({ cpuShares, cpuQuota, memory, pids, hugePages = [] }: CgroupLimits, version: 1 | 2): Map<string, string> {
+export function limitFiles(
+  { cpuShares, cpuQuota, cpuPeriod, memory, pids, hugePages = [] }: CgroupLimits,
+  version: 1 | 2,
+): Map<string, string> {
   const files = new Map<string, string>();
   const put = (file: string, value: number | undefined, unlimited = version === 2 ? "max" : "-1", suffix = "") => {
     if (value !== undefined) files.set(file, `${Number.isFinite(value) ? value : unlimited}${suffix}`);
   };
   if (version === 2) {
     put("cpu.weight", cpuShares && cpuWeight(cpuShares));
-    put("cpu.max", cpuQuota, "max", " 100000");
+    put("cpu.max", cpuQuota, "max", ` ${cpuPeriod ?? 100_000}`);
   } else {
     put("cpu.shares", cpuShares);
+    put("cpu.cfs_period_us", cpuPeriod);
     put("cpu.cfs_quota_us", cpuQuota);
   }
   const bytes = version === 2 ? "max" : "limit_in_bytes";
@@ -44,13 +50,17 @@ export function limitFiles({ cpuShares, cpuQuota, memory, pids, hugePages = [] }
 const UINT64_MAX = "18446744073709551615";
 
 /** The limits as D-Bus properties of a slice (systemd.resource-control(5)), which has none for huge pages. */
-export function sliceProperties({ cpuShares, cpuQuota, memory, pids }: CgroupLimits, version: 1 | 2): [name: string, uint64: string][] {
+export function sliceProperties(
+  { cpuShares, cpuQuota, cpuPeriod, memory, pids }: CgroupLimits,
+  version: 1 | 2,
+): [name: string, uint64: string][] {
   const values = {
     ...(version === 2
       ? { CPUWeight: cpuShares && cpuWeight(cpuShares), MemoryMax: memory }
       : { CPUShares: cpuShares, MemoryLimit: memory }),
     // systemd stores whole percents of a CPU, and would round down at its next reload.
-    CPUQuotaPerSecUSec: cpuQuota && Math.ceil(cpuQuota / 1000) * 10_000,
+    CPUQuotaPerSecUSec: cpuQuota && Math.ceil((cpuQuota * 100) / (cpuPeriod ?? 100_000)) * 10_000,
+    CPUQuotaPeriodUSec: cpuPeriod,
     TasksMax: pids,
   };
   return Object.entries(values).flatMap(([name, n]) => (n === undefined ? [] : [[name, Number.isFinite(n) ? String(n) : UINT64_MAX]]));

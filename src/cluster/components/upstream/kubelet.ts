@@ -25,7 +25,6 @@ export const unusedKubeletFlags: UnusedFlags = {
   "provider-id": tunes(NO_CLOUD),
   "topology-manager-policy-options": tunes("the first of the smallest sets of NUMA nodes is used, with at most eight nodes"),
   "cpu-cfs-quota": toggles("CPU limits are always enforced", "true"),
-  "cpu-cfs-quota-period": tunes("the period is 100 ms", "100ms"),
   "enable-controller-attach-detach": toggles("the kubelet does not attach volumes itself", "true", "false"),
   "enable-debugging-handlers": toggles("logs and exec are always served", "true"),
   "enable-server": toggles("the kubelet API is always served", "true"),

@@ -1,0 +1,50 @@
+// status.resources and status.allocatedResources of a pod as a whole (KEP-5419).
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { fromMilli, fromValue } from "../../api/quantity.ts";
+import { type Amounts, podLimits, podRequests } from "../../api/rules/resources.ts";
+import { podTotals } from "../model/resources.ts";
+
+/** Up to these milli-CPUs the kernel has its minimum, which says nothing of the pod. */
+const MIN_REQUEST = 2;
+const MIN_LIMIT = 10;
+
+const quantity = (name: string, amount: number) => (name === "cpu" ? fromMilli(amount) : fromValue(amount, "BinarySI"));
+
+const listOf = (amounts: Amounts): Record<string, string> =>
+  Object.fromEntries(Array.from(amounts, ([name, amount]) => [name, quantity(name, amount)]));
+
+/** What the cgroup of a running pod has. */
+function enforced(spec: coreV1.PodSpec): Required<Pick<coreV1.ResourceRequirements, "requests" | "limits">> {
+  const { cpuRequest, cpuLimit = 0, memoryLimit } = podTotals(spec);
+  const memory = podRequests(spec).get("memory");
+  return {
+    requests: {
+      ...(memory === undefined ? {} : { memory: quantity("memory", memory) }),
+      ...spec.resources?.requests,
+      ...(cpuRequest > MIN_REQUEST ? { cpu: quantity("cpu", cpuRequest) } : {}),
+    },
+    limits: {
+      ...spec.resources?.limits,
+      ...(cpuLimit > MIN_LIMIT ? { cpu: quantity("cpu", cpuLimit) } : {}),
+      ...(memoryLimit ? { memory: quantity("memory", memoryLimit) } : {}),
+    },
+  };
+}
+
+const isSet = (list: object) => Object.keys(list).length > 0;
+
+/**
+ * @param allocated the spec with the resources that the node has granted
+ * @param actuated the spec with those that are enforced; undefined unless the pod is running
+ */
+export function podResourcesStatus(
+  allocated: coreV1.PodSpec,
+  actuated: coreV1.PodSpec | undefined,
+): Pick<coreV1.PodStatus, "resources" | "allocatedResources"> {
+  const allocatedResources = listOf(podRequests(allocated));
+  const { requests, limits } = actuated ? enforced(actuated) : { requests: allocatedResources, limits: listOf(podLimits(allocated)) };
+  return {
+    resources: { ...(isSet(limits) && { limits }), ...(isSet(requests) && { requests }) },
+    ...(isSet(allocatedResources) && { allocatedResources }),
+  };
+}

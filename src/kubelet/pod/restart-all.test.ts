@@ -1,0 +1,56 @@
+import { expect, test } from "bun:test";
+import { FeatureGates } from "../../api/features/gates.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { RuntimeContainer } from "../model/runtime-pod.ts";
+import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
+import { computePodActions } from "./actions.ts";
+import { podStatus } from "./status.ts";
+
+const restartPolicyRules: coreV1.ContainerRestartRule[] = [{ action: "RestartAllContainers", exitCodes: { operator: "In", values: [42] } }];
+const watched = makePod({
+  restartPolicy: "Never",
+  initContainers: [
+    { name: "init", image: "img:1" },
+    { name: "watcher", image: "img:1", restartPolicy: "Always", restartPolicyRules },
+  ],
+});
+
+const inputs = { runtimeName: "r", reasons: new Map(), started: () => true, ready: () => true, now: 0, hostIPs: [], terminal: false };
+
+/** One sync: the pod with its new status, and what is to be done. */
+function sync(pod: coreV1.Pod, ...containers: RuntimeContainer[]) {
+  const rt = runtimePod([sandbox()], containers);
+  const status = podStatus(pod, rt, { ...inputs, verdicts: verdicts(), gates: new FeatureGates({}, "1.36") });
+  const condition = (type: string) => status.conditions?.find((c) => c.type === type)?.status;
+  const next = { ...pod, status };
+  return { pod: next, status, condition, actions: computePodActions(next, rt, verdicts()) };
+}
+
+test("an exit that matches the rule removes all containers, its own last, and the pod starts over", () => {
+  const running = sync(watched, container("a"), container("watcher"), exited("init", 0));
+  expect([running.condition("AllContainersRestarting"), running.actions.reset]).toEqual(["False", undefined]);
+
+  const due = sync(running.pod, container("a"), exited("watcher", 42), exited("init", 0));
+  expect(due.condition("AllContainersRestarting")).toBe("True");
+  expect(due.actions.reset?.map((c) => c.name)).toEqual(["a", "init", "watcher"]);
+
+  const killed = sync(due.pod, exited("a", 137), exited("watcher", 42), exited("init", 0));
+  expect(killed.status.phase).toBe("Running");
+
+  const removed = sync(killed.pod);
+  expect([removed.status.phase, removed.condition("AllContainersRestarting"), removed.condition("Initialized")]).toEqual([
+    "Running",
+    "False",
+    "True",
+  ]);
+  expect(removed.status.containerStatuses).toMatchObject([
+    { restartCount: 1, state: { waiting: { reason: "RestartingAllContainers" } }, lastState: { terminated: { exitCode: 137 } } },
+  ]);
+  expect(removed.actions).toMatchObject({ createSandbox: false, initContainers: [{ name: "init" }], containers: [] });
+  expect(sync(removed.pod).status.containerStatuses?.[0]?.restartCount).toBe(1);
+});
+
+test("another exit code restarts the sidecar alone", () => {
+  const { actions } = sync(watched, container("a"), exited("watcher", 1), exited("init", 0));
+  expect([actions.reset, actions.initContainers.map((c) => c.name)]).toEqual([undefined, ["watcher"]]);
+});
