@@ -1,13 +1,17 @@
 // The control plane with everything made to fail that only Linux has: see src/testing/as-macos.ts.
 import { afterAll, expect, test } from "bun:test";
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Client } from "../client/client.ts";
+import { HttpTransport } from "../client/http.ts";
 import { builtin } from "../client/resources.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { findProcesses } from "../cluster/processes/find.ts";
+import { newKeys, privatePem } from "../platform/crypto/certificate.ts";
 import { mustRun, run } from "../platform/process.ts";
+import { lacks } from "../testing/needs.ts";
+import { freePort } from "../testing/ports.ts";
 import { until } from "../testing/until.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -39,22 +43,54 @@ test("the library starts a cluster where /proc and glibc are missing", async () 
   expect(await mustRun([process.execPath, "-e", script], { env, cwd: root })).toBe("darwin false true\n");
 });
 
-test("a control plane starts, survives kill -9, flushes the drive after each sync, and is removed", async () => {
-  await kubun("up", "--control-plane-only", "--simulated-nodes=1", "--detach", "--port=0");
-  using client = await Client.connect("test", { kubeconfig: data.file("admin.kubeconfig") });
-  const configMaps = client.in(builtin("v1/ConfigMap"), "default");
-  await configMaps.create({ metadata: { name: "kept" } });
-  expect(await kubun("status")).toContain("kube-apiserver");
+test.skipIf(lacks("kubectl"))(
+  "a control plane starts, is copied, survives kill -9, flushes the drive after each sync, and is removed",
+  async () => {
+    await kubun("up", "--control-plane-only", "--simulated-nodes=1", "--detach", "--port=0");
+    using client = await Client.connect("test", { kubeconfig: data.file("admin.kubeconfig") });
+    const configMaps = client.in(builtin("v1/ConfigMap"), "default");
+    await configMaps.create({ metadata: { name: "kept" } });
+    expect(await kubun("status")).toContain("kube-apiserver");
 
-  process.kill(data.read()!.pid!, "SIGKILL");
-  await until("the supervisor to restart it", () => configMaps.get("kept").catch(() => undefined), 60_000);
-  await kubun("down", "--purge");
-  expect([processes(), existsSync(data.path), isRunning(data.read())]).toEqual([[], false, false]);
+    expect(await kubun("history", "configmap/kept")).toContain("kubernetes-admin");
+    await kubun("backup", join(home, "backup"));
+    // It clones the cluster, starts the clone, and removes it.
+    const get = ["kubectl", "get", "configmap", "kept"];
+    expect(await mustRun([program, "run", `--from=${data.path}`, "--", ...get], { env })).toContain("kept");
 
-  const calls = readFileSync(syncs, "utf8").split("\n");
-  const filesOf = (call: string) => new Set(calls.filter((line) => line.startsWith(call)).map((line) => line.slice(call.length)));
-  expect([...filesOf("F_FULLFSYNC ")]).toContainEqual(expect.stringMatching(/\.wal$/));
-  expect(filesOf("F_FULLFSYNC ")).toEqual(filesOf("fsync "));
+    process.kill(data.read()!.pid!, "SIGKILL");
+    await until("the supervisor to restart it", () => configMaps.get("kept").catch(() => undefined), 60_000);
+    await kubun("down", "--purge");
+    expect([processes(), existsSync(data.path), isRunning(data.read())]).toEqual([[], false, false]);
+
+    const calls = readFileSync(syncs, "utf8").split("\n");
+    const filesOf = (call: string) => new Set(calls.filter((line) => line.startsWith(call)).map((line) => line.slice(call.length)));
+    expect([...filesOf("F_FULLFSYNC ")]).toContainEqual(expect.stringMatching(/\.wal$/));
+    expect(filesOf("F_FULLFSYNC ")).toEqual(filesOf("fsync "));
+  },
+);
+
+test("envtest's etcd and kube-apiserver serve requests", async () => {
+  const assets = (await mustRun([program, "envtest"], { env })).trim();
+  const [etcd, port] = [`http://127.0.0.1:${freePort()}`, freePort()];
+  writeFileSync(join(home, "sa.key"), privatePem(newKeys().privateKey));
+  writeFileSync(join(home, "tokens.csv"), "secret,admin,1,system:masters\n");
+  const start = (name: string, ...args: string[]) => Bun.spawn([join(assets, name), ...args], { cwd: home, env, stderr: "ignore" });
+  await using _store = start(
+    "etcd",
+    "--listen-peer-urls=http://localhost:0",
+    `--listen-client-urls=${etcd}`,
+    `--advertise-client-urls=${etcd}`,
+  );
+  await using _server = start(
+    "kube-apiserver",
+    ...[`--etcd-servers=${etcd}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--cert-dir=certs", "--token-auth-file=tokens.csv"],
+    ...["--service-account-issuer=https://test", "--service-account-signing-key-file=sa.key"],
+  );
+  const api = new HttpTransport({ server: `https://127.0.0.1:${port}`, token: "secret", insecureSkipTlsVerify: true });
+  await until("the API server", () => api.raw("/readyz").catch(() => undefined), 60_000);
+  expect(await api.create(builtin("v1/Namespace"), { metadata: { name: "team" } })).toMatchObject({ status: { phase: "Active" } });
+  expect(await (await fetch(`${etcd}/metrics`)).text()).toContain("etcd_disk_wal_fsync_duration_seconds");
 });
 
 test("what needs a node says how to get one", async () => {

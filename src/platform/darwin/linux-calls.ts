@@ -35,6 +35,7 @@ function translated(result: number): number {
 }
 
 const calls = {
+  dup2: (from: number, to: number) => translated(libSystem().dup2(from, to)),
   flock: (fd: number, operation: number) => translated(libSystem().flock(fd, operation)),
   // Only for CLOCK_BOOTTIME.
   clock_gettime: (_clock: number, time: Pointer) => translated(libSystem().clock_gettime(CLOCK_MONOTONIC, time)),

@@ -40,6 +40,17 @@ export const scenarios: Record<string, () => Promise<void>> = {
     await cluster.waitFor("v1/Node", "simulated-0", ({ spec }) => Boolean(spec.taints?.length));
   },
 
+  async "a clone has the objects and the time of its source, and a life of its own"() {
+    await using source = await Cluster.start();
+    await source.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "prepared" } });
+    await source.clock.advance(60_000);
+    await using first = await source.clone();
+    await using second = await Cluster.start({ from: source });
+    await first.in("v1/ConfigMap", "default").delete("prepared");
+    for (const cluster of [source, second]) await cluster.in("v1/ConfigMap", "default").get("prepared");
+    check(second.clock.now() - Date.now() > 59_000, true);
+  },
+
   async "errors keep their classes, and values their content"() {
     check((await errorOf(Cluster.start({ nodes: 1 }))) instanceof RangeError, true);
     await using cluster = await Cluster.start();
