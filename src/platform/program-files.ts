@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { bundleFolder, bunRevision, isExecutable, sourceFile } from "./program.ts";
-import { isDeno } from "./runtime/runtime.ts";
+import { isDeno } from "./runtime/name.ts";
 
 /** Milliseconds after its start for which a process relies on the check of the bundle that it was loaded from. */
 const CHECK_LASTS = 2000;

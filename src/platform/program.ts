@@ -1,6 +1,6 @@
 // What this program itself is.
 import { join } from "node:path";
-import { isDeno, runtime } from "./runtime/runtime.ts";
+import { isBun, isDeno } from "./runtime/name.ts";
 
 declare global {
   /** Set before the bundle is loaded, which knows only where its sources lay. */
@@ -30,11 +30,11 @@ export const ownSettings = ["--no-env-file", "--config=/dev/null"];
 /** How this program is started again with other arguments. */
 export const selfCommand = (...args: string[]): string[] => [
   process.execPath,
-  ...(isExecutable ? [] : [...(isDeno ? ["run", "--allow-all"] : ownSettings), runtime.main]),
+  ...(isExecutable ? [] : [...(isDeno ? ["run", "--allow-all"] : ownSettings), isBun ? Bun.main : process.argv[1]!]),
   ...args,
 ];
 
 /** Of the Bun that this runs on. */
-export const bunVersion = runtime.version;
+export const bunVersion = isBun ? Bun.version : (process.versions.deno ?? process.versions.node);
 /** The commit that it was built from. */
-export const bunRevision = runtime.revision;
+export const bunRevision = isBun ? Bun.revision : "";

@@ -2,18 +2,6 @@
 
 export type RuntimeApis = Pick<
   typeof Bun,
-  | "connect"
-  | "gc"
-  | "listen"
-  | "main"
-  | "password"
-  | "revision"
-  | "serve"
-  | "shrink"
-  | "spawn"
-  | "spawnSync"
-  | "udpSocket"
-  | "version"
-  | "which"
+  "connect" | "gc" | "listen" | "password" | "serve" | "shrink" | "spawn" | "spawnSync" | "udpSocket" | "version" | "which"
 >;
 export type Ffi = typeof import("bun:ffi");

@@ -41,6 +41,6 @@ function serve({ unix, hostname, port, tls, fetch: answer }: ServeOptions) {
 export function denoApis(): RuntimeApis {
   const version = process.versions.deno ?? process.versions.node;
   const password = { hash: missing("passwords are hashed"), verify: missing("passwords are checked") };
-  const apis = { connect, listen, main: process.argv[1], password, revision: "", serve, spawn, spawnSync, version, which };
+  const apis = { connect, listen, password, serve, spawn, spawnSync, version, which };
   return { ...apis, gc: () => undefined, shrink: () => undefined, udpSocket: missing("UDP sockets open") } as unknown as RuntimeApis;
 }

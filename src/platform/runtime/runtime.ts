@@ -3,8 +3,8 @@
 // their sockets from there too.
 import type { RuntimeApis } from "./apis.ts";
 import { denoApis } from "./deno.ts";
+import { isBun, isDeno } from "./name.ts";
 
-export const isBun = "Bun" in globalThis;
-export const isDeno = "Deno" in globalThis;
+export { isBun, isDeno };
 
 export const runtime: RuntimeApis = isBun ? Bun : denoApis();
