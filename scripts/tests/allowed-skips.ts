@@ -44,5 +44,6 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/control-plane-machines.test.ts", name: "in every way", reason: SLOW },
   { file: "test/e2e/install.test.ts", name: "npm install from git", reason: SLOW },
   { file: "test/e2e/install.test.ts", name: "a fresh project passes", reason: SLOW },
+  { file: "test/e2e/release.test.ts", reason: SLOW },
   { file: "test/e2e/soak.test.ts", reason: "injects faults into six processes by the real clock, so it needs all CPUs; test:all runs it" },
 ];

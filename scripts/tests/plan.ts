@@ -54,6 +54,7 @@ const runtimeIndependent: readonly string[] = [
   "machines",
   "networks",
   "outside-store",
+  "release",
   "run",
   "services",
   "shared-host",
@@ -117,7 +118,7 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
       tier: "e2e",
       files: [file],
       env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
-      isOnline: name === "install",
+      isOnline: name === "install" || name === "release",
       cpu: name === "soak" ? "all" : highlyAvailable.includes(name) ? "first" : "shared",
     }));
 }

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
+import { copyCheckout } from "./support/checkout.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -25,11 +26,7 @@ const repository: Need = ["a git repository", (await run(["git", "rev-parse", "H
 const checkout = join(scratch, "checkout");
 
 beforeAll(async () => {
-  mkdirSync(checkout);
-  for (const name of readdirSync(root))
-    if (![".git", ".cache", ".kubun", "dist", "node_modules"].includes(name)) await ok(["cp", "-a", join(root, name), checkout]);
-  // Hard links where both are on one file system.
-  await ok(["sh", "-c", 'cp -al node_modules "$0" 2>/dev/null || cp -a node_modules "$0"', checkout]);
+  await copyCheckout(checkout);
   const [packed] = JSON.parse(await ok(["npm", "pack", "--json", "--pack-destination", scratch], { cwd: checkout, env })) as {
     filename: string;
   }[];

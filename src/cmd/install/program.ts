@@ -15,10 +15,20 @@ const entries = ["main.ts", ...threadFiles].map((file) => join("src", file));
 const quickToStart = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
 /** See `ownSettings` of src/platform/program.ts. */
 const deafToTheFolder = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
+/** src/platform/cbor-environment.ts disables it, and its loader would put the path of this checkout into the executable. */
+const WITHOUT_ADDON = "--external=cbor-extract";
 
-/** Compiles this package and the Bun that it runs on into one executable. */
-export async function compile(file: string): Promise<void> {
-  const flags = ["--compile", ...quickToStart, ...deafToTheFolder, "--outfile", file];
+export interface Target {
+  /** Such as "linux-arm64-musl". */
+  platform: string;
+  /** Path of Bun's executable for it, of the version that this process runs on. */
+  bun: string;
+}
+
+/** Compiles this package and Bun into one executable, by default with the Bun that it runs on. */
+export async function compile(file: string, target?: Target): Promise<void> {
+  const cross = target ? [`--target=bun-${target.platform}`, `--compile-executable-path=${target.bun}`] : [];
+  const flags = ["--compile", ...quickToStart, ...deafToTheFolder, WITHOUT_ADDON, ...cross, "--outfile", file];
   const child = spawn(process.execPath, ["build", ...entries, ...flags], { cwd: root, stdio: ["ignore", "pipe", "pipe"] });
   let said = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => (said += chunk));

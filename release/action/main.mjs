@@ -1,0 +1,34 @@
+// Installs kubun and starts a cluster: see action.yml.
+import { mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { emit, fail, input, run } from "./runner.mjs";
+
+const root = join(import.meta.dirname, "../..");
+if (process.platform === "win32") fail("kubun runs on Linux and macOS runners");
+if (!["true", "false"].includes(input("start"))) fail("start must be true or false");
+
+// Outside the workspace, which later steps may clean or use as a build context.
+const dir = mkdtempSync(join(process.env.RUNNER_TEMP, "kubun-"));
+const [bin, data] = [join(dir, "bin"), join(dir, "cluster")];
+const kubun = join(bin, "kubun");
+
+mkdirSync(bin);
+const url = input("url");
+if (!url) symlinkSync(join(root, "bin/kubun"), kubun);
+const install = url ? [join(root, "release/install.sh"), `--url=${url}`, `--dir=${bin}`] : [join(root, "scripts/run"), "install"];
+if (!run(["sh", ...install])) fail("Failed to install kubun");
+emit("PATH", bin);
+
+if (input("start") === "true") {
+  const args = input("args").split(/\s+/).filter(Boolean);
+  if (args.some((arg) => /^--(data-dir|name)\b/.test(arg)))
+    fail("args must not have --data-dir or --name: the action chooses the directory");
+  const needsSudo = process.platform === "linux" && process.getuid() !== 0 && !args.includes("--control-plane-only");
+  const command = [...(needsSudo ? ["sudo", "-n"] : []), kubun];
+  // Before the start, so that a canceled job is cleaned up too.
+  emit("STATE", `cluster=${JSON.stringify({ command, data })}`);
+  if (!run([...command, "up", "--detach", `--data-dir=${data}`, ...args])) fail("Failed to start the cluster");
+  const kubeconfig = join(data, "admin.kubeconfig");
+  emit("ENV", `KUBECONFIG=${kubeconfig}\nKUBUN_CLUSTER=${data}`);
+  emit("OUTPUT", `kubeconfig=${kubeconfig}\ndata-dir=${data}`);
+}

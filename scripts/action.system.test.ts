@@ -1,0 +1,35 @@
+// The GitHub Action, run as the runner does: inputs in the environment, and results in files.
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { mustRun, run } from "../src/platform/process.ts";
+import { lacks } from "../src/testing/needs.ts";
+
+const root = join(import.meta.dirname, "..");
+const { runs } = Bun.YAML.parse(readFileSync(join(root, "action.yml"), "utf8")) as { runs: { main: string; post: string } };
+const temp = mkdtempSync(join(tmpdir(), "kubun-action-"));
+afterAll(() => rmSync(temp, { recursive: true, force: true }));
+
+const files = Object.fromEntries(["PATH", "ENV", "OUTPUT", "STATE"].map((name) => [`GITHUB_${name}`, join(temp, name)]));
+const env = { ...process.env, ...files, RUNNER_TEMP: temp, KUBUN_HOME: join(temp, "home"), INPUT_START: "true" };
+const lines = (name: string) => readFileSync(join(temp, name), "utf8").trim().split("\n");
+const variables = (name: string): Record<string, string> => Object.fromEntries(lines(name).map((line) => line.split(/=(.*)/, 2)));
+
+test.skipIf(lacks("node"))("later steps find kubun and the cluster, and the end of the job deletes it", async () => {
+  const main = await run(["node", join(root, runs.main)], { env: { ...env, INPUT_ARGS: "--control-plane-only\n  --port 0" } });
+  try {
+    expect(main).toMatchObject({ code: 0 });
+    const step = { ...env, ...variables("ENV"), PATH: `${lines("PATH").join(":")}:${process.env.PATH}` };
+    expect(await mustRun(["sh", "-c", 'test -r "$KUBECONFIG" && kubun status'], { env: step })).toContain("kube-apiserver");
+  } finally {
+    await mustRun(["node", join(root, runs.post)], { env: { ...env, STATE_cluster: variables("STATE").cluster } });
+  }
+  expect(existsSync(variables("OUTPUT")["data-dir"]!)).toBe(false);
+});
+
+test.skipIf(lacks("node"))("a wrong input fails the step with an annotation, and leaves nothing to delete", async () => {
+  const { code, stdout } = await run(["node", join(root, runs.main)], { env: { ...env, INPUT_ARGS: "--name dev" } });
+  expect([code, stdout]).toEqual([1, expect.stringContaining("::error::args must not have --data-dir or --name")]);
+  expect(await run(["node", join(root, runs.post)], { env })).toMatchObject({ code: 0, stdout: "" });
+});

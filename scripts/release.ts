@@ -1,0 +1,109 @@
+// Builds the files of a release into a directory, and publishes nothing. The same commit gives the same executables.
+import { createHash } from "node:crypto";
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import lock from "../package-lock.json" with { type: "json" };
+import { compile } from "../src/cmd/install/program.ts";
+import { mustRun } from "../src/platform/process.ts";
+import { VERSION } from "../src/platform/version.ts";
+
+const root = join(import.meta.dirname, "..");
+const platforms = ["linux-x64", "linux-arm64", "linux-x64-musl", "linux-arm64-musl", "darwin-x64", "darwin-arm64"];
+
+const usage = `Usage: scripts/release [flags]
+
+  --out DIR        where the files go (default: dist/release)
+  --platform NAME  build only this executable; may be repeated
+                   (${platforms.join(", ")})
+  --url URL        where you will publish the files; becomes the default of install.sh
+  --image          also build an OCI archive for this machine's architecture, with buildah
+  --base IMAGE     the Debian image that it is built on (default: that of release/Dockerfile)
+`;
+
+function fail(message: string): never {
+  console.error(`release: ${message}`);
+  process.exit(2);
+}
+
+function parseFlags() {
+  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  try {
+    return parseArgs({ options: { out: text, platform: { ...text, multiple: true }, url: text, image: flag, base: text, help: flag } })
+      .values;
+  } catch (error) {
+    fail(`${(error as Error).message}\n\n${usage}`);
+  }
+}
+
+const digest = (algorithm: string, file: string, encoding: "hex" | "base64"): string =>
+  createHash(algorithm).update(readFileSync(file)).digest(encoding);
+
+/** Downloads Bun's executable for a platform from the npm registry, once, and checks it against package-lock.json. */
+async function bunFor(platform: string): Promise<string> {
+  const name = `@oven/bun-${platform.replace("arm64", "aarch64")}`;
+  const { version, integrity } = (lock.packages as Record<string, { version: string; integrity?: string }>)[`node_modules/${name}`]!;
+  // Bytecode is specific to the version that wrote it.
+  if (version !== Bun.version) fail(`package-lock.json has Bun ${version}, and this is Bun ${Bun.version}: run 'npm ci'`);
+  const cache = join(root, ".cache/release");
+  const file = join(cache, `bun-${platform}-${version}`);
+  if (existsSync(file)) return file;
+  mkdirSync(cache, { recursive: true });
+  const scratch = mkdtempSync(`${file}-`);
+  try {
+    await mustRun(["npm", "pack", "--silent", `${name}@${version}`], { cwd: scratch });
+    const archive = join(scratch, readdirSync(scratch)[0]!);
+    if (`sha512-${digest("sha512", archive, "base64")}` !== integrity)
+      throw new Error(`${name}@${version} does not match package-lock.json`);
+    await mustRun(["tar", "-xzf", archive, "package/bin/bun"], { cwd: scratch });
+    renameSync(join(scratch, "package/bin/bun"), file);
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+  return file;
+}
+
+async function buildImage(out: string, name: string, base: string | undefined): Promise<void> {
+  const flags = [
+    "--timestamp=0",
+    "--disable-compression=false",
+    `--label=org.opencontainers.image.version=${VERSION}`,
+    ...(base ? [`--build-arg=BASE=${base}`] : []),
+  ];
+  await mustRun(["buildah", "build", ...flags, `--tag=oci-archive:${name}:localhost/kubun:${VERSION}`, "."], { cwd: out });
+}
+
+const flags = parseFlags();
+if (flags.help) {
+  process.stdout.write(usage);
+  process.exit(0);
+}
+const wanted = flags.platform ?? platforms;
+for (const platform of wanted) if (!platforms.includes(platform)) fail(`--platform ${platform}: must be one of ${platforms.join(", ")}`);
+if (flags.url !== undefined && !/^https?:\/\/[\w.:@%/+~-]+$/.test(flags.url))
+  fail(`--url ${flags.url}: must be the HTTP or HTTPS URL of a directory`);
+if (flags.image && !wanted.includes(`linux-${process.arch}`)) fail(`--image needs --platform linux-${process.arch}`);
+if (flags.image && !Bun.which("buildah")) fail("--image needs buildah; without it, run 'docker build' on the directory of the release");
+
+const out = resolve(flags.out ?? join(root, "dist/release"));
+mkdirSync(out, { recursive: true });
+const files: string[] = [];
+
+function add(name: string): string {
+  console.log(join(out, name));
+  files.push(name);
+  return join(out, name);
+}
+
+for (const platform of wanted) await compile(add(`kubun-${platform}`), { platform, bun: await bunFor(platform) });
+for (const source of ["LICENSE", "release/Dockerfile", "release/entrypoint"])
+  copyFileSync(join(root, source), add(source.split("/").at(-1)!));
+const installer = readFileSync(join(root, "release/install.sh"), "utf8");
+writeFileSync(add("install.sh"), installer.replace(/^url=$/m, `url=${flags.url ?? ""}`), { mode: 0o755 });
+if (flags.image) {
+  const name = `kubun-image-${process.arch}.tar`;
+  add(name);
+  await buildImage(out, name, flags.base);
+}
+const sums = files.toSorted().map((name) => `${digest("sha256", join(out, name), "hex")}  ${name}\n`);
+writeFileSync(add("SHA256SUMS"), sums.join(""));
