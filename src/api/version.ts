@@ -29,6 +29,13 @@ export const existsIn = (version: KubernetesVersion, { since, until }: Lifetime)
 /** "v1.36.8" for "1.36". */
 export const releaseOf = (version: KubernetesVersion): string => `v${version}.${patches[version]}`;
 
+/** The supported version that is nearest to any other, such as "v1.40.1". */
+export const nearestVersion = (version: string): KubernetesVersion =>
+  kubernetesVersions.findLast((known) => minorOf(known) <= minorOf(version)) ?? kubernetesVersions[0]!;
+
+/** "kubelet/v1.36.8" */
+export const userAgentOf = (program: string, version: KubernetesVersion = DEFAULT_VERSION): string => `${program}/${releaseOf(version)}`;
+
 export const isKubernetesVersion = (text: string): text is KubernetesVersion => Object.hasOwn(patches, text);
 
 /**

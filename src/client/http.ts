@@ -5,6 +5,7 @@ import { readFile } from "node:fs/promises";
 import { deepFreeze } from "../api/equal.ts";
 import { apiVersion, type KubeList, type KubeObject } from "../api/object.ts";
 import { type Status, StatusError } from "../api/status.ts";
+import { userAgentOf } from "../api/version.ts";
 import { trusting } from "../platform/crypto/trust.ts";
 import { fetchWith } from "../platform/runtime/direct-fetch.ts";
 import { isBun } from "../platform/runtime/runtime.ts";
@@ -94,7 +95,7 @@ export class HttpTransport implements ApiTransport {
     this.#fetch = options.fetch ?? fetchWith;
     this.#headers = {
       accept: "application/json",
-      "user-agent": options.userAgent ?? "kubun/v1.35.0",
+      "user-agent": options.userAgent ?? userAgentOf("kubun"),
     };
     if (config.username !== undefined)
       this.#headers.authorization = `Basic ${Buffer.from(`${config.username}:${config.password ?? ""}`).toString("base64")}`;

@@ -1,8 +1,10 @@
 // A program's parts, each as a service account of its own with no more rights than
 // it needs (k8s.io/controller-manager/pkg/clientbuilder).
+
 import type * as authentication from "../api/gen/authentication/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
+import { userAgentOf } from "../api/version.ts";
 import { HttpTransport, type RestConfig } from "./http.ts";
 import { serviceAccounts } from "./resources.ts";
 import type { ApiTransport } from "./transport.ts";
@@ -49,7 +51,7 @@ export class AccountTransports {
       const { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl } = this.#config;
       transport = new HttpTransport(
         { server, ca, insecureSkipTlsVerify, tlsServerName, proxyUrl, tokenOf: () => tokenOf(this.#transport, this.#namespace, name) },
-        { userAgent: `kube-controller-manager/v1.35.0 system:serviceaccount:${this.#namespace}:${name}` },
+        { userAgent: `${userAgentOf("kube-controller-manager")} system:serviceaccount:${this.#namespace}:${name}` },
       );
       this.#made.set(name, transport);
     }

@@ -10,7 +10,7 @@ import { gateWarnings } from "../cluster/components/model/gate-warnings.ts";
 import { checkUnused, type UnusedFlags, unusedFlags } from "../cluster/components/model/unused-flags.ts";
 import { logger } from "../platform/log.ts";
 import { overlay } from "./model/flag-file.ts";
-import { type AnyCommand, type Command, command, type FlagTable, parseFlags, withSettings } from "./model/flags.ts";
+import { type AnyCommand, type Command, command, type FlagTable, parseFlags, UsageError, withSettings } from "./model/flags.ts";
 import { printKubernetesVersion, versionFlag } from "./version-flag.ts";
 
 export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, "run"> {
@@ -39,8 +39,12 @@ export function componentCommand<F extends FlagTable>({ config: kind, settings, 
     ...(c as unknown as AnyCommand),
     flags,
     async run(line, args, given) {
-      if (line.version !== "false") return printKubernetesVersion(line.version as string);
       const values = { ...line };
+      const emulated = line["emulated-version"];
+      if (emulated && given.has("kubernetes-version") && emulated !== line["kubernetes-version"])
+        throw new UsageError("--emulated-version and --kubernetes-version differ: give only one of them");
+      if (emulated) values["kubernetes-version"] = emulated;
+      if (line.version !== "false") return printKubernetesVersion(line.version as string, featuresIn(values).kubernetesVersion);
       const warnings: string[] = [];
       if (config && (line.config || line["config-dir"])) {
         const read = await readConfig(line.config as string | undefined, config, flags, line["config-dir"] as string | undefined);

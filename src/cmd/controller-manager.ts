@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { gatesOf } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { metricsPorts } from "../api/rules/metrics-ports.ts";
+import { userAgentOf } from "../api/version.ts";
 import { DelegatedAuth } from "../client/delegated-auth.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
@@ -53,7 +54,10 @@ export default componentCommand({
     const { controllers } = o;
     await checkControllers(controllers, gates, (warning) => logger("kube-controller-manager").warn(warning));
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
-    const transport = new HttpTransport(config, { userAgent: "kube-controller-manager/v1.35.0", omitsManagers: true });
+    const transport = new HttpTransport(config, {
+      userAgent: userAgentOf("kube-controller-manager", settings.kubernetesVersion),
+      omitsManagers: true,
+    });
     const accounts = new AccountTransports(config, transport);
     const { ControllerManager } = await import("../controllers/mod.ts");
     const manager = new ControllerManager({

@@ -1,4 +1,5 @@
 // `kubun csi-controller`: the cluster's side of a storage driver.
+import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -24,7 +25,7 @@ export default command({
     setVerbosity(o.v);
     const { CsiController } = await import("../provisioner/csi/mod.ts");
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
-    const transport = new HttpTransport(config, { userAgent: "csi-controller/v1.35.0" });
+    const transport = new HttpTransport(config, { userAgent: userAgentOf("csi-controller") });
     return runComponent(new CsiController({ transport, endpoint: o["csi-address"].replace(/^unix:(\/\/)?/, "") }));
   },
 });

@@ -14,7 +14,7 @@ case $1 in
   *) printf '%s\\n' ${version} "\${KUBECONFIG##*/}" "$@"; exit 7 ;;
 esac
 `;
-const published = script("v1.35.0");
+const published = script("v1.35.12");
 const requests: string[] = [];
 const mirror = Bun.serve({
   hostname: "127.0.0.1",
@@ -63,7 +63,7 @@ test("a kubectl that is too old is replaced by one download; arguments, the exit
   requests.length = 0;
   expect(await run("-n", "a b", "exec", "--", "--name")).toMatchObject({
     code: 7,
-    stdout: ["v1.35.0", "admin.kubeconfig", "-n", "a b", "exec", "--", "--name"],
+    stdout: ["v1.35.12", "admin.kubeconfig", "-n", "a b", "exec", "--", "--name"],
   });
   const waiting = start("wait");
   await waiting.stdout.getReader().read();
@@ -71,7 +71,7 @@ test("a kubectl that is too old is replaced by one download; arguments, the exit
   await waiting.exited;
   expect(waiting.signalCode).toBe("SIGTERM");
   expect(requests.map((path) => path.replace(/amd64|arm64/, "ARCH"))).toEqual(
-    [".sha256", ""].map((end) => `/good/v1.35.0/bin/linux/ARCH/kubectl${end}`),
+    [".sha256", ""].map((end) => `/good/v1.35.12/bin/linux/ARCH/kubectl${end}`),
   );
 });
 

@@ -1,17 +1,18 @@
 // `kubun kubectl`: becomes a kubectl that fits the cluster.
+
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { releaseOf } from "../api/version.ts";
 import { readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
 import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";
-import { KUBERNETES_VERSION } from "../platform/version.ts";
 import { cacheDir, findKubectl } from "./kubectl/find.ts";
-import { type ClusterChoice, clusterFlags, findCluster } from "./model/find-cluster.ts";
+import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 
 /** The value of KUBECONFIG that selects the cluster. Unlike --context, it also reaches kubectl's plugins. */
-async function kubeconfigList(choice: ClusterChoice): Promise<string> {
-  const { dir, cluster } = await findCluster(choice);
+async function kubeconfigList({ dir, cluster }: Awaited<ReturnType<typeof findCluster>>): Promise<string> {
   const { file, context } = await readableKubeconfig(dir, cluster);
   // The link that `up` leaves for a path that KUBECONFIG can't hold.
   const path = file.includes(":") ? join(cluster.runDir, "kubeconfig") : file;
@@ -42,8 +43,9 @@ export default command({
   maxArguments: Number.POSITIVE_INFINITY,
   passesOn: "flags too",
   async run(values, args, given) {
-    const selection = given.size === 0 && needsNoCluster(args) ? {} : { KUBECONFIG: await kubeconfigList(values) };
-    const kubectl = await findKubectl(KUBERNETES_VERSION.replace(/\+.*/, ""), (line) => process.stderr.write(`${line}\n`));
+    const found = given.size === 0 && needsNoCluster(args) ? undefined : await findCluster(values);
+    const selection = found ? { KUBECONFIG: await kubeconfigList(found) } : {};
+    const kubectl = await findKubectl(releaseOf(versionOf(found?.cluster)), (line) => process.stderr.write(`${line}\n`));
     // The terminal, signals and the exit code are then kubectl's own.
     process.execve!(kubectl, ["kubectl", ...args], { ...process.env, ...selection });
   },

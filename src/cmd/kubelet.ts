@@ -4,6 +4,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { settingsOf } from "../api/options/settings.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
+import type { KubernetesVersion } from "../api/version.ts";
+import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { credentialProvidersOf, kubeletFlags } from "../cluster/components/kubelet.ts";
@@ -49,12 +51,12 @@ async function removePods(o: Required<Omit<RemoveAllOptions, "runtimeEndpoint">>
   await removeAllPods({ ...o, runtimeEndpoint });
 }
 
-async function connect(rotates: boolean, o: ClientCertificateOptions): Promise<HttpTransport> {
+async function connect(rotates: boolean, version: KubernetesVersion, o: ClientCertificateOptions): Promise<HttpTransport> {
   if (o.bootstrapKubeconfig && !o.kubeconfig)
     throw new UsageError("--bootstrap-kubeconfig requires --kubeconfig, the path to write the new kubeconfig to");
   const certificate = new ClientCertificate(o);
   const config = await (rotates || o.bootstrapKubeconfig ? certificate.open() : defaultConfig(o.kubeconfig || undefined));
-  const transport = new HttpTransport(config, { userAgent: "kubelet/v1.35.0" });
+  const transport = new HttpTransport(config, { userAgent: userAgentOf("kubelet", version) });
   if (rotates) void certificate.rotate((pair) => transport.useCertificate(pair));
   return transport;
 }
@@ -118,7 +120,7 @@ export default componentCommand({
     const nodeName = o["hostname-override"].toLowerCase() || nodeNameOf();
     const end = new AbortController();
     const pki = o["cert-dir"] || join(settings.rootDir, "pki");
-    const transport = await connect(o["rotate-certificates"], {
+    const transport = await connect(o["rotate-certificates"], settings.kubernetesVersion, {
       nodeName,
       kubeconfig: o.kubeconfig,
       bootstrapKubeconfig: o["bootstrap-kubeconfig"],

@@ -1,7 +1,9 @@
 // `kubun provisioner`: volumes of the class `standard` on a node that `up` has not made.
+
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { nodeNameOf } from "../api/rules/node-name.ts";
+import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -26,7 +28,7 @@ export default command({
     const root = resolve(o.path);
     mkdirSync(root, { recursive: true });
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
-    const transport = new HttpTransport(config, { userAgent: "kubun-provisioner/v1.35.0" });
+    const transport = new HttpTransport(config, { userAgent: userAgentOf("kubun-provisioner") });
     return runComponent(new Provisioner({ transport, nodeName: o["hostname-override"] || nodeNameOf(), root }));
   },
 });

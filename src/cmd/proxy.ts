@@ -3,6 +3,7 @@
 import { settingsOf } from "../api/options/settings.ts";
 import { formatNetwork, parseNetwork } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
+import { userAgentOf } from "../api/version.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { hostAndPort, proxyFlags } from "../cluster/components/proxy.ts";
@@ -57,7 +58,7 @@ export default componentCommand({
     });
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
     const proxy = new KubeProxy({
-      transport: new HttpTransport(config, { userAgent: "kube-proxy/v1.35.0" }),
+      transport: new HttpTransport(config, { userAgent: userAgentOf("kube-proxy", settingsOf(proxyOptions, o).kubernetesVersion) }),
       nodeName: o["hostname-override"] || nodeNameOf(),
       tableName: o["nftables-table"],
       podCidrs,

@@ -2,12 +2,12 @@
 
 import { settingsOf } from "../api/options/settings.ts";
 import { metricsPorts } from "../api/rules/metrics-ports.ts";
+import { userAgentOf } from "../api/version.ts";
 import { DelegatedAuth } from "../client/delegated-auth.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { configFlag } from "../cluster/components/model/component-config.ts";
-import { schedulerFactory } from "../cluster/components/scheduler.ts";
-import { pluginFlag } from "../cluster/components/scheduler-plugins.ts";
+import { schedulerFactory, schedulerFlags } from "../cluster/components/scheduler.ts";
 import { schedulerConfig, unusedSchedulerFlags } from "../cluster/components/upstream/scheduler.ts";
 import { setVerbosity } from "../platform/log.ts";
 import { schedulerOptions } from "../scheduler/settings.ts";
@@ -30,7 +30,7 @@ export default componentCommand({
     ...leaderFlags("kube-scheduler"),
     ...secureFlags("kube-scheduler", metricsPorts["kube-scheduler"]),
     config: configFlag(schedulerConfig.kind),
-    plugin: pluginFlag,
+    ...schedulerFlags.flags,
     v: verbosity,
   },
   settings: schedulerOptions,
@@ -39,7 +39,7 @@ export default componentCommand({
   async run(o, _args, _given, flags) {
     setVerbosity(o.v);
     const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
-      userAgent: "kube-scheduler/v1.35.0",
+      userAgent: userAgentOf("kube-scheduler", settingsOf(schedulerOptions, o).kubernetesVersion),
       omitsManagers: true,
     });
     const create = await schedulerFactory(o.config, o.plugin);

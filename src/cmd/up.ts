@@ -1,6 +1,6 @@
 // `kubun up`: a whole cluster, in the foreground or detached.
 
-import { gateWarnings } from "../cluster/components/model/gate-warnings.ts";
+import { LATEST_VERSION } from "../api/version.ts";
 import { checkMemberOptions } from "../cluster/control-plane/machines/membership.ts";
 import { LOCAL } from "../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
@@ -12,6 +12,7 @@ import { isRoot } from "../cluster/model/owner.ts";
 import { checkChanges } from "../cluster/model/setting-changes.ts";
 import { isEnabled } from "../cluster/model/spec.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
+import { versionOf } from "../cluster/model/upgrade.ts";
 import { isReleased } from "../cluster/processes/launch.ts";
 import { preloadProcesses } from "../cluster/processes/preload.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
@@ -38,7 +39,8 @@ import {
 import { checkLinux } from "./model/needs-linux.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
 import { checked, flags } from "./up/flags.ts";
-import { checkSettings, settingsToStore } from "./up/settings.ts";
+import { checkGates, checkSettings, settingsToStore } from "./up/settings.ts";
+import { upgradeOf, versionHint } from "./up/version.ts";
 
 const noNetwork = (cluster: ClusterFile): string =>
   `Nodes are NotReady until you install a CNI plugin, for the pod CIDR ${rangesOf(cluster, "podCidr").join()}, with kubectl or --manifests.\n\n`;
@@ -47,7 +49,7 @@ async function hint(kubeconfig: string, dataDir: string): Promise<string> {
   const dir = new DataDir(dataDir);
   const cluster = dir.read()!;
   const next = cluster.network?.name === "none" && cluster.runtime !== "none" ? noNetwork(cluster) : "";
-  return `\n${next}${isEnabled(cluster, "console") ? consoleLine(cluster.server!) : ""}${await connectKubectl(dir, kubeconfig)}`;
+  return `\n${next}${versionHint(cluster)}${isEnabled(cluster, "console") ? consoleLine(cluster.server!) : ""}${await connectKubectl(dir, kubeconfig)}`;
 }
 
 function checkRuntimeAndUser(options: UpOptions): void {
@@ -98,10 +100,16 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, 
   if (values.preload) await redirectErrorsToLog(dir);
   const checkedValues = { ...checked({ ...values, "data-dir": dir.path }), name };
   const stored = dir.read();
-  const warnings = await gateWarnings(["apiserver", "kubelet"], checkedValues);
-  if (!values["detached-child"]) for (const warning of warnings) process.stderr.write(`${warning}\n`);
   const settings = await settingsToStore(values, given, dir);
-  if (name && !stored) settings.bindAddress ??= LOCAL;
+  if (name && !stored) {
+    settings.bindAddress ??= LOCAL;
+    settings.kubernetesVersion ??= LATEST_VERSION;
+  }
+  const upgrade = stored && !values["detached-child"] ? await upgradeOf(dir, stored, settings.kubernetesVersion) : undefined;
+  if (upgrade) settings.kubernetesVersion = upgrade;
+  const childArgv = upgrade ? [...argv, `--kubernetes-version=${upgrade}`] : argv;
+  if (!values["detached-child"])
+    for (const warning of await checkGates(checkedValues, settings, stored)) process.stderr.write(`${warning}\n`);
   const asked = { ...checkedValues, settings, network: networkSettings(values, given, stored, dir.path) };
   const said = new Set<string>(given);
   // Any free port is the one that the cluster has.
@@ -114,7 +122,10 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, 
   checkRuntimeAndUser(options);
   checkMayChange(stored);
   if (stored) checkMemberOptions(dir, stored, options);
-  const runs = isRunning(stored) && !isRestarting(stored) && (await answers(stored));
+  // An upgrade replaces the processes of a running cluster, as a start after a crash does.
+  const replaces = upgrade !== undefined && isRunning(stored);
+  const detaches = values.detach || replaces;
+  const runs = !replaces && isRunning(stored) && !isRestarting(stored) && (await answers(stored));
   if (stored) checkChanges(settingRows, settings, stored, runs, dir.path);
   if (runs) {
     checkRunning(options, stored, said, dir.path);
@@ -130,18 +141,19 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, 
   checkRuntime(options, stored, said);
   for (const warning of await checkSettings(options, stored, dir)) process.stderr.write(`${warning}\n`);
   const isUsual = !options.controlPlaneOnly && options.controlPlanes === 1 && !(options.etcd ?? stored?.etcd);
-  const preloaded = values.detach && isUsual ? preloadDetached(argv) : undefined;
+  const preloaded = detaches && isUsual ? preloadDetached(childArgv) : undefined;
   using _ = { [Symbol.dispose]: () => void preloaded?.stdin?.end() };
   const node = options.controlPlaneOnly ? undefined : await checkMachine(options, dir, stored);
   // Before anything is made that would bind the data dir to it.
   const etcd = options.etcd ?? stored?.etcd;
   if (etcd) await (await import("../cluster/control-plane/external-etcd.ts")).lookAt(etcd);
+  if (upgrade) process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
   if (stored) await cancelRestart(dir, stored);
   const { settle } = await import("../cluster/settle.ts");
   for (const note of settle(options, dir, said)) process.stdout.write(`${note}\n`);
   if (node?.overlay) (await import("../cluster/machine/runtime-fs.ts")).enableRuntimeFs(dir);
   const main = mainProcess(keepSettings(asked, dir.read(), said), said);
-  return values.detach ? detach(main, argv, preloaded) : runInForeground(main, values.v);
+  return detaches ? detach(main, childArgv, preloaded) : runInForeground(main, values.v);
 }
 
 const upCommand = command({
@@ -171,6 +183,7 @@ const upCommand = command({
   examples: [
     ["kubun up --name dev --detach", "Start the cluster dev with one node in the background; needs sudo"],
     ["kubun up --detach --nodes 3 --network calico", "Start three nodes with Calico"],
+    ["kubun up --name dev --detach --kubernetes-version 1.36", "Create the cluster dev with Kubernetes 1.36, or upgrade it from 1.35"],
     ["kubun up --detach --config cluster.yaml", "Start the cluster that a ClusterSpec describes; 'kubun config' prints one"],
     ["kubun up --control-plane-only", "Run only the control plane, in the foreground and without root"],
   ],

@@ -1,6 +1,7 @@
 // What `--version` and `version` say.
+import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, releaseOf, versionInfo } from "../api/version.ts";
 import { isDeno, runtime } from "../platform/runtime/runtime.ts";
-import { KUBERNETES_VERSION, VERSION } from "../platform/version.ts";
+import { VERSION } from "../platform/version.ts";
 import type { Flag } from "./model/flags.ts";
 
 /** --version of Kubernetes' components: "false", "true" or "raw". */
@@ -17,12 +18,11 @@ export const versionFlag: Flag<string> = {
   },
 };
 
-/** Prints "Kubernetes v1.35.0", which installers read. */
-export function printKubernetesVersion(kind: string): void {
-  const [major, minor] = KUBERNETES_VERSION.slice(1).split(".");
-  const release = KUBERNETES_VERSION.replace(/\+.*/, "");
-  const raw = `version.Info{Major:"${major}", Minor:"${minor}", GitVersion:"${KUBERNETES_VERSION}", Platform:"${process.platform}/${process.arch === "x64" ? "amd64" : process.arch}"}`;
-  process.stdout.write(kind === "raw" ? `${raw}\n` : `Kubernetes ${release}\n`);
+/** Prints a line such as "Kubernetes v1.35.12", which installers read. */
+export function printKubernetesVersion(kind: string, version: KubernetesVersion = DEFAULT_VERSION): void {
+  const { major, minor, gitVersion, platform } = versionInfo(version);
+  const raw = `version.Info{Major:"${major}", Minor:"${minor}", GitVersion:"${gitVersion}-${VERSION}", Platform:"${platform}"}`;
+  process.stdout.write(kind === "raw" ? `${raw}\n` : `Kubernetes ${releaseOf(version)}\n`);
 }
 
 /** The release of flannel that `kubun flannel` stands in for. */
@@ -33,9 +33,10 @@ export async function versions(): Promise<Record<string, string>> {
   const { VERSION: etcd } = await import("../store/model/version.ts");
   return {
     kubun: VERSION,
-    Kubernetes: KUBERNETES_VERSION.replace(/\+.*/, ""),
+    Kubernetes: releaseOf(DEFAULT_VERSION),
     etcd,
     flannel: FLANNEL_VERSION,
     [isDeno ? "Deno" : "Bun"]: runtime.version,
+    supported: kubernetesVersions.map(releaseOf).join(", "),
   };
 }

@@ -73,7 +73,7 @@ export class Kubelet implements Component {
   readonly #options: KubeletOptions & KubeletSettings;
   readonly #log = logger("kubelet");
   readonly #requests = new RequestMeter();
-  readonly #machine: Machine = machine();
+  readonly #machine: Machine;
   readonly #thresholds: readonly Threshold[];
   readonly #drivers: CsiDrivers;
   readonly #devices: Devices;
@@ -101,6 +101,7 @@ export class Kubelet implements Component {
   constructor(options: KubeletOptions) {
     const transport = this.#requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(kubeletOptions, options), transport, rootDir: realPath(options.rootDir) };
+    this.#machine = machine(options.kubernetesVersion);
     if (this.#options.failSwapOn && this.#machine.info.swap)
       throw new UsageError("running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false");
     if (this.#options.memorySwapBehavior === "LimitedSwap" && cgroups().version === 1)

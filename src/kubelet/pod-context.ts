@@ -80,7 +80,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const statuses = new StatusManager(o.transport, log);
   const resources = { cpu: room.cpu!, memory: room.memory!, "ephemeral-storage": room["ephemeral-storage"]! };
   const probes = new ProbeManager({
-    run: (probe, target) => runProbe(probe, { cri, ...target }),
+    run: (probe, target) => runProbe(probe, { cri, version: o.kubernetesVersion, ...target }),
     changed: parts.probed,
     warn: (pod, container, reason, message) => recorder(context, pod, container)("Warning", reason, message),
   });
@@ -174,6 +174,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
           : undefined,
       users: new PodUsers(o.rootDir),
     },
+    version: o.kubernetesVersion,
     dns: () => ({ clusterDns: o.clusterDNS, clusterDomain: o.clusterDomain, host: inherited() }),
     allocatable: () => resources,
     services: async (pod) => {

@@ -88,7 +88,8 @@ async function start(from: Start, clock: TurnableClock): Promise<Backend> {
   const plane = await startControlPlane(spec, clock, store, dataDir);
   const admin = (user: string) => plane.transport(user, "system:masters");
   const hasNodes = simulatedNodes > 0 || hadRealNodes;
-  const nodes = hasNodes ? new Simulation({ transport: admin("kubun:simulation"), clock, simulatedNodes, stages }) : undefined;
+  const simulation = { clock, simulatedNodes, stages, kubernetesVersion: spec.kubernetesVersion };
+  const nodes = hasNodes ? new Simulation({ transport: admin("kubun:simulation"), ...simulation }) : undefined;
   const backend = new InProcess(plane, nodes, clock, from);
   try {
     // No pod can be made before its service account is there.

@@ -3,6 +3,7 @@
 import type * as core from "../api/gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import { nodes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { inParallel } from "./parallel.ts";
@@ -13,6 +14,8 @@ const PREFIX = "simulated-";
 const FIRST_NETWORK = 248 << 16;
 
 export interface NodeShape {
+  /** What its kubelet reports. */
+  version?: KubernetesVersion;
   /** "cpu=32,memory=256Gi" */
   capacity: string;
   zones: number;
@@ -29,7 +32,7 @@ function taint(text: string): core.Taint {
   return { key, ...(value ? { value } : {}), effect: effect as core.Taint["effect"] };
 }
 
-export function madeNode(index: number, { capacity, zones, taints }: NodeShape, now: string): core.Node {
+export function madeNode(index: number, { capacity, zones, taints, version }: NodeShape, now: string): core.Node {
   const name = `${PREFIX}${index}`;
   const network = FIRST_NETWORK + index;
   const podCIDR = `${network >>> 16}.${(network >>> 8) & 255}.${network & 255}.0/24`;
@@ -48,7 +51,7 @@ export function madeNode(index: number, { capacity, zones, taints }: NodeShape, 
     spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 ? { taints: taints.map(taint) } : {}) },
     status: { capacity: amounts, allocatable: amounts } as core.NodeStatus,
   };
-  return { ...node, status: nodeStatus(node, now) as core.NodeStatus };
+  return { ...node, status: nodeStatus(node, now, version) as core.NodeStatus };
 }
 
 /** Makes those that are missing of so many, and deletes made ones that are too many. */

@@ -6,6 +6,7 @@ import type { KubeObject } from "../api/object.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
+import type { KubernetesVersion } from "../api/version.ts";
 import { type Clock, realClock } from "../client/clock.ts";
 import { EventRecorder, referenceTo } from "../client/events.ts";
 import { type Informer, InformerFactory } from "../client/informer.ts";
@@ -27,6 +28,8 @@ import type { Stage } from "./stage/types.ts";
 
 export interface SimulationOptions extends Partial<Settings<typeof simulationOptions>> {
   transport: ApiTransport;
+  /** Of the nodes that it makes. */
+  kubernetesVersion?: KubernetesVersion;
   /** Stages of the user's. A kind that some are for has only those. */
   stages?: readonly Stage[];
   /** Gives the cluster KWOK's definition of stages, if it has none. */
@@ -66,6 +69,7 @@ export class Simulation implements Component {
   readonly #leases: NodeLeases;
   readonly #addresses = new PodAddresses();
   readonly #given: readonly Rule[];
+  readonly #version: KubernetesVersion | undefined;
   readonly #settings: Settings<typeof simulationOptions>;
   #players: Player[] = [];
   #ofPods: Player | undefined;
@@ -85,6 +89,7 @@ export class Simulation implements Component {
     this.#clock = options.clock ?? realClock;
     this.#log = options.log ?? logger("simulation");
     this.#settings = withDefaults(simulationOptions, options);
+    this.#version = options.kubernetesVersion;
     this.#given = (options.stages ?? []).flatMap((stage) => compileStage(stage) ?? []);
     const common = { clock: this.#clock, log: this.#log };
     this.#informers = new InformerFactory(this.#api, common);
@@ -116,7 +121,7 @@ export class Simulation implements Component {
     this.#informers.start();
     await Promise.all([this.#nodes.synced, this.#pods.synced, known.synced]);
     const { simulatedNodes, nodeCapacity, nodeZones, nodeTaints } = this.#settings;
-    const shape = { capacity: nodeCapacity, zones: nodeZones, taints: nodeTaints };
+    const shape = { capacity: nodeCapacity, zones: nodeZones, taints: nodeTaints, version: this.#version };
     await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, shape, timestamp(this.#clock.now()));
     this.#leases.start();
     this.#change();

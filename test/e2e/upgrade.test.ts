@@ -1,10 +1,12 @@
 // A cluster that a released version made, opened by this one.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { kubernetesVersions, releaseOf } from "../../src/api/version.ts";
 import { identify } from "../../src/platform/process.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
-import { ok, program, TestCluster, until } from "./support/cluster.ts";
+import { ok, program, run, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { machineState } from "./support/machine.ts";
 import { checkOutRelease, type Release, releaseInHistory, releases } from "./support/release.ts";
@@ -141,16 +143,40 @@ function upgradeTests(released: string, flags: readonly string[]): void {
     await release?.[Symbol.asyncDispose]();
   }, 60_000);
 
-  test("every object is there with its content", async () => {
+  async function expectEveryObject(): Promise<void> {
     expect(objects.length).toBeGreaterThan(40);
     const now = new Map((await stored()).map((object) => [`${object.apiVersion} ${object.kind} ${object.metadata.name}`, object]));
     for (const object of objects) expect(now.get(`${object.apiVersion} ${object.kind} ${object.metadata.name}`)).toMatchObject(object);
-  });
+  }
+
+  test("every object is there with its content", expectEveryObject);
 
   test("no container was restarted, and a Job that is done is not run again", async () => {
     await until("both nodes", async () => (await cluster.kubectl(["get", "nodes"])).match(/ Ready /g)?.length === 2);
     expect(await running()).toEqual(pods);
   });
+
+  if (released === releases.latest)
+    test("it is upgraded to the newest Kubernetes version in steps, with every object and container kept", async () => {
+      const up = (version: string) =>
+        cluster.kubun(["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`], { timeout: 90_000 });
+      const refusal = (text: string) => ({ stderr: expect.stringContaining(text) });
+      expect(await up("1.37")).toMatchObject(refusal("upgrade to 1.36 first"));
+      for (const version of kubernetesVersions.slice(1)) {
+        const r = await up(version);
+        expect(r, r.stderr).toMatchObject({ code: 0 });
+        expect(await cluster.kubectl(["get", "--raw", "/version"])).toContain(releaseOf(version));
+        await until(`both nodes at ${version}`, async () => {
+          const lines = (await cluster.kubectl(["get", "nodes", "--no-headers"])).trim().split("\n");
+          return lines.length === 2 && lines.every((line) => line.includes(" Ready ") && line.endsWith(releaseOf(version)));
+        });
+      }
+      await expectEveryObject();
+      expect(await running()).toEqual(pods);
+      expect(await up("1.36")).toMatchObject(refusal("cannot be downgraded"));
+      const earlier = await run([...release!.program, "status", `--data-dir=${cluster.dataDir}`]);
+      expect(earlier).toMatchObject(refusal("written by a newer version of kubun"));
+    }, 300_000);
 
   test("the Service answers, from outside and by its name from a pod of before", async () => {
     expect(await until("the page", page)).toEqual(greetings);

@@ -49,3 +49,11 @@ export const kubernetesVersion: Option<KubernetesVersion> = {
   help: `Kubernetes version to run as: ${kubernetesVersions.join(", ")} or latest`,
   parse: parseKubernetesVersion,
 };
+
+/** Upstream's name for the same choice. */
+export const emulatedVersion: Option<KubernetesVersion | undefined> = {
+  placeholder: "VERSION",
+  fallback: undefined,
+  help: 'same as --kubernetes-version; may have the prefix "kube="',
+  parse: (text) => (text === "" ? undefined : parseKubernetesVersion(text.replace(/^kube=/, ""))),
+};

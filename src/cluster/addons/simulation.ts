@@ -4,7 +4,7 @@ import type { PlaneContext } from "./addon.ts";
 
 const STEP = "simulated nodes";
 
-export async function startSimulation({ options, plane, api, progress, adopt, setup }: PlaneContext): Promise<void> {
+export async function startSimulation({ options, cluster, plane, api, progress, adopt, setup }: PlaneContext): Promise<void> {
   const started = performance.now();
   progress.step({ name: STEP, state: "starting", note: "", took: 0 });
   const succeeded = await setup(STEP, async () => {
@@ -12,6 +12,7 @@ export async function startSimulation({ options, plane, api, progress, adopt, se
       transport: api,
       clock: plane.clock,
       simulatedNodes: options.simulatedNodes,
+      kubernetesVersion: cluster.kubernetesVersion,
       definesStages: true,
       nodeTaints: options.controlPlaneOnly ? [] : ["kwok.x-k8s.io/node=fake:NoSchedule"],
     });

@@ -1,4 +1,5 @@
 // Fits the record of a backed-up cluster to the machine that it is restored on.
+
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
@@ -14,6 +15,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { runDirOf } from "../model/data-dir.ts";
 import { checkIPv6, readPair } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
+import { checkSupported } from "../model/upgrade.ts";
 
 export type Networks = Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6">;
 
@@ -27,6 +29,7 @@ const isOwnAddress = (ip: string): boolean =>
  * and volumes belong to the node.
  */
 export function copyOf(original: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
+  checkSupported(original, "the backup");
   const { pid, startTime, server, kubeconfig, kubeconfigs, path, owner, hostCidr, linkMtu, etcd, joinedControlPlane, ...kept } = original;
   const id = randomBytes(4).toString("hex");
   let copy: ClusterFile = { ...kept, id, name, runDir: runDirOf(id), restoredFrom: original.id };

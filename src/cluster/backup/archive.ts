@@ -6,13 +6,15 @@
 //
 // A checksum is the SHA-256 of the one before it, or of the file's first 12 bytes, and the body. So a frame
 // is verified before it is used, and frames that are missing or out of order are noticed too.
+
 import { createHash } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { Encoder } from "../../platform/cbor.ts";
+import { needsVersionedFormat } from "../model/upgrade.ts";
 import type { Part } from "./state.ts";
 
 const magic = Buffer.from("kubunbak");
-const FORMAT = 1;
+const FORMAT = 2;
 const FILE_HEADER = 12;
 const FRAME_HEADER = 36;
 /** Bytes of parts after which a frame is closed, and that a frame may have at most. */
@@ -34,7 +36,7 @@ function u32(n: number): Buffer {
 }
 
 export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator<Uint8Array> {
-  let checksum: Buffer = Buffer.concat([magic, u32(FORMAT)]);
+  let checksum: Buffer = Buffer.alloc(0);
   let [pending, size]: [Uint8Array[], number] = [[], 0];
   const frame = (body: Uint8Array): Buffer => {
     checksum = chain(checksum, body);
@@ -45,8 +47,12 @@ export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator
     [pending, size] = [[], 0];
     return frame(body);
   };
-  yield checksum;
   for await (const part of parts) {
+    if (checksum.length === 0) {
+      // The first part is the header. Earlier versions of kubun can restore what needs nothing of format 2.
+      checksum = Buffer.concat([magic, u32("cluster" in part && needsVersionedFormat(part.cluster) ? 2 : 1)]);
+      yield checksum;
+    }
     // The encoder reuses its buffer.
     const encoded = Buffer.from(cbor.encode(part));
     pending.push(encoded);

@@ -1,6 +1,8 @@
 // The controller manager's flags that work both in its own command and inside a cluster.
+
 import type { Features } from "../../api/features/gates.ts";
 import { type FeatureGates, gatesOf } from "../../api/features/gates.ts";
+import { emulatedVersion } from "../../api/features/option.ts";
 import { bool, list } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
@@ -16,6 +18,7 @@ const signingFiles = ["", "kubelet-serving-", "kubelet-client-", "kube-apiserver
 export const managerFlags = {
   name: "controller-manager",
   flags: {
+    "emulated-version": emulatedVersion,
     controllers: list(
       "NAMES",
       ["*"],

@@ -1,5 +1,7 @@
 // The scheduler's flags that work both in its own command and inside a cluster.
+
 import type { Features } from "../../api/features/gates.ts";
+import { emulatedVersion } from "../../api/features/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
@@ -11,7 +13,7 @@ import { schedulerConfig, unusedSchedulerFlags } from "./upstream/scheduler.ts";
 
 export const schedulerFlags = {
   name: "scheduler",
-  flags: { plugin: pluginFlag },
+  flags: { plugin: pluginFlag, "emulated-version": emulatedVersion },
   settings: schedulerOptions,
   unused: unusedSchedulerFlags,
   managed: ofOwnProcess,

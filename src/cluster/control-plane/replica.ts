@@ -5,6 +5,7 @@ import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { featuresOf } from "../../api/features/gates.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { askStore, storeThere } from "../../client/external-etcd.ts";
 import type { Component } from "../../platform/component.ts";
@@ -145,7 +146,7 @@ export async function startPlane(
     if (!(await storeThere(client, ended))) return running;
     const host = plane.hosts[plane.index]!;
     const pki = followApiServerCertificates(renewal, Pki.open(dir.file("pki")), dir);
-    await controlPlane({ ...cluster, featureGates: plane.featureGates }, pki, client, {
+    await controlPlane({ ...cluster, ...featuresOf(plane) }, pki, client, {
       group,
       dataDir: dir.path,
       historyDir: dir.file(planeDir(plane.index), HISTORY_DIR),

@@ -3,7 +3,7 @@
 
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { GivenGates } from "../../api/features/option.ts";
+import { type Features, featuresOf } from "../../api/features/gates.ts";
 import type { Component } from "../../platform/component.ts";
 import { ADMIN, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWith } from "../certificates/client.ts";
@@ -29,13 +29,12 @@ export const planeRunDir = (cluster: Pick<ClusterFile, "runDir">, index: number)
 export const planeFile = (cluster: Pick<ClusterFile, "runDir">, index: number) => join(cluster.runDir, `${planeDir(index)}.json`);
 
 /** What a plane's process is told. */
-export interface PlaneFile {
+export interface PlaneFile extends Features {
   index: number;
   /** Addresses of all planes, in order. */
   hosts: string[];
   /** Of every apiserver, and of the address in front of them. */
   port: number;
-  featureGates?: GivenGates;
 }
 
 class ControlPlanes implements Component {
@@ -121,7 +120,7 @@ export async function startControlPlanes(
       verbosity: options.verbosity,
       settings: (index) => ({
         file: planeFile(cluster, index),
-        content: { index, hosts, port: front.port, featureGates: cluster.featureGates } satisfies PlaneFile,
+        content: { index, hosts, port: front.port, ...featuresOf(cluster) } satisfies PlaneFile,
       }),
       prepare: (index) => void mkdirSync(dir.file(planeDir(index)), { recursive: true, mode: 0o700 }),
     });

@@ -1,4 +1,5 @@
 // The part of `kubun join --control-plane` that needs the token. It ends with a data directory that `up` can start.
+
 import { mkdirSync } from "node:fs";
 import { dirname, normalize } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
@@ -21,6 +22,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import { machinesProblem } from "../model/cluster-settings.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { EtcdSettings } from "../model/spec.ts";
+import { checkSupported } from "../model/upgrade.ts";
 import type { JoinToken } from "../tokens/text.ts";
 import type { Discovered } from "./discovery.ts";
 import { addressOf, networkProblem, type WorkerChoices } from "./enroll.ts";
@@ -69,6 +71,7 @@ export async function enrollControlPlane(
   });
   const joinedControlPlane = { address: await addressOf(server, choices.nodeIp) };
   const settings = { ...spec, ...choices, etcd: spec.etcd && locateEtcdFiles(dir, spec.etcd), nodeName: name, joinedControlPlane };
+  checkSupported(spec, "the cluster");
   const cluster: ClusterFile = { ...dir.open({ ...spec, settings }, new Set()), port };
   try {
     dir.write(cluster);

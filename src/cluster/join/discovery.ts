@@ -1,14 +1,17 @@
 // How a machine gets to trust a cluster, as in kubeadm's discovery: it fetches the CA certificate without
 // credentials, and sends its token only once that matches the hash in the token.
+
 import type * as authentication from "../../api/gen/authentication/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { boundNode, JOIN_GROUP } from "../../api/rules/node-join.ts";
 import { StatusError } from "../../api/status.ts";
+import { minorOf, nearestVersion } from "../../api/version.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { builtin } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { directFetch } from "../../platform/runtime/direct-fetch.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
+import { versionOf } from "../model/upgrade.ts";
 import { clusterInfo, fetchSettings, readClusterInfo } from "../tokens/published.ts";
 import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
 import { API_SERVER_NAME } from "./connection.ts";
@@ -79,10 +82,17 @@ async function groupsOf(transport: ApiTransport, server: string, { id, expires }
   return groups;
 }
 
-/** Throws a UsageError if this kubun's kubelet is not supported by that API server. */
-export async function checkVersion(api: ApiTransport): Promise<void> {
-  const problem = versionProblem(((await api.raw("/version")) as { gitVersion: string }).gitVersion);
+/**
+ * The cluster's settings, with the version that a node of this kubun runs as: never newer than the API server.
+ * Throws a UsageError if no version of this kubun's kubelet is supported by that API server.
+ */
+export async function fetchNodeSettings(api: ApiTransport): Promise<ClusterSettings> {
+  const { gitVersion } = (await api.raw("/version")) as { gitVersion: string };
+  const problem = versionProblem(gitVersion);
   if (problem) throw new UsageError(problem);
+  const settings = await fetchSettings(api);
+  const published = versionOf(settings);
+  return { ...settings, kubernetesVersion: nearestVersion(minorOf(gitVersion) < minorOf(published) ? gitVersion : published) };
 }
 
 /** Changes nothing. Throws an error that names the cause if this machine can't join with this token. */
@@ -92,6 +102,5 @@ export async function discover(server: string, token: JoinToken): Promise<Discov
   if (skew) throw new UsageError(skew);
   const transport = new HttpTransport({ server, ca, tlsServerName: API_SERVER_NAME, token: bearerOf(token) }, { timeout: TIMEOUT });
   const groups = await groupsOf(transport, server, token, now);
-  await checkVersion(transport);
-  return { ca, transport, groups, nodeName: boundNode(groups), settings: await fetchSettings(transport) };
+  return { ca, transport, groups, nodeName: boundNode(groups), settings: await fetchNodeSettings(transport) };
 }

@@ -1,5 +1,5 @@
 // Why a machine can't join a cluster, in words. A core.
-import { KUBERNETES_VERSION } from "../../platform/version.ts";
+import { minorOf, nearestVersion, releaseOf } from "../../api/version.ts";
 
 /** Milliseconds. Signers date certificates back by this much, so a clock that is further behind finds them not yet valid. */
 const MAX_CLOCK_SKEW = 300_000;
@@ -19,10 +19,8 @@ export function clockProblem(own: number, server: number): string | undefined {
   return `this machine's clock is ${roughly(skew)} ${own < server ? "behind" : "ahead of"} the API server's (${here} here, ${there} there): synchronize both clocks, for example with 'timedatectl set-ntp true'`;
 }
 
-const minorOf = (version: string): number => Number(/^v1\.(\d+)\./.exec(version)?.[1]);
-
-/** Both versions are as in /version: "v1.35.0+kubun-0.2.0". */
-export function versionProblem(server: string, own: string = KUBERNETES_VERSION): string | undefined {
+/** Both versions are as in /version: "v1.35.12+kubun". */
+export function versionProblem(server: string, own: string = releaseOf(nearestVersion(server))): string | undefined {
   const behind = minorOf(server) - minorOf(own);
   if (behind >= 0 && behind <= MAX_VERSION_SKEW) return undefined;
   const versions = `this kubun is Kubernetes version ${own} and the API server is ${server}`;

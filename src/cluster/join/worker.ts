@@ -23,8 +23,7 @@ import { type RunningNode, startNode } from "../node/node.ts";
 import { type ClusterStatus, componentRows } from "../processes/status-socket.ts";
 import { restartProblems } from "../processes/supervisor.ts";
 import { Progress } from "../progress/progress.ts";
-import { fetchSettings } from "../tokens/published.ts";
-import { checkVersion } from "./discovery.ts";
+import { fetchNodeSettings } from "./discovery.ts";
 import type { NodeIdentity } from "./identity.ts";
 import { ApiTunnel } from "./tunnel.ts";
 import { chooseAddress, nodeSettingsOf, openSession, type WorkerFile, withSettings } from "./worker-dir.ts";
@@ -126,10 +125,7 @@ export async function startWorker(dir: DataDir, stored: WorkerFile, progress: Pr
     await group.start(identity);
     session.servers.follow(identity.agent);
     await group.start(new ApiTunnel({ pool: session.servers.pool, ca: identity.ca, certificate: () => identity.agentCertificate.current }));
-    const current = await orStored(
-      checkVersion(identity.agent).then(() => fetchSettings(identity.agent)),
-      null,
-    );
+    const current = await orStored(fetchNodeSettings(identity.agent), null);
     if (current) {
       cluster = withSettings(cluster, current);
       await run(progress);

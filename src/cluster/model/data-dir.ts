@@ -1,5 +1,6 @@
 // A data directory: what cluster it holds, who has it open, and where its
 // sockets are.
+
 import { randomBytes } from "node:crypto";
 import {
   accessSync,
@@ -30,12 +31,17 @@ import { Access, isRoot, makeDirectories, share, shareOpenFile } from "./owner.t
 import { StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { openStored } from "./store-choice.ts";
+import { checkSupported, needsVersionedFormat } from "./upgrade.ts";
 
 /** Raised when what is stored can't be read by the version before. */
-const FORMAT = 2;
+const FORMAT = 3;
 
-/** Versions that read only format 1 would start without the encryption key, the audit log or the admission plugins. */
-const formatOf = ({ encryptionKey, apiServerArgs }: Partial<ClusterFile>): number => (encryptionKey || apiServerArgs?.length ? FORMAT : 1);
+/** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
+function formatOf(cluster: Partial<ClusterFile>): number {
+  if (needsVersionedFormat(cluster)) return 3;
+  // Versions that read only format 1 would start without the encryption key, the audit log or the admission plugins.
+  return cluster.encryptionKey || cluster.apiServerArgs?.length ? 2 : 1;
+}
 
 /** Bytes of a data directory's path. The kernel takes 4095 of a whole one. */
 const MAX_PATH = 3072;
@@ -101,6 +107,7 @@ export class DataDir {
         `${this.path} was written by a newer version of kubun (format ${parsed.format}, this one reads up to ${FORMAT}): use that version, or another --data-dir`,
       );
     }
+    checkSupported(parsed, this.path);
     this.#checkCopy(parsed);
     return afterMove(parsed, this.path);
   }

@@ -1,11 +1,11 @@
 // What describes a cluster, as opposed to how one process runs it. Flags, --config and the
 // library produce it; cluster.json stores it; control planes, nodes and add-ons read it.
 
-import type { GivenGates } from "../../api/features/option.ts";
+import { type GivenGates, kubernetesVersion } from "../../api/features/option.ts";
 import { bool, list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
-import type { KubernetesVersion } from "../../api/version.ts";
+import { DEFAULT_VERSION, LATEST_VERSION } from "../../api/version.ts";
 import { gatewayOptions } from "../../gateway/settings.ts";
 import { registryOptions } from "../../registry/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
@@ -18,6 +18,11 @@ import { argumentsOf, checkedList, configurationOf, hostName, nodeOrIp } from ".
 
 /** One row for each setting. The flag is the dashed key, unless the row names one. */
 export const specSettings = {
+  kubernetesVersion: setting("kubernetesVersion", "explicit", {
+    ...kubernetesVersion,
+    help: `${kubernetesVersion.help}; an existing cluster is upgraded to it, one minor version at a time (default: the cluster's own; for a new one, ${LATEST_VERSION} with --name and ${DEFAULT_VERSION} without)`,
+    show: () => "",
+  }),
   bindAddress: setting("apiServer.bindAddress", "explicit", bindAddress),
   tlsSans: setting("apiServer.tlsSANs", "restart", {
     ...checkedList(list("NAME", [], "additional DNS name or IP address in the API server's certificate; may be repeated"), hostName),
@@ -104,8 +109,6 @@ export interface ClusterSpec extends SpecSettings {
   /** Of the keys in the built-in etcd, if they were restored from an external one that had its own. */
   storePrefix?: string;
   storageMediaType?: StorageMediaType;
-  /** DEFAULT_VERSION where absent. */
-  kubernetesVersion?: KubernetesVersion;
   /** Features that are on or off against their default. */
   featureGates?: GivenGates;
   /** The name of the key in ENCRYPTION_FILE, from the first start with `secretsEncryption` on. */

@@ -51,6 +51,9 @@ export function restartProblems(cluster: Cluster): Problem[] {
 const supervisorsOf = ({ runDir }: Cluster): ProcessId[] =>
   findProcesses((args) => (args[3] === NAME && args[4] === runDir ? {} : undefined)).map(({ process }) => process);
 
+/** Whether the cluster was started with --detach. */
+export const isSupervised = (cluster: Cluster): boolean => supervisorsOf(cluster).length > 0;
+
 /** Whether the main process has exited, and the supervisor is starting another that is not ready yet. */
 export function isRestarting(cluster: ClusterFile): boolean {
   if (cluster.pid === undefined) return false;

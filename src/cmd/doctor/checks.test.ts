@@ -21,6 +21,7 @@ const good: Facts = {
   proxies: {},
   disk: { free: 20 * 2 ** 30, files: 1_000_000 },
   kubectl: 35,
+  kubernetesVersion: "1.35",
   limits: { openFiles: 1_048_576, inotifyInstances: 1024, inotifyWatches: 524_288 },
 };
 

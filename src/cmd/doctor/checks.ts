@@ -1,5 +1,5 @@
 // The checks of `kubun doctor`: those of a node, and advice about the rest of the machine.
-import { KUBERNETES_VERSION } from "../../platform/version.ts";
+import { kubernetesVersions, minorOf } from "../../api/version.ts";
 import type { Facts } from "./facts.ts";
 import { applyRules, type Check, missing, ok, type Rule, warning } from "./finding.ts";
 import { nodeRules } from "./node-checks.ts";
@@ -7,8 +7,6 @@ import { nodeRules } from "./node-checks.ts";
 /** Below this a few programs that watch files use up what one user may have. */
 const inotify = { instances: 512, watches: 65_536 };
 const OPEN_FILES = 4096;
-/** Minor version of Kubernetes here. kubectl may be one older or newer, by upstream's policy. */
-const served = Number(KUBERNETES_VERSION.split(".")[1]);
 
 const rules: readonly Rule<Facts>[] = [
   {
@@ -71,10 +69,13 @@ const rules: readonly Rule<Facts>[] = [
   },
   {
     name: "kubectl",
-    judge: ({ kubectl }) => {
-      const fitting = `1.${served - 1} to 1.${served + 1} are supported`;
+    judge: ({ kubectl, kubernetesVersion }) => {
+      // kubectl may be one minor version older or newer than the cluster, by upstream's policy.
+      const served = (kubernetesVersion ? [kubernetesVersion] : kubernetesVersions).map(minorOf);
+      const [oldest, newest] = [served[0]! - 1, served.at(-1)! + 1];
+      const fitting = `1.${oldest} to 1.${newest} are supported`;
       if (kubectl === undefined) return warning(`not found on PATH; ${fitting}`);
-      return Math.abs(kubectl - served) > 1
+      return kubectl < oldest || kubectl > newest
         ? warning(`1.${kubectl} is on PATH, and ${fitting}: most commands work, but newer fields may be lost`)
         : ok(`1.${kubectl} is supported`);
     },

@@ -1,6 +1,8 @@
 // What `kubun doctor` finds out about a machine. Nothing is judged here.
+
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { chooseNetworks, type Networks } from "../../cluster/machine/choose-networks.ts";
 import { machineClaims, nameServers } from "../../cluster/machine/claims.ts";
 import { clockBehind, clockProblem, ownAge, validitiesOf } from "../../cluster/machine/clock-check.ts";
@@ -8,6 +10,7 @@ import { holderOf, listeners, processOf } from "../../cluster/machine/listeners.
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { portOf } from "../../cluster/model/kept-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
+import { versionOf } from "../../cluster/model/upgrade.ts";
 import { CONTAINERD_SOCKET } from "../../cluster/node/runtime.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -33,6 +36,8 @@ export interface Facts extends NodeFacts {
   limits: { openFiles: number; inotifyInstances: number; inotifyWatches: number };
   /** Minor version of the one on PATH; undefined for none that tells it. */
   kubectl?: number;
+  /** Of the cluster, if there is one. */
+  kubernetesVersion?: KubernetesVersion;
 }
 
 const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
@@ -82,6 +87,7 @@ export async function gather(dir: DataDir): Promise<Facts> {
     proxies: Object.fromEntries(Object.entries(process.env).flatMap(([k, v]) => (/^(https?|no|all)_proxy$/i.test(k) && v ? [[k, v]] : []))),
     ...(clock ? { clockError: clock } : {}),
     kubectl: kubectlVersion(),
+    kubernetesVersion: stored && versionOf(stored),
     limits: {
       openFiles: openFiles ? Number(openFiles) : Number.POSITIVE_INFINITY,
       inotifyInstances: readNumber("/proc/sys/fs/inotify/max_user_instances"),

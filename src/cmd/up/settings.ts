@@ -1,7 +1,10 @@
 // The rows of `settingRows` on their way from the flags of `up` to cluster.json.
+
 import { statSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { resolve } from "node:path";
+import { type Features, gatesOf } from "../../api/features/gates.ts";
+import { gateWarnings } from "../../cluster/components/model/gate-warnings.ts";
 import { boundAddress } from "../../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
@@ -9,6 +12,7 @@ import { droppedArguments, givenSettings } from "../../cluster/model/setting-cha
 import { type ClusterSpec, hasArguments, isEnabled } from "../../cluster/model/spec.ts";
 import { absolutePath, storedPath } from "../../cluster/model/stored-path.ts";
 import type { UpOptions } from "../../cluster/model/up-options.ts";
+import { versionOf } from "../../cluster/model/upgrade.ts";
 import { settingRows } from "../../cluster/spec/table.ts";
 import { UsageError } from "../model/flags.ts";
 
@@ -24,6 +28,21 @@ export async function settingsToStore(
   if (Object.keys(settings).length === 0) return settings;
   const { mapSpecPaths } = await import("../../cluster/spec/files.ts");
   return mapSpecPaths(settings, (path, use) => (use === "node" ? absolutePath(".", path) : storedPath(absolutePath(".", path), dir.path)));
+}
+
+/** Returns warnings about the gates that were given. Throws a UsageError for a gate that the cluster's version does not allow. */
+export async function checkGates({ featureGates }: Features, settings: Settings, stored: ClusterFile | undefined): Promise<string[]> {
+  const kubernetesVersion = settings.kubernetesVersion ?? versionOf(stored);
+  if (featureGates || kubernetesVersion === versionOf(stored))
+    return gateWarnings(["apiserver", "kubelet"], { kubernetesVersion, featureGates });
+  try {
+    gatesOf({ kubernetesVersion, featureGates: stored?.featureGates });
+  } catch (error) {
+    throw new UsageError(
+      `the cluster's feature gates are not valid in Kubernetes ${kubernetesVersion}: ${(error as Error).message}; replace them with --feature-gates`,
+    );
+  }
+  return [];
 }
 
 function checkAddress(flag: string, ip: string | undefined, otherwise: string): void {

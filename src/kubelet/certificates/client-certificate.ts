@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { userAgentOf } from "../../api/version.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
@@ -130,7 +131,7 @@ export class ClientCertificate {
   }
 
   async #ask(as: RestConfig): Promise<KeyPair> {
-    const transport = new HttpTransport(as, { userAgent: "kubelet/v1.35.0" });
+    const transport = new HttpTransport(as, { userAgent: userAgentOf("kubelet") });
     const pair = await requestCertificate(transport, kubeletRequest(this.#o.nodeName), this.#o.signal).finally(() => transport.close());
     const until = new Date(after(1, pair.cert)).toISOString();
     writePrivate(this.#file, pair.cert + pair.key);

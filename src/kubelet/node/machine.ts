@@ -3,8 +3,8 @@
 import { existsSync, readdirSync, readFileSync, statfsSync } from "node:fs";
 import { availableParallelism, hostname, networkInterfaces, release, totalmem } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { DEFAULT_VERSION, type KubernetesVersion, releaseOf } from "../../api/version.ts";
 import { type HugePages, hugePagesResource } from "../model/huge-pages.ts";
-import { KUBELET_VERSION } from "../model/version.ts";
 
 function read(path: string): string | undefined {
   try {
@@ -40,7 +40,7 @@ export function hugePagesIn(folder: string): HugePages {
   );
 }
 
-export function machine(): Machine {
+export function machine(version: KubernetesVersion = DEFAULT_VERSION): Machine {
   const osRelease = read("/etc/os-release") ?? "";
   const machineID = read("/etc/machine-id") ?? read("/var/lib/dbus/machine-id") ?? "";
   const swap = Number(/^SwapTotal:\s+(\d+) kB/m.exec(read("/proc/meminfo") ?? "")?.[1] ?? 0) * 1024;
@@ -57,7 +57,7 @@ export function machine(): Machine {
       bootID: read("/proc/sys/kernel/random/boot_id") ?? "",
       kernelVersion: release(),
       osImage: /^PRETTY_NAME="?([^"\n]*)"?/m.exec(osRelease)?.[1] ?? "Linux",
-      kubeletVersion: KUBELET_VERSION,
+      kubeletVersion: releaseOf(version),
       kubeProxyVersion: "",
       operatingSystem: "linux",
       architecture,

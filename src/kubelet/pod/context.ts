@@ -1,6 +1,8 @@
 // What the workers of pods share.
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as nodeV1 from "../../api/gen/node/v1.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
@@ -45,6 +47,7 @@ export interface PodContext {
   starts: StartCounts;
   node: NodeFacts;
   dns(): DnsSettings;
+  version?: KubernetesVersion;
   hostIPs: string[];
   allocatable(): Allocatable;
   /** "containerd" or "kubun": the scheme of container IDs. */

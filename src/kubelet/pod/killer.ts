@@ -14,7 +14,7 @@ const MINIMUM_GRACE = 2;
 const DEFAULT_GRACE = 30;
 
 /** What ending containers needs of a node. */
-export interface KillContext extends Pick<PodContext, "cri" | "events" | "hostIPs" | "log"> {
+export interface KillContext extends Pick<PodContext, "cri" | "events" | "hostIPs" | "log" | "version"> {
   /** Whether a container's program would notice its stop signal; one that would not is ended by force at once. Absent where that doesn't matter. */
   notices?(containerId: string): Promise<boolean>;
 }
@@ -52,7 +52,15 @@ export async function killContainer(ctx: KillContext, kill: Kill): Promise<void>
     const hook = spec.lifecycle?.preStop;
     if (hook && container.state === "running") {
       const podIP = kill.podIP ?? ctx.hostIPs[0] ?? "";
-      const input = { cri: ctx.cri, container: spec, containerId: container.id, podIP, record, signal: ended.signal };
+      const input = {
+        cri: ctx.cri,
+        container: spec,
+        containerId: container.id,
+        podIP,
+        version: ctx.version,
+        record,
+        signal: ended.signal,
+      };
       const run = runHook(hook, input).catch((error: unknown) => {
         if (!(error instanceof HookError)) throw error;
         if (ended.signal.aborted) return;

@@ -1,6 +1,8 @@
 // postStart and preStop: exec, httpGet or sleep (Kubernetes documentation,
 // "Container Lifecycle Hooks"; upstream's pkg/kubelet/lifecycle).
+
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import type { RecordEvent } from "../images/manager.ts";
 import { resolvePort } from "../probes/actions.ts";
@@ -16,6 +18,7 @@ export interface HookInput {
   container: coreV1.Container;
   containerId: string;
   podIP: string;
+  version?: KubernetesVersion;
   record: RecordEvent;
   /** Ends the wait for a hook, which has no other end of its own. */
   signal: AbortSignal;
@@ -30,8 +33,15 @@ async function exec(action: coreV1.ExecAction, { cri, containerId, signal }: Hoo
 }
 
 /** Any answer is a success, whatever its status. */
-async function http(action: coreV1.HTTPGetAction, { container, podIP, record, signal }: HookInput): Promise<void> {
-  const target = { action, host: action.host || podIP, port: resolvePort(action.port, container), purpose: "lifecycle" as const, signal };
+async function http(action: coreV1.HTTPGetAction, { container, podIP, version, record, signal }: HookInput): Promise<void> {
+  const target = {
+    action,
+    version,
+    host: action.host || podIP,
+    port: resolvePort(action.port, container),
+    purpose: "lifecycle" as const,
+    signal,
+  };
   try {
     await httpGet(target).catch(async (error: unknown) => {
       if (!(error instanceof NoAnswer && error.withoutTls)) throw error;

@@ -322,6 +322,7 @@ async function postStart(ctx: PodContext, input: StartInput, id: string): Promis
       container,
       containerId: id,
       podIP,
+      version: ctx.version,
       record,
       signal: input.signal,
     });

@@ -2,6 +2,7 @@
 
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import { BrokenAnswer, hostPort, httpGet, isRefused, NoAnswer } from "./http-get.ts";
@@ -22,8 +23,8 @@ const EXEC_GRACE = 10_000;
 /** How often a probe that goes wrong itself is tried in a row (upstream's maxProbeRetries). */
 const TRIES = 3;
 
-async function http(action: coreV1.HTTPGetAction, container: coreV1.Container, podIP: string, timeout: number): Promise<Outcome> {
-  const target = { action, host: action.host || podIP, port: resolvePort(action.port, container), purpose: "probe" as const };
+async function http(action: coreV1.HTTPGetAction, { container, podIP, version }: ProbeTarget, timeout: number): Promise<Outcome> {
+  const target = { action, version, host: action.host || podIP, port: resolvePort(action.port, container), purpose: "probe" as const };
   try {
     const { status, body } = await httpGet({ ...target, signal: AbortSignal.timeout(timeout) });
     if (status < 200 || status >= 400) return { ok: false, output: `HTTP probe failed with statuscode: ${status}` };
@@ -77,13 +78,14 @@ export interface ProbeTarget {
   container: coreV1.Container;
   containerId: string;
   podIP: string;
+  version?: KubernetesVersion;
 }
 
 async function once(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {
   const timeout = (probe.timeoutSeconds || 1) * 1000;
   try {
     if (probe.exec) return await exec(target.cri, target.containerId, probe.exec.command ?? [], timeout);
-    if (probe.httpGet) return await http(probe.httpGet, target.container, target.podIP, timeout);
+    if (probe.httpGet) return await http(probe.httpGet, target, timeout);
     if (probe.tcpSocket)
       return await tcp(probe.tcpSocket.host || target.podIP, resolvePort(probe.tcpSocket.port, target.container), timeout);
     if (probe.grpc) {

@@ -1,10 +1,11 @@
 // The request of an httpGet action (upstream's pkg/probe/http): a connection of
 // its own, no header but those that upstream sends, and never a proxy, for which
 // pods are out of reach. node:http does that with `agent: false`.
+
 import { type IncomingMessage, request as plain } from "node:http";
 import { request as secure } from "node:https";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { KUBELET_VERSION } from "../model/version.ts";
+import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
 
 /** What is read of a body, in bytes. */
 const MAX_BODY = 10_240;
@@ -46,13 +47,17 @@ export const hostPort = (host: string, port: number): string => (host.includes("
 /** As Go writes a header's name: X-Api-Key. */
 const canonical = (name: string) => name.toLowerCase().replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
 
-export function requestHeaders(action: coreV1.HTTPGetAction, purpose: "probe" | "lifecycle"): Record<string, string | string[]> {
+export function requestHeaders(
+  action: coreV1.HTTPGetAction,
+  purpose: "probe" | "lifecycle",
+  version = DEFAULT_VERSION,
+): Record<string, string | string[]> {
   const headers = new Map<string, string[]>();
   for (const { name, value } of action.httpHeaders ?? []) {
     if (reserved.has(name.toLowerCase())) continue;
     headers.set(canonical(name), [...(headers.get(canonical(name)) ?? []), value]);
   }
-  if (!headers.has("User-Agent")) headers.set("User-Agent", [`kube-${purpose}/${KUBELET_VERSION.replace(/^v(\d+\.\d+).*/, "$1")}`]);
+  if (!headers.has("User-Agent")) headers.set("User-Agent", [`kube-${purpose}/${version}`]);
   if (!headers.has("Accept")) headers.set("Accept", ["*/*"]);
   // Given without a value, these stay away.
   for (const name of ["Accept", "User-Agent", "Host"]) if (headers.get(name)?.[0] === "") headers.delete(name);
@@ -134,13 +139,15 @@ export interface HttpGet {
   host: string;
   port: number;
   purpose: "probe" | "lifecycle";
+  /** The kubelet's, for the User-Agent. */
+  version?: KubernetesVersion;
   /** For the whole answer with its redirects. */
   signal?: AbortSignal;
 }
 
 /** Asks, and follows redirects that stay on the host. Throws NoAnswer or BrokenAnswer. */
-export async function httpGet({ action, host, port, purpose, signal }: HttpGet): Promise<HttpAnswer> {
-  const headers = requestHeaders(action, purpose);
+export async function httpGet({ action, host, port, purpose, version, signal }: HttpGet): Promise<HttpAnswer> {
+  const headers = requestHeaders(action, purpose, version);
   let address: Address = { tls: action.scheme === "HTTPS", host, port, path: target(action.path ?? "") };
   for (let i = 1; ; i++) {
     const response = await send(address, headers, signal);

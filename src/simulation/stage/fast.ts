@@ -4,6 +4,7 @@
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { supportedFeatures } from "../../api/rules/declared-features.ts";
+import { DEFAULT_VERSION, releaseOf } from "../../api/version.ts";
 import { conditionsOfNode } from "./conditions.ts";
 import type { Rule, Step, Surroundings } from "./rule.ts";
 
@@ -44,7 +45,7 @@ function beat({ metadata, status }: core.Node, now: string) {
 
 const offered = { cpu: "1k", memory: "1Ti", pods: "1M" };
 
-export function nodeStatus(node: core.Node, now: string): object {
+export function nodeStatus(node: core.Node, now: string, kubernetesVersion = DEFAULT_VERSION): object {
   const { allocatable, capacity, nodeInfo, addresses = [] } = node.status ?? {};
   const { name } = node.metadata;
   const version = "simulated";
@@ -61,7 +62,7 @@ export function nodeStatus(node: core.Node, now: string): object {
       containerRuntimeVersion: nodeInfo?.containerRuntimeVersion || version,
       kernelVersion: nodeInfo?.kernelVersion || version,
       kubeProxyVersion: nodeInfo?.kubeProxyVersion ?? "",
-      kubeletVersion: nodeInfo?.kubeletVersion || "v1.35.0",
+      kubeletVersion: nodeInfo?.kubeletVersion || releaseOf(kubernetesVersion),
       machineID: nodeInfo?.machineID ?? "",
       operatingSystem: nodeInfo?.operatingSystem || "linux",
       osImage: nodeInfo?.osImage || version,

@@ -2,6 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import type { FeatureGates } from "../../../api/features/gates.ts";
+import { emulatedVersion } from "../../../api/features/option.ts";
 import { bool, list, type Option, optionalText, text } from "../../../api/options/option.ts";
 import type { Settings } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
@@ -36,6 +37,7 @@ const storageBackend: Option<string> = {
 };
 
 const flags = {
+  "emulated-version": emulatedVersion,
   "service-account-key-file": list("FILES", [], "PEM files with the public keys that verify service account tokens"),
   "service-account-issuer": list("URLS", [], "accepted issuers of service account tokens; new tokens use the first (required)"),
   "api-audiences": list("NAMES", [], "audiences, one of which a token must have (default: the service account issuer)"),

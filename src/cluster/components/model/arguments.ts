@@ -7,6 +7,7 @@ import { nearest } from "../../../api/options/nearest.ts";
 import { flagsByField, flagsOf, type Options, type Settings, settingsOf } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import { splitPair } from "../../model/setting-values.ts";
+import { versionOf } from "../../model/upgrade.ts";
 import { type ConfigKind, configDirFlag, configFlag, flagsOfConfig, readConfig } from "./component-config.ts";
 import { gateWarnings } from "./gate-warnings.ts";
 import { checkUnused, refuses, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
@@ -115,6 +116,9 @@ export async function resolveArguments<F extends Options, S extends Options>(
   const own = { ...c.flags, ...flagsOf(c.settings) };
   const unused = Object.fromEntries(Object.entries(c.unused).filter(([name]) => !(name in own)));
   checkUnused({ ...unused, ...c.managed }, (name) => values[name]).forEach(warn);
+  for (const flag of ["kubernetes-version", "emulated-version"])
+    if (given.has(flag) && values[flag] && values[flag] !== versionOf(cluster))
+      throw new UsageError(`--${flag}=${values[flag]}: the cluster sets it; use --kubernetes-version of 'kubun up'`);
   const featureGates = { ...cluster.featureGates, ...(values["feature-gates"] as GivenGates) };
   const features = { ...featuresOf(cluster), featureGates };
   if (given.has("feature-gates")) (await gateWarnings([c.name], features)).forEach(warn);

@@ -4,7 +4,6 @@ import { each, refuses, toggles, tunes, type UnusedFlags } from "../model/unused
 const KLOG = "logs are in klog's text format and are not buffered";
 const METRICS = "all metrics are shown, with all of their labels";
 const NO_PROFILES = "there is no Go runtime to profile";
-const ONE_VERSION = "only Kubernetes 1.35 is implemented";
 const BORINGSSL = "BoringSSL's defaults are used, which include no weak ones";
 const OPEN = "only /healthz, /livez, /readyz and /metrics are served on that port, without authentication";
 const NO_LIMIT = "requests to the API server are not throttled";
@@ -18,7 +17,7 @@ export const common: UnusedFlags = {
 };
 
 /** Of those whose versions can be emulated. */
-export const versioned: UnusedFlags = each("emulated-version min-compatibility-version", refuses(ONE_VERSION, "1.35", "kube=1.35"));
+export const versioned: UnusedFlags = { "min-compatibility-version": tunes("it is always the version before --kubernetes-version") };
 
 /** Of those that serve HTTPS by the same library. */
 export const serving: UnusedFlags = {

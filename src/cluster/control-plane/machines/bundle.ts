@@ -1,5 +1,6 @@
 // What a joining control plane machine needs and a worker must never get: the CA keys, and the spec with the files it names.
 // As with kubeadm's upload-certs it travels in a Secret, encrypted with a key that is only in the token and never reaches the cluster.
+
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import type * as core from "../../../api/gen/core/v1.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
@@ -8,6 +9,7 @@ import { isForbidden, isNotFound } from "../../../api/status.ts";
 import { builtin, secrets } from "../../../client/resources.ts";
 import type { ApiTransport } from "../../../client/transport.ts";
 import type { ClusterSpec } from "../../model/spec.ts";
+import { needsVersionedFormat } from "../../model/upgrade.ts";
 
 const NAMESPACE = "kube-system";
 const CIPHER = "aes-256-gcm";
@@ -30,6 +32,9 @@ export interface Bundle {
 
 /** In hexadecimal. */
 export const newBundleKey = (): string => randomBytes(KEY_BYTES).toString("hex");
+
+/** An earlier kubun would join with an API server of the wrong version, so it must not find the bundle. */
+const keyOf = ({ spec }: Bundle): string => (needsVersionedFormat(spec) ? "bundle-v2" : "bundle");
 
 const nameOf = (tokenId: string): string => `kubun-control-plane-${tokenId}`;
 
@@ -56,7 +61,7 @@ export async function uploadBundle(api: ApiTransport, tokenId: string, bundle: B
   };
   await api.create(
     { ...secrets, namespace: NAMESPACE },
-    { apiVersion: "v1", kind: "Secret", metadata, data: { bundle: seal(bundle, key).toString("base64") } },
+    { apiVersion: "v1", kind: "Secret", metadata, data: { [keyOf(bundle)]: seal(bundle, key).toString("base64") } },
   );
   await api.create(
     { ...builtin(`${RBAC}/v1/Role`), namespace: NAMESPACE },
@@ -87,7 +92,7 @@ export async function downloadBundle(api: ApiTransport, tokenId: string, key: st
     throw isForbidden(error) || isNotFound(error) ? new UsageError(WORKER_TOKEN) : error;
   });
   try {
-    return unseal(Buffer.from(secret.data?.bundle ?? "", "base64"), key);
+    return unseal(Buffer.from(secret.data?.["bundle-v2"] ?? secret.data?.bundle ?? "", "base64"), key);
   } catch {
     throw new UsageError("the last part of the token does not decrypt the cluster's keys; copy the whole token again");
   }
