@@ -56,8 +56,6 @@ export interface ClusterTrustBundle {
 }
 
 export interface ClusterTrustBundleSpec {
-  apiVersion?: string;
-  kind?: string;
   signerName?: string;
   trustBundle: string;
 }
@@ -78,8 +76,6 @@ export interface PodCertificateRequest {
 }
 
 export interface PodCertificateRequestSpec {
-  apiVersion?: string;
-  kind?: string;
   signerName: string;
   podName: string;
   podUID: string;

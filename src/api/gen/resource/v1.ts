@@ -350,8 +350,6 @@ export interface DeviceTaintRule {
 }
 
 export interface DeviceTaintRuleSpec {
-  apiVersion?: string;
-  kind?: string;
   deviceSelector?: DeviceTaintSelector;
   taint: DeviceTaint;
 }
