@@ -64,6 +64,12 @@ describe("a field", () => {
     expect(body.spec.containers[0].volumeMounts).toEqual([{ name: "v", mountPath: "/v" }]);
   });
 
+  test("of a feature that kubun lacks gets a warning", async () => {
+    const withMode = { ...pod, spec: { ...spec, volumes: [{ name: "v", emptyDir: { mode: 0o700 } }] } };
+    const { code, headers } = await servers.get("1.38")!.call("POST", `${PODS}?dryRun=All`, withMode);
+    expect([code, headers.get("warning")]).toEqual([201, expect.stringContaining("kubun does not implement EmptyDirVolumeMode")]);
+  });
+
   test("cannot be applied before that version", async () => {
     const apply = (s: TestApiServer) => s.call("PATCH", `${PODS}/a?dryRun=All&fieldManager=me`, pod, "application/apply-patch+yaml");
     expect(await where(async (s) => (await apply(s)).code === 201)).toEqual(from("1.37"));

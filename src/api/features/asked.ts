@@ -2,7 +2,7 @@
 // passed over in silence.
 import { allMessages } from "../schema.ts";
 import { fieldName, keptFields } from "./fields.ts";
-import { askedBy, type Feature } from "./table.ts";
+import { askedBy, unimplemented } from "./table.ts";
 
 /** Gates of fields that a write loses while they are off. */
 export function gatesOfFields(): Set<string> {
@@ -13,12 +13,9 @@ export function gatesOfFields(): Set<string> {
   return found;
 }
 
-/** Gates that only have fields kept, on which nothing here acts yet. */
-const keptOnly: readonly Feature[] = ["CoordinatedLeaderElection", "GenericWorkload"];
-
 /** Those of `given` that nobody in these components asks. */
 export function unasked(components: readonly string[], given: readonly string[]): string[] {
   const own = new Set<string>(Object.entries(askedBy).flatMap(([name, gates]) => (components.includes(name) ? gates : [])));
-  const fields = components.includes("apiserver") && given.length > 0 ? gatesOfFields().difference(new Set(keptOnly)) : new Set();
+  const fields = components.includes("apiserver") && given.length > 0 ? gatesOfFields().difference(unimplemented) : new Set();
   return given.filter((name) => !own.has(name) && !fields.has(name));
 }

@@ -1,6 +1,7 @@
 // Fields of features that are off: a write loses them, unless the object that it
 // replaces has them already, so that a cluster keeps what it was given while the
 // feature was on (dropDisabledFields of upstream's strategies).
+import { unimplemented } from "./table.ts";
 import type * as coreV1 from "../gen/core/v1.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 import type { FeatureGates } from "./gates.ts";
@@ -54,20 +55,31 @@ export function reachable(schema: MessageSchema): Set<MessageSchema> {
   return found;
 }
 
-function makePlan(schema: MessageSchema, gates: FeatureGates): Plan | undefined {
+/** What to look at in a message itself. */
+type Select = (message: MessageSchema, gates: FeatureGates) => Pick<Plan, "off" | "whole">;
+
+const disabled: Select = (message, gates) => ({
+  off: message.jsonFields.flatMap((field) => {
+    if (!field.featureGate || gates.allEnabled(field.featureGate)) return [];
+    const name = fieldName(message, field);
+    if (name in keptFields) return [];
+    return [{ field, ...(parents[name] ? { parent: parents[name] } : {}) }];
+  }),
+  whole:
+    message.name === POD_SPEC && podSpecLoses(gates)
+      ? (spec, old) => dropFromPodSpec(spec as unknown as coreV1.PodSpec, old as coreV1.PodSpec | undefined, gates)
+      : undefined,
+});
+
+const withoutEffect: Select = (message, gates) => ({
+  off: message.jsonFields.filter(({ featureGate = "" }) => unimplemented.has(featureGate) && gates.allEnabled(featureGate)).map((field) => ({ field })),
+});
+
+function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): Plan | undefined {
   const all = reachable(schema);
   const plans = new Map<MessageSchema, Pick<Plan, "off" | "whole"> & { into: { field: FieldSchema; plan: Plan }[] }>();
   for (const message of all) {
-    const off = message.jsonFields.flatMap((field) => {
-      if (!field.featureGate || gates.allEnabled(field.featureGate)) return [];
-      const name = fieldName(message, field);
-      if (name in keptFields) return [];
-      return [{ field, ...(parents[name] ? { parent: parents[name] } : {}) }];
-    });
-    const whole: Plan["whole"] =
-      message.name === POD_SPEC && podSpecLoses(gates)
-        ? (spec, old) => dropFromPodSpec(spec as unknown as coreV1.PodSpec, old as coreV1.PodSpec | undefined, gates)
-        : undefined;
+    const { whole, off } = select(message, gates);
     if (whole || off.length > 0) plans.set(message, { whole, off, into: [] });
   }
   // Those that lead there, from the inside out.
@@ -85,17 +97,21 @@ function makePlan(schema: MessageSchema, gates: FeatureGates): Plan | undefined 
   return plans.get(schema);
 }
 
-const plans = new WeakMap<FeatureGates, WeakMap<MessageSchema, Plan | undefined>>();
-
-function planOf(schema: MessageSchema, gates: FeatureGates): Plan | undefined {
-  let own = plans.get(gates);
-  if (!own) {
-    own = new WeakMap();
-    plans.set(gates, own);
-  }
-  if (!own.has(schema)) own.set(schema, makePlan(schema, gates));
-  return own.get(schema);
+function planner(select: Select): (schema: MessageSchema, gates: FeatureGates) => Plan | undefined {
+  const plans = new WeakMap<FeatureGates, WeakMap<MessageSchema, Plan | undefined>>();
+  return (schema, gates) => {
+    let own = plans.get(gates);
+    if (!own) {
+      own = new WeakMap();
+      plans.set(gates, own);
+    }
+    if (!own.has(schema)) own.set(schema, makePlan(schema, gates, select));
+    return own.get(schema);
+  };
 }
+
+const planOf = planner(disabled);
+const warningPlanOf = planner(withoutEffect);
 
 /** The messages in a field: one, a list's or a map's. */
 function messagesIn({ list, map }: FieldSchema, value: unknown): Json[] {
@@ -142,4 +158,16 @@ export function dropDisabled(schema: MessageSchema, gates: FeatureGates, object:
     return found;
   };
   drop(object as Json, plan, before, old as Json | undefined);
+}
+
+/** A warning for each field of a feature that kubun lacks, unless `old` has that field already. */
+export function unimplementedWarnings(schema: MessageSchema, gates: FeatureGates, object: object, old?: object): string[] {
+  const plan = warningPlanOf(schema, gates);
+  if (!plan) return [];
+  const [now, before] = [object, old ?? {}].map((one) => {
+    const found: Before = { fields: new Set() };
+    collect(one as Json, plan, found);
+    return found.fields;
+  });
+  return [...now!.difference(before!)].map((f) => `the field "${f.json}" has no effect: kubun does not implement ${f.featureGate}`);
 }

@@ -477,3 +477,34 @@ export const askedBy = {
 } as const satisfies Readonly<Record<string, readonly Feature[]>>;
 
 export type Asked = (typeof askedBy)[keyof typeof askedBy][number];
+
+/** Gates whose fields are stored while they are on, and on which nothing here acts. */
+export const unimplemented: ReadonlySet<string> = new Set<Feature>([
+  "AtomicWriteVolumeUserFields",
+  "CSIControllerGetNodeInfo",
+  "CSIVolumeHealth",
+  "CgroupNamespacesSupport",
+  "CgroupOptions",
+  "ConditionalAuthorization",
+  "CoordinatedLeaderElection",
+  "DRADerivedAttributes",
+  "DRADeviceCompatibilityGroups",
+  "DRAExtendedResourceCapacity",
+  "DRANodeAllocatableResources",
+  "DRAOptionalNodeOperations",
+  "DRAPartitionableDevicesType",
+  "DRASharedConsumableCapacity",
+  "EmptyDirVolumeMode",
+  "EvictionRequestAPI",
+  "GRPCContainerProbeTLS",
+  "GenericWorkload",
+  "H2CContainerProbe",
+  "ImageVolumeWithDigest",
+  "InPlacePodVerticalScalingSchedulerPreemption",
+  "NetworkIsolatedPods",
+  "PodFailurePolicyName",
+  "SecurityProfileOCI",
+  "VolumeBindMountOptions",
+  "WorkloadWithDeployment",
+  "WorkloadWithJob",
+]);

@@ -2,7 +2,7 @@
 
 import { decodeJson } from "../../api/codec/json.ts";
 import { copy, deepEqual, setKey } from "../../api/equal.ts";
-import { dropDisabled } from "../../api/features/fields.ts";
+import { dropDisabled, unimplementedWarnings } from "../../api/features/fields.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
@@ -161,8 +161,9 @@ export function strategy(write: Write): void {
   else prepareSpec(resource, object, old, context, registry.gates);
 }
 
-export function featureGates({ registry, resource, object, old }: Write): void {
+export function featureGates({ registry, resource, object, old, context }: Write): void {
   dropDisabled(resource.stored.schema, registry.gates, object, old);
+  for (const text of unimplementedWarnings(resource.stored.schema, registry.gates, object, old)) context.warn?.(text);
 }
 
 /** Doors through which what generation counts can change; "" is the object's own. */

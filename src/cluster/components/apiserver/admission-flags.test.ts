@@ -23,7 +23,7 @@ test("plugins are those of upstream, and all are here but those whose features a
   const parse = admissionFlags["enable-admission-plugins"].parse;
   expect(parse("NodeRestriction,ServiceAccount")).toEqual(["NodeRestriction", "ServiceAccount"]);
   expect(() => parse("Nonsense")).toThrow('enable-admission-plugins plugin "Nonsense" is unknown');
-  const off = ["ClusterTrustBundleAttest", "NodeDeclaredFeatureValidator"];
+  const off = ["PodGroupProtection", "PodGroupWorkloadExists"];
   expect([...admissionPlugins, ...off].sort()).toEqual([...pluginNames].sort());
   const none = () => "";
   expect(await openAdmission(["ServiceAccount"], [], undefined, none)).toEqual({});

@@ -12,7 +12,8 @@ export const pluginNames: ReadonlySet<string> = new Set(
     "DefaultIngressClass DefaultStorageClass DefaultTolerationSeconds DenyServiceExternalIPs EventRateLimit ExtendedResourceToleration " +
     "ImagePolicyWebhook LimitPodHardAntiAffinityTopology LimitRanger MutatingAdmissionPolicy MutatingAdmissionWebhook " +
     "NamespaceAutoProvision NamespaceExists NamespaceLifecycle NodeDeclaredFeatureValidator NodeRestriction " +
-    "OwnerReferencesPermissionEnforcement PersistentVolumeClaimResize PodNodeSelector PodResizeValidator PodSecurity PodTolerationRestriction " +
+    "OwnerReferencesPermissionEnforcement PersistentVolumeClaimResize PodGroupProtection PodGroupWorkloadExists PodNodeSelector " +
+    "PodResizeValidator PodSecurity PodTolerationRestriction " +
     "PodTopologyLabels Priority ResourceQuota RuntimeClass ServiceAccount StorageObjectInUseProtection TaintNodesByCondition " +
     "ValidatingAdmissionPolicy ValidatingAdmissionWebhook"
   ).split(" "),

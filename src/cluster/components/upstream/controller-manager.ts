@@ -25,6 +25,7 @@ export const unusedManagerFlags: UnusedFlags = {
     tunes("kubun has no such controller"),
   ),
   "concurrent-service-syncs": tunes("load balancer addresses are assigned one Service at a time", "1"),
+  "controller-shutdown-timeout": tunes("this timeout cannot be configured"),
   "controller-start-interval": tunes("controllers start together", "0s", "0"),
   "disable-attach-detach-reconcile-sync": toggles(WATCHED, "true", "false"),
   "attach-detach-reconcile-sync-period": tunes(WATCHED),
