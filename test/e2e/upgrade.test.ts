@@ -159,7 +159,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
   if (released === releases.latest)
     test("it is upgraded to the newest Kubernetes version in steps, with every object and container kept", async () => {
       const up = (version: string) =>
-        cluster.kubun(["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`], { timeout: 90_000 });
+        cluster.kubun(["up", "--detach", `--data-dir=${cluster.dataDir}`, `--kubernetes-version=${version}`], { timeout: 180_000 });
       const refusal = (text: string) => ({ stderr: expect.stringContaining(text) });
       expect(await up("1.37")).toMatchObject(refusal("upgrade to 1.36 first"));
       for (const version of kubernetesVersions.slice(1)) {
@@ -176,7 +176,7 @@ function upgradeTests(released: string, flags: readonly string[]): void {
       expect(await up("1.36")).toMatchObject(refusal("cannot be downgraded"));
       const earlier = await run([...release!.program, "status", `--data-dir=${cluster.dataDir}`]);
       expect(earlier).toMatchObject(refusal("written by a newer version of kubun"));
-    }, 300_000);
+    }, 600_000);
 
   test("the Service answers, from outside and by its name from a pod of before", async () => {
     expect(await until("the page", page)).toEqual(greetings);

@@ -1,11 +1,12 @@
 // Fields of features that are off: a write loses them, unless the object that it
 // replaces has them already, so that a cluster keeps what it was given while the
 // feature was on (dropDisabledFields of upstream's strategies).
-import { unimplemented } from "./table.ts";
+
 import type * as coreV1 from "../gen/core/v1.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
 import type { FeatureGates } from "./gates.ts";
 import { dropFromPodSpec, podSpecLoses } from "./pod-spec.ts";
+import { unimplemented } from "./table.ts";
 
 type Json = Record<string, unknown>;
 
@@ -72,7 +73,9 @@ const disabled: Select = (message, gates) => ({
 });
 
 const withoutEffect: Select = (message, gates) => ({
-  off: message.jsonFields.filter(({ featureGate = "" }) => unimplemented.has(featureGate) && gates.allEnabled(featureGate)).map((field) => ({ field })),
+  off: message.jsonFields
+    .filter(({ featureGate = "" }) => unimplemented.has(featureGate) && gates.allEnabled(featureGate))
+    .map((field) => ({ field })),
 });
 
 function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): Plan | undefined {

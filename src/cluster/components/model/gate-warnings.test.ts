@@ -13,6 +13,6 @@ test("one that nobody in the component asks is told of, unless it says what hold
   const given = { ContainerStopSignals: true, ImageVolume: false, HPAScaleToZero: false, ContainerCheckpoint: false };
   expect(await gateWarnings(["apiserver"], { featureGates: given })).toEqual([ignored("ContainerCheckpoint")]);
   // Its fields are kept, and nothing acts on them.
-  expect(await gateWarnings(["apiserver"], { featureGates: { ResourceHealthStatus: true } })).toEqual([ignored("ResourceHealthStatus")]);
+  expect(await gateWarnings(["apiserver"], { featureGates: { GenericWorkload: true } })).toEqual([ignored("GenericWorkload")]);
   expect(await gateWarnings(["kubelet"], { featureGates: given })).toEqual([ignored("ImageVolume"), ignored("ContainerCheckpoint")]);
 });
