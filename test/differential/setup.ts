@@ -1,4 +1,5 @@
 // What the differential tests share: the Kubernetes version to compare, and how many cases to generate.
+import { isKubernetesVersion, kubernetesVersions } from "../../src/api/version.ts";
 import { isExhaustive } from "../../src/testing/needs.ts";
 import { upstream } from "../e2e/support/upstream.ts";
 
@@ -10,7 +11,7 @@ export const OLDER_UPSTREAM = "1.34";
 export interface Versions {
   /** What upstream's program behaves as: "1.37". */
   upstream: string;
-  /** What kubun must run as. */
+  /** What kubun must run as: the same version, or the nearest that it has. */
   kubun: string;
   /** Flags for upstream's control plane components. The kubelet cannot emulate a version. */
   flags: readonly string[];
@@ -25,7 +26,7 @@ export function versionsOf(program: string): Versions {
   const version = emulated ?? binary;
   return {
     upstream: version,
-    kubun: version === OLDER_UPSTREAM ? "1.35" : version,
+    kubun: version === OLDER_UPSTREAM ? "1.35" : isKubernetesVersion(version) ? version : kubernetesVersions.at(-1)!,
     flags: emulated ? [`--emulated-version=${emulated}`] : [],
   };
 }

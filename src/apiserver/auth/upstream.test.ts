@@ -3,25 +3,23 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { Attributes, UserInfo } from "../model/request.ts";
+import { boundUsers, partsOf, recordedUser, recordedVerbs } from "../testing/recorded-rbac.ts";
 import { bootstrapRbac } from "./bootstrap-roles.ts";
 import { RbacAuthorizer } from "./rbac.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
-const verbs = "get list watch create update patch delete deletecollection impersonate bind escalate approve".split(" ");
 /** What upstream's rules (1.35.0) allow: a line each of user, namespace ("-" for paths), verbs and resources. */
 const recorded = readFileSync(join(import.meta.dir, "testdata/upstream-rbac.txt"), "utf8")
   .trimEnd()
   .split("\n")
   .map((line) => line.split("\t") as [user: string, namespace: string, verbs: string, resources: string]);
 
-/** Users who have the role of their name in the namespace "default". */
-const bound = ["view", "edit", "admin", "cluster-admin"];
 const objects = bootstrapRbac();
 const of = <T>(kind: string) => objects.filter((o) => o.kind === kind) as unknown as T[];
 const roles = new Map(of<rbac.ClusterRole>("ClusterRole").map((r) => [r.metadata.name!, r]));
 const bindings: rbac.RoleBinding[] = [
   ...of<rbac.RoleBinding>("RoleBinding"),
-  ...bound.map((name) => ({
+  ...boundUsers.map((name) => ({
     metadata: { name, namespace: "default" },
     roleRef: { apiGroup: GROUP, kind: "ClusterRole", name },
     subjects: [{ kind: "User", name }],
@@ -35,23 +33,9 @@ const authorizer = new RbacAuthorizer({
   roleBindings: (namespace) => bindings.filter((b) => b.metadata.namespace === namespace),
 });
 
-function userOf(name: string): UserInfo {
-  if (name === "system:anonymous") return { name, groups: ["system:unauthenticated"] };
-  const more = name.startsWith("system:serviceaccount:")
-    ? ["system:serviceaccounts", "system:serviceaccounts:kube-system"]
-    : name.startsWith("system:node:")
-      ? ["system:nodes"]
-      : name === "mon"
-        ? ["system:monitoring"]
-        : [];
-  return { name, groups: [...more, "system:authenticated"] };
-}
-
 function attributes(user: UserInfo, verb: string, namespace: string, what: string): Attributes {
   if (namespace === "-") return { user, verb, path: what };
-  const [, resource = "", group = "", subresource] = /^([^./]+)(?:\.([^/]+))?(?:\/(.+))?$/.exec(what)!;
-  const more = { ...(subresource ? { subresource } : {}), ...(namespace ? { namespace } : {}) };
-  return { user, verb, path: "", resource: { group, version: "v1", resource, ...more } };
+  return { user, verb, path: "", resource: { ...partsOf(what), version: "v1", ...(namespace && { namespace }) } };
 }
 
 test("upstream's users may do what its own rules let them, and nothing else", () => {
@@ -64,12 +48,12 @@ test("upstream's users may do what its own rules let them, and nothing else", ()
   );
   const paths = [...new Set(recorded.flatMap(([, namespace, , names]) => (namespace === "-" ? names.split(" ") : [])))];
   const asked = users.flatMap((user) => [
-    ...["default", "kube-system", ""].flatMap((ns) => resources.flatMap((r) => verbs.map((verb) => [user, ns, verb, r] as const))),
+    ...["default", "kube-system", ""].flatMap((ns) => resources.flatMap((r) => recordedVerbs.map((verb) => [user, ns, verb, r] as const))),
     ...[...paths, "/logs", "/debug/pprof"].map((path) => [user, "-", "get", path] as const),
   ]);
   const differing = asked.filter(
     ([user, ns, verb, what]) =>
-      authorizer.authorize(attributes(userOf(user), verb, ns, what)).allowed !== allowed.has([user, ns, verb, what].join(" ")),
+      authorizer.authorize(attributes(recordedUser(user), verb, ns, what)).allowed !== allowed.has([user, ns, verb, what].join(" ")),
   );
   expect(asked.length).toBeGreaterThan(40_000);
   expect(differing.map((d) => d.join(" "))).toEqual([]);

@@ -34,6 +34,13 @@ export class Client implements Disposable {
     });
   }
 
+  /** @throws unless the status is 200 */
+  async get<T>(path: string, headers?: Record<string, string>): Promise<T> {
+    const { code, text } = await this.send({ method: "GET", path, headers });
+    if (code !== 200) throw new Error(`GET ${path}: ${code} ${text}`);
+    return JSON.parse(text);
+  }
+
   [Symbol.dispose](): void {
     this.#session.destroy();
   }

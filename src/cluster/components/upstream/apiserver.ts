@@ -15,6 +15,7 @@ export const unusedApiserverFlags: UnusedFlags = {
   "aggregator-reject-forwarding-redirect": toggles("redirects from aggregated API servers are never forwarded", "true"),
   "enable-aggregator-routing": toggles("aggregated API servers are always reached at their endpoints", "true", "false"),
   ...each("peer-ca-file peer-advertise-ip peer-advertise-port", tunes(NO_PEERS)),
+  "admission-control": refuses("use --enable-admission-plugins"),
   "apiserver-count": tunes("--endpoint-reconciler-type=lease counts the running API servers"),
   "audit-log-batch-throttle-enable": toggles(AUDIT_FILE, "false"),
   "audit-webhook-batch-throttle-enable": toggles(AUDIT_WEBHOOK, "true", "false"),

@@ -11,6 +11,7 @@ const OLD_CONTAINERS = "the last container of each name is kept, which is upstre
 const AT_ONCE = "changes are detected as they happen";
 
 export const unusedKubeletFlags: UnusedFlags = {
+  "housekeeping-interval": tunes("there is no cAdvisor"),
   ...common,
   ...client,
   "anonymous-auth": toggles("anonymous requests are always rejected", "false"),
