@@ -208,10 +208,10 @@ export function apply(live: object | undefined, config: object, options: ApplyOp
   const type = mergeTypeOf(options.schema);
   const base = (live as Json | undefined) ?? emptyObject(options.schema);
   const managers: Managers = (live && decodeManagers(metadataOf(base)?.managedFields)) || new Map<string, Manager>();
+  const before = new Map(managers);
   if (live && managers.size === 0) {
     update(managers, emptyObject(options.schema), base, { ...options, manager: "before-first-apply" });
   }
-  const before = new Map(managers);
   const ignored = resetSet(options.resetFields);
   const configured = recursiveDifference(configuredPaths(type, patch, options), ignored);
   const set = difference(configured, stripped);

@@ -12,6 +12,7 @@ type Json = Record<string, unknown>;
 
 /** Fields that name a gate and stay whatever it says, by their message, and why. */
 export const keptFields: Readonly<Record<string, string>> = {
+  "AllocationResult.allocationTimestamp": "upstream drops only the binding conditions",
   "ContainerStatus.allocatedResources": "upstream asks InPlacePodVerticalScaling instead, which can't be off",
   "ContainerStatus.stopSignal": "the kubelet reports what the runtime says",
   "ListMeta.shardInfo": "only the server writes it",

@@ -34,6 +34,7 @@ const toldElsewhere = new Set([
 
 /** Upstream stores whatever is written there, and tests of controllers make use of that. */
 const unchecked = new Set([
+  "IngressPortStatus.protocol",
   "NodeStatus.phase",
   "ModifyVolumeStatus.status",
   "PersistentVolumeClaimStatus.accessModes",
@@ -41,6 +42,7 @@ const unchecked = new Set([
   "PersistentVolumeStatus.phase",
   "PodStatus.phase",
   "PodStatus.qosClass",
+  "PortStatus.protocol",
 ]);
 
 /** Upstream lets this one be empty, and charts render it so. */

@@ -9,6 +9,7 @@ import type { KubernetesVersion } from "../version.ts";
 import { validate } from "./mod.ts";
 
 const container = { name: "c", image: "i" };
+const backend = { service: { name: "s", port: { number: 80 } } };
 const claim = { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "2Gi" } } };
 
 const valid: Readonly<Record<string, object>> = {
@@ -18,6 +19,25 @@ const valid: Readonly<Record<string, object>> = {
   Service: { spec: { ports: [{ port: 80 }] } },
   EndpointSlice: { addressType: "IPv4" },
   Node: {},
+  Ingress: { spec: { defaultBackend: backend } },
+  Job: {
+    metadata: { name: "a", namespace: "default", uid: "U" },
+    spec: {
+      suspend: true,
+      selector: { matchLabels: { "batch.kubernetes.io/controller-uid": "U" } },
+      template: {
+        metadata: {
+          labels: {
+            "controller-uid": "U",
+            "job-name": "a",
+            "batch.kubernetes.io/controller-uid": "U",
+            "batch.kubernetes.io/job-name": "a",
+          },
+        },
+        spec: { containers: [container], restartPolicy: "Never" },
+      },
+    },
+  },
 };
 
 interface Options {
@@ -148,4 +168,26 @@ test.each([
   ["FQDN", "single", "[0]"],
 ])("an EndpointSlice of %s rejects %s", (addressType, address, index) => {
   expect(rejected("EndpointSlice", { addressType, endpoints: [{ addresses: [address] }] })).toEqual([`endpoints[0].addresses${index}`]);
+});
+
+test("a suspended Job's template keeps the labels that its selector needs, and before 1.37 all generated ones", () => {
+  const without = (key: string, version: KubernetesVersion): string[] =>
+    rejected("Job", { spec: { template: { metadata: { labels: { [key]: null } } } } }, { from: {}, version });
+  expect(without("job-name", "1.35")).toEqual(["spec.template.metadata.labels[job-name]"]);
+  expect(without("job-name", "1.37")).toEqual([]);
+  expect(without("batch.kubernetes.io/controller-uid", "1.37")).toEqual(["spec.template.metadata.labels"]);
+});
+
+test("a node's declared features are sorted, unique names", () => {
+  const declaring = (...declaredFeatures: string[]): string[] => rejected("Node", { status: { declaredFeatures } }, { version: "1.37" });
+  expect(declaring("A", "B/c")).toEqual([]);
+  expect(declaring("B", "A", "A", "c")).toEqual([1, 2, 3].map((i) => `status.declaredFeatures[${i}]`));
+});
+
+test("an Ingress path needs a type, and a load balancer may report any protocol", () => {
+  const info = resourceKinds.findLast(({ kind }) => kind === "Ingress")!;
+  const errors = validate(info, read("Ingress", { spec: { rules: [{ http: { paths: [{ path: "/", backend }] } }] } }));
+  expect(errors.map(({ message }) => message)).toEqual(["Required value: pathType must be specified"]);
+  const status = { loadBalancer: { ingress: [{ ports: [{ port: 443, protocol: "QUIC" }] }] } };
+  expect(rejected("Ingress", { status }, { from: {}, subresource: "status" })).toEqual([]);
 });

@@ -6,12 +6,22 @@ import { dns1123Subdomain } from "../../api/names.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, conflict, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
+import { annotations as checkAnnotations, labels as checkLabels } from "../../api/validation/meta.ts";
+import { podAnnotations, podAnnotationsUpdate } from "../../api/validation/pod-annotations.ts";
 import { topologyLabels } from "../admission/topology.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
 import { success } from "./success.ts";
 
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
+
+/** A Binding's annotations become the pod's, so they must obey the pod's rules. */
+function checkPodAnnotations({ metadata, spec }: core.Pod, old: core.Pod): void {
+  const errors = new Errors();
+  podAnnotationsUpdate(metadata.annotations, old.metadata.annotations, errors);
+  podAnnotations(metadata.annotations, spec, "metadata.annotations", errors);
+  if (errors.list.length) throw invalid({ kind: "Binding" }, "", errors.list);
+}
 
 export const binding: Subresource<core.Binding> = {
   kind: info,
@@ -29,8 +39,10 @@ export const binding: Subresource<core.Binding> = {
       throw invalid({ kind: "Binding" }, target.name, [{ reason: "FieldValueRequired", field: "target.name", message: "Required value" }]);
     const errors = new Errors();
     if (registry.gates.atLeast("1.37")) errors.names("target.name", node, dns1123Subdomain(node));
-    if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, errors.list);
     const { uid, resourceVersion, name, labels = {}, annotations = {} } = object.metadata;
+    checkLabels(labels, "metadata.labels", errors);
+    checkAnnotations(annotations, "metadata.annotations", errors);
+    if (errors.list.length) throw invalid({ kind: "Binding" }, target.name, errors.list);
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
     const topology = topologyLabels(registry.resources.need("", "v1", "nodes").bucket.get(node)?.object);
     const refuse = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
@@ -54,6 +66,7 @@ export const binding: Subresource<core.Binding> = {
         // The rest stays the stored pod's own, so that nobody has to compare it.
         const next = { ...pod, metadata: { ...pod.metadata }, spec: { ...pod.spec, nodeName: node } as core.PodSpec };
         next.metadata.annotations = { ...next.metadata.annotations, ...annotations };
+        if (object.metadata.annotations) checkPodAnnotations(next, pod);
         next.metadata.labels = { ...next.metadata.labels, ...labels, ...topology };
         for (const field of ["annotations", "labels"] as const)
           if (Object.keys(next.metadata[field] ?? {}).length === 0) delete next.metadata[field];

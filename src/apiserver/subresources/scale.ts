@@ -6,7 +6,9 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
-import { conflict } from "../../api/status.ts";
+import { conflict, invalid } from "../../api/status.ts";
+import { Errors } from "../../api/validation/errors.ts";
+import { annotations, labels } from "../../api/validation/meta.ts";
 import { admitted } from "../registry/admit.ts";
 import { fresh } from "../registry/patch.ts";
 import { named } from "../registry/read.ts";
@@ -33,6 +35,14 @@ export interface Replicas {
   write(object: KubeObject, wanted: number | undefined): void;
 }
 
+/** A Scale's labels and annotations are not stored, but must be valid. */
+function checkMetadata({ metadata }: autoscaling.Scale): void {
+  const errors = new Errors();
+  labels(metadata.labels, "metadata.labels", errors);
+  annotations(metadata.annotations, "metadata.annotations", errors);
+  if (errors.list.length > 0) throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", errors.list);
+}
+
 export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscaling.Scale>, "kind" | "read" | "write">> {
   const scaleOf = (object: KubeObject): autoscaling.Scale => {
     const { name, namespace, uid, resourceVersion, creationTimestamp } = object.metadata;
@@ -56,6 +66,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
         if (isApply) object.metadata.managedFields = afterScale(object, replicas.path, sent);
         const asked = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
         const wanted = await admitted(registry, { ...asked, object: sent });
+        if (!registry.gates.atLeast("1.37") && !resource.info.definition) checkMetadata(wanted);
         const { resourceVersion } = wanted.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(named(resource), target.name, MODIFIED_TEXT);
@@ -80,8 +91,8 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
 export const scale = scaleBy({
   path: ["spec", "replicas"],
   read({ kind, spec = {}, status }: Scalable) {
-    const labels = kind === "ReplicationController" ? { matchLabels: spec.selector } : spec.selector;
-    return { wanted: spec.replicas, present: status?.replicas, selector: spec.selector && labelSelectorAsSelector(labels).toString() };
+    const selector = kind === "ReplicationController" ? { matchLabels: spec.selector } : spec.selector;
+    return { wanted: spec.replicas, present: status?.replicas, selector: spec.selector && labelSelectorAsSelector(selector).toString() };
   },
   write(object: Scalable, replicas = 0) {
     object.spec = { ...object.spec, replicas };

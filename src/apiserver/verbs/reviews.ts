@@ -8,6 +8,7 @@ import type { Kind } from "../../api/kinds/model/kind.ts";
 import { labelValue, qualifiedName } from "../../api/names.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { type FieldRequirement, fieldRequirements, parseFieldSelector, parseLabelSelector } from "../../api/rules/selectors.ts";
+import { timestamp } from "../../api/rules/time.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import type { Authenticator } from "../auth/authenticator.ts";
@@ -229,6 +230,7 @@ export const reviews = (options: ReviewOptions): VirtualResource[] =>
         if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await answer({ ...object, spec }, context, target.namespace);
         const answered = { ...rest, spec: object.spec, kind: info.kind, apiVersion: apiVersion(info), metadata, status };
+        if (info.kind === "SelfSubjectReview") answered.metadata = { creationTimestamp: timestamp(Date.now()) };
         return new Entry("", 0, Object.freeze(answered));
       },
     };

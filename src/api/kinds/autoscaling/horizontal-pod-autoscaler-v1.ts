@@ -3,6 +3,8 @@ import type { Rules } from "../model/kind.ts";
 
 export const horizontalPodAutoscalerV1: Rules<autoscaling.HorizontalPodAutoscaler> = {
   storedAs: "autoscaling/v2/HorizontalPodAutoscaler",
+  generation: ["spec"],
+  generationGate: "HPAGeneration",
   defaults(h) {
     h.spec.minReplicas ??= 1;
   },

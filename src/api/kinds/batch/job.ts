@@ -27,13 +27,14 @@ function defaultJobSpec(spec: batch.JobSpec): void {
 }
 
 /** A Job selects its pods by labels that only it has, unless somebody says that he takes care of that himself. */
-function selector({ metadata, spec }: batch.Job, errors: Errors): void {
+function selector({ metadata, spec }: batch.Job, old: batch.Job | undefined, errors: Errors): void {
   if (!spec.selector) {
     errors.required("spec.selector");
     return;
   }
+  const before = errors.list.length;
   labelSelector(spec.selector, "spec.selector", errors);
-  if (errors.list.length > 0) return;
+  if (errors.list.length > before) return;
   const matches = labelSelectorAsSelector(spec.selector);
   const { uid = "", name = "" } = metadata;
   const generated = {
@@ -43,9 +44,14 @@ function selector({ metadata, spec }: batch.Job, errors: Errors): void {
     "batch.kubernetes.io/job-name": name,
   };
   const labels = spec.template?.metadata?.labels;
-  if (!spec.manualSelector) {
-    for (const [key, value] of Object.entries(generated))
-      if (labels?.[key] !== value) errors.invalid("spec.template.metadata.labels", labels ?? {}, `must be '${value}'`);
+  if (!spec.manualSelector && !(old && errors.gates.atLeast("1.37"))) {
+    for (const [key, value] of Object.entries(generated)) {
+      const field = `spec.template.metadata.labels[${key}]`;
+      // Jobs from before 1.27 have only the labels without a prefix.
+      if (labels?.[key] === value || (old && !old.spec.template?.metadata?.labels?.[key])) continue;
+      if (labels?.[key] === undefined) errors.required(field, `must be '${value}'`);
+      else errors.invalid(field, labels, `must be '${value}'`);
+    }
     if (!matches.matches(generated)) errors.invalid("spec.selector", spec.selector, "`selector` not auto-generated");
   }
   if (!matches.matches(labels))
@@ -116,10 +122,8 @@ export const job: Rules<batch.Job> = {
       if (dns1123Label(hostname).length > 0)
         errors.invalid("metadata.name", j.metadata.name, `will not able to create pod with invalid DNS label: ${hostname}`);
     }
-    if (!old) {
-      selector(j, errors);
-      return;
-    }
+    selector(j, old, errors);
+    if (!old) return;
     if (spec.completions !== old.spec.completions) {
       if (spec.completionMode !== "Indexed") errors.invalid("spec.completions", spec.completions, IMMUTABLE);
       else if (spec.completions !== undefined && spec.completions !== spec.parallelism)

@@ -2,6 +2,7 @@ import type * as core from "../../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../../names.ts";
 import { age, ageColumn, few, name, nameColumn, text } from "../../printers/column.ts";
 import { endpointAddress } from "../../validation/addresses.ts";
+import { ipWarnings } from "../../warnings/addresses.ts";
 import type { Rules } from "../model/kind.ts";
 
 function endpointText({ subsets }: core.Endpoints): string {
@@ -37,6 +38,14 @@ export const endpoints: Rules<core.Endpoints> = {
         });
       (s.ports ?? []).forEach((p, j) => errors.port(`${at}.ports[${j}].port`, p.port));
     });
+  },
+  warnings({ metadata, subsets = [] }) {
+    if (metadata.labels?.["endpoints.kubernetes.io/managed-by"] === "endpoint-controller") return [];
+    return subsets.flatMap((subset, i) =>
+      (["addresses", "notReadyAddresses"] as const).flatMap(
+        (key) => subset[key]?.flatMap(({ ip }, j) => ipWarnings(`subsets[${i}].${key}[${j}].ip`, ip)) ?? [],
+      ),
+    );
   },
   table: {
     columns: [nameColumn, text("Endpoints"), ageColumn],

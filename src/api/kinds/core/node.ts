@@ -58,6 +58,21 @@ const cells = (n: core.Node, architecture?: string) => [
   orUnknown(n.status?.nodeInfo?.containerRuntimeVersion),
 ];
 
+const FEATURE_NAME = /^[A-Z][a-zA-Z0-9]*(\/[a-zA-Z][a-zA-Z0-9]*)*$/;
+const FEATURE_NAME_RULE =
+  "must start with an UpperCamelCase segment, with subsequent segments separated by '/' (e.g., MyFeature or MyFeature/mySubFeature), and contain only alphanumeric characters and slashes";
+
+function declaredFeatures(names: readonly string[] | undefined, errors: Errors): void {
+  for (const [i, feature] of (names ?? []).entries()) {
+    const field = `status.declaredFeatures[${i}]`;
+    const previous = names![i - 1];
+    if (feature === previous) errors.duplicate(field, feature);
+    else if (previous !== undefined && previous > feature) errors.invalid(field, feature, "list must be sorted alphabetically");
+    if (feature.length > 253) errors.invalid(field, feature, `invalid feature name "${feature}": must be no more than 253 characters`);
+    else if (!FEATURE_NAME.test(feature)) errors.invalid(field, feature, `invalid feature name "${feature}": ${FEATURE_NAME_RULE}`);
+  }
+}
+
 export const node: Rules<core.Node> = {
   bodies: { proxy: { group: "", version: "v1", kind: "NodeProxyOptions" } },
   collection: "minions",
@@ -84,6 +99,7 @@ export const node: Rules<core.Node> = {
     const swap = n.status?.nodeInfo?.swap?.capacity;
     if (door !== "status" && swap !== undefined && swap <= 0)
       errors.invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero");
+    declaredFeatures(n.status?.declaredFeatures, errors);
     if (!old) return;
     const addresses = n.status?.addresses ?? [];
     for (const i of repeatedIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))

@@ -39,7 +39,7 @@ const misleading = ["//", "/./", "/../", "%2f", "%2F"];
 
 function path(p: networking.HTTPIngressPath, field: string, errors: Errors): void {
   const { pathType, path: text = "" } = p;
-  if (pathType === undefined) return errors.required(`${field}.pathType`, "pathType must be specified");
+  if (pathType === undefined || pathType === null) return errors.required(`${field}.pathType`, "pathType must be specified");
   if (!["Exact", "Prefix", "ImplementationSpecific"].includes(pathType))
     errors.notSupported(`${field}.pathType`, pathType, ["Exact", "ImplementationSpecific", "Prefix"]);
   const strict = pathType === "Exact" || pathType === "Prefix";

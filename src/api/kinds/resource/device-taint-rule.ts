@@ -11,7 +11,6 @@ const MAX_CONDITIONS = 8;
 export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
   gate: "DRADeviceTaintRules",
   storageVersion: "v1beta2",
-  returnsDeleted: true,
   statusKeeps: "metadata",
   generation: ["spec"],
   defaults({ spec }) {

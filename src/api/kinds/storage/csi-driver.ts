@@ -13,7 +13,7 @@ export const csiDriver: Rules<storage.CSIDriver> = {
   generation: ["spec"],
   countsFromCreation: false,
   immutable: ["spec.volumeLifecycleModes"],
-  defaults(d) {
+  defaults(d, gates) {
     d.spec.attachRequired ??= true;
     d.spec.podInfoOnMount ??= false;
     d.spec.storageCapacity ??= false;
@@ -21,6 +21,7 @@ export const csiDriver: Rules<storage.CSIDriver> = {
     if (!d.spec.volumeLifecycleModes?.length) d.spec.volumeLifecycleModes = ["Persistent"];
     d.spec.requiresRepublish ??= false;
     d.spec.seLinuxMount ??= false;
+    if (gates.enabled("VolumeLimitScaling")) d.spec.preventPodSchedulingIfMissing ??= false;
   },
   validate({ spec }, errors, old) {
     // Upstream misspells the field.

@@ -10,6 +10,7 @@ export const csiNode: Rules<storage.CSINode> = {
   defaults(node, gates) {
     if (gates.atLeast("1.37")) node.status ??= {};
   },
+  resetFields: { "": ["status"] },
   unconditionalUpdate: false,
   returnsDeleted: true,
   validate({ spec }, errors, old) {

@@ -87,7 +87,7 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
     },
     {
       statusKeeps: "metadata",
-      resetFields: { status: ["spec"] },
+      resetFields: host.gates.atLeast("1.36") ? undefined : { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
       defaults: (object: KubeObject) => fillDefaults(object as unknown as Json, schema, true),

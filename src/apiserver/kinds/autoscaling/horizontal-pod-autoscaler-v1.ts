@@ -35,7 +35,7 @@ function read<T>(text: string | undefined, as: (value: unknown) => T): T | undef
 
 const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutoscaler> = {
   toStored({ metadata, spec: { targetCPUUtilizationPercentage: target, ...spec }, status, ...object }) {
-    const { currentCPUUtilizationPercentage: current, ...rest } = status ?? { currentReplicas: 0, desiredReplicas: 0 };
+    const { currentCPUUtilizationPercentage: current, currentReplicas, ...rest } = status ?? { currentReplicas: 0, desiredReplicas: 0 };
     const notes = metadata.annotations ?? {};
     const others = Object.entries(notes).filter(([key]) => !(Object.values(kept) as string[]).includes(key));
     const metrics = [
@@ -51,10 +51,14 @@ const conversion: Conversion<v1.HorizontalPodAutoscaler, v2.HorizontalPodAutosca
       metadata: others.length ? { ...meta, annotations: Object.fromEntries(others) } : meta,
       spec: { ...spec, metrics: metrics.length ? metrics : [cpu(UTILIZATION)], ...(behavior && { behavior }) },
       status: {
+        // As v2 decodes them, so that a write that changes nothing is not stored.
+        ...(currentReplicas ? { currentReplicas } : {}),
         ...rest,
         currentMetrics:
           read(notes[kept.currentMetrics], (list) => (list as v1.MetricStatus[]).map(newerStatus)) ??
-          (current === undefined ? [] : [{ type: "Resource", resource: { name: "cpu", current: { averageUtilization: current } } }]),
+          (current === undefined
+            ? (null as never)
+            : [{ type: "Resource", resource: { name: "cpu", current: { averageUtilization: current } } }]),
         ...(conditions && { conditions }),
       },
     };

@@ -1,0 +1,40 @@
+// What kube-apiserver 1.37.3 answers to the same requests.
+import { afterAll, expect, test } from "bun:test";
+import { startApiServer } from "../../testing/api-server.ts";
+
+const s = await startApiServer({ kubernetesVersion: "1.37", disabledAdmission: ["ServiceAccount"] });
+afterAll(() => s[Symbol.asyncDispose]());
+
+const metadata = { name: "a" };
+const create = (path: string, object: object) => s.call("POST", path, { metadata, ...object });
+
+test("an autoscaling/v1 HorizontalPodAutoscaler has a generation, and is not written again unchanged", async () => {
+  const spec = { scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "d" }, maxReplicas: 3 };
+  const path = "/apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers";
+  expect((await create(path, { spec })).body.metadata.generation).toBe(1);
+  const patched = await s.call("PATCH", `${path}/a`, { spec: { maxReplicas: 4 } }, "application/merge-patch+json");
+  expect(patched.body.metadata.generation).toBe(2);
+  const unchanged = await s.call("PUT", `${path}/a/status`, patched.body);
+  expect(unchanged.body.metadata.resourceVersion).toBe(patched.body.metadata.resourceVersion);
+});
+
+test("a CSIDriver does not prevent scheduling by default, and nobody manages a CSINode's status", async () => {
+  expect((await create("/apis/storage.k8s.io/v1/csidrivers", { spec: {} })).body.spec.preventPodSchedulingIfMissing).toBe(false);
+  const { body } = await create("/apis/storage.k8s.io/v1/csinodes", { spec: { drivers: [{ name: "d", nodeID: "n" }] } });
+  expect(Object.keys(body.metadata.managedFields[0].fieldsV1)).toEqual(["f:spec"]);
+});
+
+test("Endpoints get a warning for an address that is not canonical", async () => {
+  const { headers } = await create("/api/v1/namespaces/default/endpoints", { subsets: [{ addresses: [{ ip: "2001:DB8::7" }] }] });
+  expect(headers.get("warning")).toContain("subsets[0].addresses[0].ip: IPv6 address");
+});
+
+test("a Binding cannot give a pod annotations or labels that it could not have", async () => {
+  const pods = "/api/v1/namespaces/default/pods";
+  await create(pods, { spec: { containers: [{ name: "c", image: "i" }] } });
+  const bind = async (more: object): Promise<number> =>
+    (await create(`${pods}/a/binding`, { metadata: { ...metadata, ...more }, target: { name: "n" } })).code;
+  expect(await bind({ annotations: { "kubernetes.io/config.mirror": "a" } })).toBe(422);
+  expect(await bind({ labels: { a: "b/c" } })).toBe(422);
+  expect(await bind({ annotations: { a: "b" } })).toBe(201);
+});
