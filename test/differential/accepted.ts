@@ -34,7 +34,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
   },
   {
-    matches: /^Service cause /,
+    matches: /^Service (cause |warning .*upstream: \[\]; steps: .*(clusterIP|odePort)[^;]*$)/,
     difference: "A Service that is invalid, and also asks for an IP address or port that it cannot have, is rejected for being invalid.",
     reason: "kubun validates before it allocates. Upstream allocates first.",
   },
@@ -44,12 +44,22 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Clients retry a 500.",
   },
   {
+    matches: /^Widget status 200\/500 .*request to convert CR to an invalid group\/version: autoscaling/,
+    difference: "Server-side apply to a custom resource's `/scale` works in every version of the resource.",
+    reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
+  },
+  {
+    matches: /^ResourceSlice object \.metadata\.generation; .*spec\.(perDevice|sharedCounters|devices)[^;]*$/,
+    difference: "A write to a ResourceSlice that sets only fields of disabled features does not increase its generation.",
+    reason: "Nothing changed. Upstream compares before it drops those fields.",
+  },
+  {
     matches: /^Service status 404\/.*steps: .*\/status[^;]*$/,
     difference: "A write to the status of a Service that does not exist gets 404.",
     reason: "Upstream creates the Service, without allocating its IP address.",
   },
   {
-    matches: /^\w+ (status 200\/422 |object \.metadata\.generation;).*steps: .*[=:]\[\][^;]*$/,
+    matches: /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*[=:]\[\][^;]*$/,
     difference: "An empty list always means the same as no list.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -71,6 +81,31 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   {
     difference: "Descriptions of table columns are worded differently.",
     reason: "kubun does not copy upstream's documentation.",
+  },
+  {
+    matches:
+      /steps: .*(hostnameOverride|[rR]estartPolicy(Rules)?[="]|fileKeyRef|"?image"?[=:]\{|terminatingReplicas|tolerance|tokenRequests|serviceAccountTokenInSecrets|workloadRef|declaredFeatures|userAnnotations|PreferClose)/,
+    difference: "Fields that 1.35 adds, turns on or warns of.",
+    reason: "1.34 drops them, or accepts them silently.",
+    onlyAgainst: "1.34",
+  },
+  {
+    matches: /^Pod status 422\/201 metadata\.(annotations|labels).*\/binding[^;]*$/,
+    difference: "A Binding's labels and annotations are validated.",
+    reason: "1.34.3 does not do that.",
+    onlyAgainst: "1.34",
+  },
+  {
+    matches: /^ResourceClaim object \.metadata\.managedFields.*\/status[^;]*metadata[^;]*$/,
+    difference: "A write to a ResourceClaim's status manages no metadata.",
+    reason: "1.34.3 records the metadata that it discards.",
+    onlyAgainst: "1.34",
+  },
+  {
+    matches: /^ServiceAccount object \.(columnDefinitions|rows)/,
+    difference: "The table of ServiceAccounts has no column of Secrets.",
+    reason: "1.35 removed it.",
+    onlyAgainst: "1.34",
   },
 ];
 

@@ -35,9 +35,17 @@ function normalized(text: string, ignoresStatus = false): JsonObject {
   return body;
 }
 
+const withoutVersion = (line = ""): string => line.replace(/"resourceVersion":"\d+"|"type":"ADDED"|"type":"MODIFIED"/g, "");
+
+/** Whether such a write happens depends on the second in which each server got the request. */
+const changesOnlyTimes = (line: string, previous: string | undefined): boolean =>
+  previous !== undefined &&
+  withoutVersion(line) !== withoutVersion(previous) &&
+  Bun.deepEquals(normalized(line), { ...normalized(previous), type: "MODIFIED" });
+
 /** The events of a watch. Upstream marks a pod as deleted before it removes it, even without a grace period; that write is left out. */
 export function eventsOf(text: string): JsonObject[] {
-  const events = text.split("\n").flatMap((line) => (line ? [normalized(line)] : []));
+  const events = text.split("\n").flatMap((line, i, lines) => (line && !changesOnlyTimes(line, lines[i - 1]) ? [normalized(line)] : []));
   const metadataOf = ({ object }: JsonObject): JsonObject => (object as JsonObject).metadata as JsonObject;
   const isMarked = (event: JsonObject): boolean =>
     (event.object as JsonObject).kind === "Pod" && metadataOf(event).deletionGracePeriodSeconds === 0 && !metadataOf(event).finalizers;

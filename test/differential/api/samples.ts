@@ -1,7 +1,9 @@
 // Valid objects of every kind that can be created. Generated objects are edits of these.
 import { newRequest } from "../../../src/platform/crypto/certificate-request.ts";
+import { testPki } from "../../../src/testing/certificates.ts";
 import { definition } from "./custom-resource.ts";
 
+const { request } = newRequest({ commonName: "u", organizations: [] });
 const labels = { app: "a" };
 const selector = { matchLabels: labels };
 const podSpec = { containers: [{ name: "c", image: "i:1" }] };
@@ -97,6 +99,14 @@ export const samples: Readonly<Record<string, object | object[]>> = {
     { spec: { type: "ExternalName", externalName: "a.example.com" } },
   ],
   "v1/ServiceAccount": {},
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicy": {
+    spec: {
+      matchConstraints: { resourceRules: admissionRules },
+      reinvocationPolicy: "Never",
+      mutations: [{ patchType: "ApplyConfiguration", applyConfiguration: { expression: "Object{}" } }],
+    },
+  },
+  "admissionregistration.k8s.io/v1/MutatingAdmissionPolicyBinding": { spec: { policyName: "p" } },
   "admissionregistration.k8s.io/v1/MutatingWebhookConfiguration": { webhooks },
   "admissionregistration.k8s.io/v1/ValidatingWebhookConfiguration": { webhooks },
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy": {
@@ -119,6 +129,7 @@ export const samples: Readonly<Record<string, object | object[]>> = {
     { spec: { selector, template, serviceName: "s" } },
     { spec: { selector, template, volumeClaimTemplates: [{ metadata: { name: "a" }, spec: claim }] } },
   ],
+  "authentication.k8s.io/v1/SelfSubjectReview": { metadata: { name: "" } },
   "authentication.k8s.io/v1/TokenReview": { metadata: { name: "" }, spec: { token: "a" } },
   "authorization.k8s.io/v1/LocalSubjectAccessReview": { metadata: { name: "" }, spec: { user: "u", resourceAttributes } },
   "authorization.k8s.io/v1/SelfSubjectAccessReview": { metadata: { name: "" }, spec: { resourceAttributes } },
@@ -128,10 +139,19 @@ export const samples: Readonly<Record<string, object | object[]>> = {
   "batch/v1/CronJob": { spec: { schedule: "0 * * * *", jobTemplate: { spec: jobSpec } } },
   "batch/v1/Job": [{ spec: jobSpec }, { spec: { ...jobSpec, completionMode: "Indexed", completions: 2, parallelism: 2, suspend: true } }],
   "certificates.k8s.io/v1/CertificateSigningRequest": {
+    spec: { request: btoa(request), signerName: "example.com/s", usages: ["client auth"] },
+  },
+  "certificates.k8s.io/v1/ClusterTrustBundle": { spec: { trustBundle: testPki().ca } },
+  "certificates.k8s.io/v1/PodCertificateRequest": {
     spec: {
-      request: btoa(newRequest({ commonName: "u", organizations: [] }).request),
       signerName: "example.com/s",
-      usages: ["client auth"],
+      podName: "p",
+      podUID: "p",
+      serviceAccountName: "s",
+      serviceAccountUID: "s",
+      nodeName: "n",
+      nodeUID: "n",
+      stubPKCS10Request: newRequest({ commonName: "", organizations: [] }).request.replace(/-----.*-----|\n/g, ""),
     },
   },
   "coordination.k8s.io/v1/Lease": { spec: { holderIdentity: "h" } },
@@ -172,6 +192,9 @@ export const samples: Readonly<Record<string, object | object[]>> = {
   "rbac.authorization.k8s.io/v1/Role": { rules },
   "rbac.authorization.k8s.io/v1/RoleBinding": binding,
   "resource.k8s.io/v1/DeviceClass": { spec: {} },
+  "resource.k8s.io/v1/DeviceTaintRule": {
+    spec: { deviceSelector: { driver: "d.example.com" }, taint: { key: "a", effect: "NoSchedule" } },
+  },
   "resource.k8s.io/v1/ResourceClaim": { spec: claimSpec },
   "resource.k8s.io/v1/ResourceClaimTemplate": { spec: { spec: claimSpec } },
   "resource.k8s.io/v1/ResourceSlice": {
@@ -184,4 +207,5 @@ export const samples: Readonly<Record<string, object | object[]>> = {
   "storage.k8s.io/v1/StorageClass": { provisioner: "example.com/p" },
   "storage.k8s.io/v1/VolumeAttachment": { spec: { attacher: "a", nodeName: "n", source: { persistentVolumeName: "v" } } },
   "storage.k8s.io/v1/VolumeAttributesClass": { driverName: "d.example.com", parameters: { a: "b" } },
+  "storagemigration.k8s.io/v1/StorageVersionMigration": { spec: { resource: { group: "example.com", resource: "things" } } },
 };

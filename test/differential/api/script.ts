@@ -37,9 +37,8 @@ function sampleOf(script: Pick<Script, "kind" | "sample">, subresource: string, 
   return { apiVersion: kind.slice(0, at), kind: kind.slice(at + 1), ...fields, metadata: { name, ...(fields.metadata as JsonObject) } };
 }
 
-export function randomScript(kind: string, random: Random): Script {
+export function randomScript(kind: string, sample: number, random: Random): Script {
   const target = targetOf(kind);
-  const sample = random.below(target.samples.length);
   const usable = target.hasStatusController ? [] : target.subresources.filter((name) => name in subresources);
   const step = (verb: Step["verb"], subresource = ""): Step => {
     const { body, edits, isCreated } = subresources[subresource]!;

@@ -1,0 +1,67 @@
+// Plays the same random requests to kubun's API server and to upstream's, and compares the responses and watch events.
+import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { lacks } from "../../../src/testing/needs.ts";
+import { seed, seeded } from "../../../src/testing/seed.ts";
+import { isAccepted } from "../accepted.ts";
+import { cases, upstreamProgram } from "../setup.ts";
+import { creatableKinds } from "./discovery.ts";
+import { Random } from "./edits.ts";
+import { type Finding, Player } from "./player.ts";
+import { samples } from "./samples.ts";
+import { describeScript, randomScript } from "./script.ts";
+import { type Servers, startServers } from "./servers.ts";
+import { targetOf } from "./targets.ts";
+
+const starts = Object.keys(samples).flatMap((kind) => targetOf(kind).samples.map((_, sample) => ({ kind, sample })));
+const requestsPerSample = cases(800, 100_000) / starts.length;
+
+/** A Binding is created through its pod. The rules of a user are a list in no defined order. */
+const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Binding"];
+
+const report = ({ script, difference }: Finding): string =>
+  [
+    `KUBUN_SEED=${seed}: ${difference.name}`,
+    ...describeScript(script).map((step) => `  ${step}`),
+    `kubun:    ${JSON.stringify(difference.ours)}`,
+    `upstream: ${JSON.stringify(difference.upstream)}`,
+  ].join("\n");
+
+describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kube-apiserver", () => {
+  let servers: Servers;
+  let player: Player;
+  let ours: string[];
+  let theirs: string[];
+  let compared = 0;
+
+  beforeAll(async () => {
+    servers = await startServers();
+    player = new Player(servers, (name) => isAccepted("API server", name, servers.versions.upstream));
+    [ours, theirs] = await Promise.all([creatableKinds(servers.both[0]), creatableKinds(servers.both[1])]);
+  }, 300_000);
+
+  afterAll(async () => {
+    console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}.`);
+    await servers[Symbol.asyncDispose]();
+  });
+
+  test("can create the same kinds, and each has a sample", () => {
+    expect(ours).toEqual(theirs);
+    expect(theirs.filter((name) => !(name in samples))).toEqual(withoutSample);
+  });
+
+  for (const { kind, sample } of starts)
+    test.concurrent(
+      `answer alike for ${kind}, sample ${sample}`,
+      async () => {
+        if (!theirs.includes(kind)) return;
+        const random = new Random(seeded(seed + Bun.hash.crc32(`${kind} ${sample}`)));
+        for (let requests = 0; requests < requestsPerSample; ) {
+          const { steps, finding } = await player.play(randomScript(kind, sample, random));
+          requests += steps;
+          compared += steps;
+          if (finding) throw new Error(report(await player.shrink(finding)));
+        }
+      },
+      300_000 + 1_000 * requestsPerSample,
+    );
+});
