@@ -47,8 +47,9 @@ function selector({ metadata, spec }: batch.Job, old: batch.Job | undefined, err
   if (!spec.manualSelector && !(old && errors.gates.atLeast("1.37"))) {
     for (const [key, value] of Object.entries(generated)) {
       const field = `spec.template.metadata.labels[${key}]`;
-      // Jobs from before 1.27 have only the labels without a prefix.
-      if (labels?.[key] === value || (old && !old.spec.template?.metadata?.labels?.[key])) continue;
+      // A new Job is given the labels that it lacks, and Jobs from before 1.27 have only those without a prefix.
+      const hadLabel = (old ? old.spec.template?.metadata?.labels : labels)?.[key] !== undefined;
+      if (labels?.[key] === value || !hadLabel) continue;
       if (labels?.[key] === undefined) errors.required(field, `must be '${value}'`);
       else errors.invalid(field, labels, `must be '${value}'`);
     }
