@@ -9,8 +9,10 @@ import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isRoot } from "../cluster/model/owner.ts";
 import { parseClusterName } from "../cluster/model/state-dir.ts";
+import { isLinux } from "../platform/system.ts";
 import { type ClusterChoice, clusterToStart, findCluster } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
+import { preloadDetached } from "./model/main-process.ts";
 import { needsRoot } from "./model/sudo.ts";
 import { timeFlag } from "./model/time.ts";
 
@@ -65,16 +67,19 @@ export default command({
     if (kubeconfig !== undefined && !start) throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
     if (kubeconfig !== undefined) await (await import("../cluster/kubeconfig/kubeconfig.ts")).checkKubeconfig(kubeconfig);
     const { dir, name } = clusterToStart(choiceOf(target));
-    process.stdout.write(`${(await cloneInto(source, dir, { name, at })).join("\n")}\n`);
-    const flag = name ? `--name ${name}` : `--data-dir ${shellWord(dir.path)}`;
-    if (!start) return void process.stdout.write(`Start it with 'kubun up --detach ${flag}'.\n`);
-    const { upWith } = await import("./up.ts");
     const argv = [
       "--detach",
       name ? `--name=${name}` : `--data-dir=${dir.path}`,
       ...(kubeconfig === undefined ? [] : [`--kubeconfig=${kubeconfig}`]),
     ];
-    return upWith(argv).catch((error: unknown) => {
+    // The clone's process loads its code while this one copies.
+    const preloaded = start && isLinux ? preloadDetached(["up", ...argv]) : undefined;
+    using _ = { [Symbol.dispose]: () => void preloaded?.stdin?.end() };
+    process.stdout.write(`${(await cloneInto(source, dir, { name, at })).join("\n")}\n`);
+    const flag = name ? `--name ${name}` : `--data-dir ${shellWord(dir.path)}`;
+    if (!start) return void process.stdout.write(`Start it with 'kubun up --detach ${flag}'.\n`);
+    const { upWith } = await import("./up.ts");
+    return await upWith(argv, preloaded).catch((error: unknown) => {
       process.stderr.write(
         `The clone was created but did not start. 'kubun up ${flag}' tries again, and 'kubun down --purge ${flag}' deletes it.\n`,
       );

@@ -1,5 +1,6 @@
 // `kubun up`: a whole cluster, in the foreground or detached.
 
+import type { ChildProcess } from "node:child_process";
 import { LATEST_VERSION } from "../api/version.ts";
 import { checkMemberOptions } from "../cluster/control-plane/machines/membership.ts";
 import { LOCAL } from "../cluster/model/bind-address.ts";
@@ -94,7 +95,12 @@ async function loadAndWait(): Promise<boolean> {
   return isReleased();
 }
 
-async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, argv = process.argv.slice(2)): Promise<number> {
+async function up(
+  values: FlagValues<typeof flags>,
+  given: ReadonlySet<string>,
+  argv = process.argv.slice(2),
+  spawned?: ChildProcess,
+): Promise<number> {
   setVerbosity(values.v);
   const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
   if (values.preload) await redirectErrorsToLog(dir);
@@ -141,7 +147,7 @@ async function up(values: FlagValues<typeof flags>, given: ReadonlySet<string>, 
   checkRuntime(options, stored, said);
   for (const warning of await checkSettings(options, stored, dir)) process.stderr.write(`${warning}\n`);
   const isUsual = !options.controlPlaneOnly && options.controlPlanes === 1 && !(options.etcd ?? stored?.etcd);
-  const preloaded = detaches && isUsual ? preloadDetached(childArgv) : undefined;
+  const preloaded = (options.controlPlanes === 1 ? spawned : undefined) ?? (detaches && isUsual ? preloadDetached(childArgv) : undefined);
   using _ = { [Symbol.dispose]: () => void preloaded?.stdin?.end() };
   const node = options.controlPlaneOnly ? undefined : await checkMachine(options, dir, stored);
   // Before anything is made that would bind the data dir to it.
@@ -202,8 +208,8 @@ const upCommand = command({
 
 export default upCommand;
 
-/** Runs `up` with these flags, for another command. */
-export function upWith(argv: readonly string[]): Promise<number> {
+/** Runs `up` with these flags, for another command. `spawned` is the result of `preloadDetached` for the same flags. */
+export function upWith(argv: readonly string[], spawned?: ChildProcess): Promise<number> {
   const { values, given } = parseFlags(upCommand, argv);
-  return up(values as FlagValues<typeof flags>, given, ["up", ...argv]);
+  return up(values as FlagValues<typeof flags>, given, ["up", ...argv], spawned);
 }

@@ -11,6 +11,7 @@ import { Cluster } from "../../src/library/mod.ts";
 import { fillCluster } from "../../src/testing/many-objects.ts";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { kubun, ok, program, until } from "./support/cluster.ts";
+import { kubectlOnPath } from "./support/tools.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kubun-clone-"));
 const env = { KUBUN_HOME: join(root, "home") };
@@ -75,6 +76,9 @@ test("the history survives kill -9, and a clone of an earlier time has its own c
   await expect(ask(own, { token })).rejects.toMatchObject({ code: 401 });
   await expect(ask(theirs, { token: ownToken })).rejects.toMatchObject({ code: 401 });
   await expect(ask(own, { cert: theirs.cert, key: theirs.key })).rejects.toThrow();
+
+  const get = [kubectlOnPath(), "get", "configmap", "m", "-o", "jsonpath={.data.a}"];
+  expect(await run("run", "--from", dirOf("earlier"), "--", ...get)).toBe("1");
 
   await using inMemory = await Cluster.start({ from: dirOf("source") });
   expect((await inMemory.in("v1/Secret", "default").get("robot")).data?.own).toBe(btoa("kept"));

@@ -112,7 +112,9 @@ export class Definitions {
       this.#offerNames(name.slice(name.indexOf(".") + 1));
       return;
     }
-    const status = statusOf(definition, this.#groupOf(definition.spec.group), timestamp(this.#registry.now()));
+    // Names that it has already can't conflict.
+    const rivals = deepEqual(definition.spec.names, definition.status?.acceptedNames) ? [] : this.#groupOf(definition.spec.group);
+    const status = statusOf(definition, rivals, timestamp(this.#registry.now()));
     const next = { ...definition, status };
     // Who reads that it is established finds it served.
     if (isTrue(next, "NamesAccepted") || isTrue(next, "Established")) await this.#serve(next);
@@ -134,10 +136,9 @@ export class Definitions {
   }
 
   #groupOf(group: string): CustomResourceDefinition[] {
-    return this.#resource.bucket.all().flatMap((entry) => {
-      const definition = view(this.#resource, entry).object as CustomResourceDefinition;
-      return definition.spec.group === group ? [definition] : [];
-    });
+    // A name is PLURAL.GROUP.
+    const entries = this.#resource.bucket.all().filter(({ key }) => key.slice(key.indexOf(".") + 1) === group);
+    return entries.map((entry) => view(this.#resource, entry).object as CustomResourceDefinition);
   }
 
   async #say(

@@ -33,13 +33,13 @@ const unsupported = {
 const isEmpty = (value: unknown) =>
   value === undefined || value === "" || (typeof value === "object" && value !== null && Object.keys(value).length === 0);
 
+const withoutStructure = ["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const;
+
 /** Why upstream has no structural form of a schema, whatever its structure. */
 export function unconvertible(schema: JSONSchemaProps): string | undefined {
   let why: string | undefined;
   someSchema(schema, (s) => {
-    const field = (["id", "$schema", "$ref", "patternProperties", "dependencies", "definitions"] as const).find(
-      (name) => !isEmpty(s[name]),
-    );
+    const field = withoutStructure.find((name) => s[name] !== undefined && !isEmpty(s[name]));
     if (field) why = `OpenAPIV3Schema '${field === "$schema" ? "schema" : field}' is not supported`;
     else if (s.additionalItems !== undefined) why = "OpenAPIV3Schema 'additionalItems' is not supported";
     else if (Array.isArray(s.items) && s.items.length > 0) why = "OpenAPIV3Schema 'items' must be a schema, but is an array";

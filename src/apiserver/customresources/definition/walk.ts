@@ -1,28 +1,29 @@
 // All schemas within a schema.
 import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 
-type Schemas = Readonly<Record<string, unknown>> | undefined;
+type Test = (schema: JSONSchemaProps) => boolean;
 
 const isSchema = (value: unknown): value is JSONSchemaProps => typeof value === "object" && value !== null && !Array.isArray(value);
-const valuesOf = (map: Schemas) => Object.values(map ?? {}).filter(isSchema);
 
-function below(schema: JSONSchemaProps): JSONSchemaProps[] {
-  const { items, additionalProperties, additionalItems, not } = schema;
-  return [
-    ...(Array.isArray(items) ? items : [items]),
-    ...(schema.allOf ?? []),
-    ...(schema.anyOf ?? []),
-    ...(schema.oneOf ?? []),
-    not,
-    ...valuesOf(schema.properties),
-    additionalProperties,
-    ...valuesOf(schema.patternProperties),
-    additionalItems,
-    ...valuesOf(schema.definitions),
-    ...valuesOf(schema.dependencies),
-  ].filter(isSchema);
+const inOne = (value: unknown, holds: Test): boolean => isSchema(value) && someSchema(value, holds);
+
+/** Of a list or a map. */
+function inAny(values: object | undefined, holds: Test): boolean {
+  for (const key in values) if (inOne(values[key as keyof object], holds)) return true;
+  return false;
 }
 
-/** Whether something holds of a schema or of one within it. */
-export const someSchema = (schema: JSONSchemaProps, holds: (schema: JSONSchemaProps) => boolean): boolean =>
-  holds(schema) || below(schema).some((s) => someSchema(s, holds));
+/** Whether something holds of a schema or of one within it. It allocates nothing, since a start walks every CRD. */
+export const someSchema = (schema: JSONSchemaProps, holds: Test): boolean =>
+  holds(schema) ||
+  (Array.isArray(schema.items) ? inAny(schema.items, holds) : inOne(schema.items, holds)) ||
+  inAny(schema.allOf, holds) ||
+  inAny(schema.anyOf, holds) ||
+  inAny(schema.oneOf, holds) ||
+  inOne(schema.not, holds) ||
+  inAny(schema.properties, holds) ||
+  inOne(schema.additionalProperties, holds) ||
+  inAny(schema.patternProperties, holds) ||
+  inOne(schema.additionalItems, holds) ||
+  inAny(schema.definitions, holds) ||
+  inAny(schema.dependencies, holds);

@@ -79,10 +79,8 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
       categories,
       storageVersion: spec.versions.find((v) => v.storage)?.name,
       subresources: (["scale", "status"] as const).filter((name) => subresources[name]),
-      schema: shapeOf(
-        `${group.split(".").reverse().join(".")}.${version.name}.${kind}`,
+      schema: shapeOf(`${group.split(".").reverse().join(".")}.${version.name}.${kind}`, schema, selectable, () =>
         host.gates.atLeast("1.36") ? schema : withoutExamples(schema),
-        selectable,
       ),
     },
     {

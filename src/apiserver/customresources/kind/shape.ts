@@ -25,13 +25,22 @@ const resource = new MessageSchema("Object", () => ({ kind: true, fields: [metad
  * @param schema absent where all fields are kept
  * @param selectable paths of fields that lists and watches can select by
  */
-export function shapeOf(name: string, schema: JSONSchemaProps | undefined, selectable: readonly string[] = []): MessageSchema {
-  const own = {
-    decode: (value: unknown, options: DecodeOptions) => decode(value, schema, options),
-    merge: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
-    document: (dialect: 2 | 3) => documentOf(schema, dialect, selectable),
-  };
-  return new MessageSchema(name, () => ({ kind: true, fields: [metadata], own }));
+export function shapeOf(
+  name: string,
+  schema: JSONSchemaProps | undefined,
+  selectable: readonly string[] = [],
+  published: () => JSONSchemaProps | undefined = () => schema,
+): MessageSchema {
+  // Built at the first use: a cluster has many definitions, and few are used at once.
+  return new MessageSchema(name, () => ({
+    kind: true,
+    fields: [metadata],
+    own: {
+      decode: (value: unknown, options: DecodeOptions) => decode(value, schema, options),
+      merge: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
+      document: (dialect: 2 | 3) => documentOf(published(), dialect, selectable),
+    },
+  }));
 }
 
 function decode(value: unknown, schema: JSONSchemaProps | undefined, { duplicates = [] }: DecodeOptions): Decoded {
