@@ -1,11 +1,19 @@
 /** @jsxImportSource preact */
 import { diffLines, hunks } from "../../../platform/diff.ts";
 
-export function Difference({ before, after }: { before: string | undefined; after: string | undefined }) {
+export function Difference({
+  before,
+  after,
+  label = "Changes",
+}: {
+  before: string | undefined;
+  after: string | undefined;
+  label?: string;
+}) {
   const lines = hunks(diffLines(before, after));
   const isSame = lines.every((line) => !line || line.mark === " ");
   return (
-    <pre class="difference" role="region" aria-label="Changes" tabIndex={0}>
+    <pre class="difference" role="region" aria-label={label} tabIndex={0}>
       {isSame
         ? "No changes."
         : lines.map((line) =>

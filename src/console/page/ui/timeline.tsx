@@ -27,7 +27,11 @@ function Diff({ change: { resource, namespace, name, revision } }: { change: Tol
   const [change] = value?.changes ?? [];
   if (!value) return <Alert of={problem} />;
   if (change?.revision !== revision) return <p role="alert">The history no longer has this change.</p>;
-  return change.problem ? <p role="alert">{change.problem}</p> : <Difference before={yaml(change.before)} after={yaml(change.after)} />;
+  return change.problem ? (
+    <p role="alert">{change.problem}</p>
+  ) : (
+    <Difference label={`${resource}/${name} at revision ${revision}`} before={yaml(change.before)} after={yaml(change.after)} />
+  );
 }
 
 function Entry({ change, isOfOne, isOpen }: { change: ToldChange; isOfOne: boolean; isOpen: boolean }) {
@@ -64,7 +68,7 @@ export function Timeline({ query }: { query: ChangesQuery }) {
     <>
       <Alert of={problem} />
       {value && (
-        <section class="card timeline" aria-label="Changes">
+        <section class="card timeline" aria-label="Timeline">
           {value.changes.length === 0 && <p>No changes.</p>}
           <ol>
             {value.changes.map((change, i) => (
