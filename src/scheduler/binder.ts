@@ -61,11 +61,12 @@ export class Binder {
     const { volumes, volumeBinding } = this.#options;
     const late = this.#late(info, at);
     if (late.length === 0) return;
-    volumes.reserve(info.key, late);
+    const holder = info.pod.metadata.uid ?? info.key;
+    volumes.reserve(holder, late);
     try {
       await volumeBinding.bind(late, node, 1000 * info.profile.bindTimeout);
     } finally {
-      volumes.release(info.key);
+      volumes.release(holder);
     }
   }
 

@@ -65,7 +65,7 @@ export class Outcomes {
     for (const { name, plugin } of attempt ? queued.info.profile.own.reserve : []) {
       const why = plugin.reserve!(attempt!, at.name);
       if (why === undefined) continue;
-      this.#takeBack(queued.info, at.name, attempt);
+      this.#takeBack(queued, at.name, attempt);
       return this.reject(queued, began, new Rejected(name, why));
     }
     this.spawn(this.bind(queued, at.name, began, attempt));
@@ -134,9 +134,9 @@ export class Outcomes {
       try {
         await binder.prepare(info, at, node, attempt ?? newAttempt(info)).finally(() => nominating);
       } catch (error) {
-        if (nominating && !this.#parts.end.aborted) await podWrites.forgetNomination(info);
-        this.#takeBack(info, node, attempt);
-        if (this.#parts.end.aborted) return;
+        if (nominating && !this.#parts.end.aborted && !this.#isReplaced(queued)) await podWrites.forgetNomination(info);
+        this.#takeBack(queued, node, attempt);
+        if (this.#parts.end.aborted || this.#isReplaced(queued)) return;
         if (error instanceof Rejected) this.reject(queued, began, error);
         else this.failed(queued, began, (error as Error).message);
         this.#parts.event({ resource: "pod", change: "removed", pod: info.pod });
@@ -147,10 +147,11 @@ export class Outcomes {
     try {
       const extender = this.#parts.own.extendersFor(info.pod).find((e) => e.binds);
       await this.#parts.binder.bind(info, node, attempt, extender);
-      this.#bound(queued, node, began);
+      if (!this.#isReplaced(queued)) this.#bound(queued, node, began);
       for (const { plugin } of attempt ? info.profile.own.postBind : []) plugin.postBind!(attempt!, node);
     } catch (error) {
-      this.#takeBack(info, node, attempt);
+      this.#takeBack(queued, node, attempt);
+      if (this.#isReplaced(queued)) return;
       // Deleted, or bound by another: the informer says so, if it has not yet.
       if (isNotFound(error) || isConflict(error) || isNamespaceTerminating(error)) {
         this.#parts.metrics.attempt(info.profile.schedulerName, "error", performance.now() - began);
@@ -177,9 +178,15 @@ export class Outcomes {
     this.#parts.recorderOf(info).event(referenceTo(info.pod, podKind), "Normal", "Scheduled", message, { action: "Binding" });
   }
 
+  /** The queue and the cache go by name, and a binding can take minutes: another pod may have the name by its end. */
+  #isReplaced(queued: Queued): boolean {
+    return (this.#parts.queue.get(queued.info.key) ?? queued) !== queued;
+  }
+
   /** It does not come to the node after all. */
-  #takeBack(info: PodInfo, node: string, attempt: Attempt | undefined): void {
-    this.#parts.cache.forget(info.key);
+  #takeBack(queued: Queued, node: string, attempt: Attempt | undefined): void {
+    const { info } = queued;
+    if (!this.#isReplaced(queued)) this.#parts.cache.forget(info.key);
     for (const { plugin } of attempt ? info.profile.own.reserve : []) plugin.unreserve?.(attempt!, node);
   }
 

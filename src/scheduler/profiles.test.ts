@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { services } from "../client/resources.ts";
+import { until } from "../testing/until.ts";
 import type { ProfileConfig, SchedulerConfiguration } from "./config/types.ts";
 import type { PluginFactory, SchedulerPlugin } from "./framework/plugin.ts";
 import { profilesOf } from "./framework/profile.ts";
@@ -243,6 +244,24 @@ describe("a plugin of one's own", () => {
     expect((await c.refused("no")).message).toBe("not today");
     await c.create(pod("yes", { requests: { cpu: "1" } }));
     expect([await c.bound("yes"), freed[0]]).toEqual(["a", "no a"]);
+  });
+
+  test("that fails a deleted pod late does not take the place of a new pod with its name", async () => {
+    const permits: PromiseWithResolvers<string | undefined>[] = [];
+    const plugin: SchedulerPlugin = {
+      permit: ({ pod: p }) => (p.metadata.name === "db" ? permits[permits.push(Promise.withResolvers()) - 1]!.promise : undefined),
+    };
+    await using c = await clusterWith({ plugins: [own("Gate", plugin)] }, node("a", { cpu: "1" }));
+    for (const count of [1, 2]) {
+      if (count === 2) await c.remove("db");
+      await c.create(pod("db", { requests: { cpu: "1" } }));
+      await until("the pod to wait for its permit", () => permits.length === count);
+    }
+    permits[0]!.resolve("too late");
+    await c.create(pod("other", { requests: { cpu: "1" } }));
+    expect((await c.refused("other")).message).toContain("Insufficient cpu");
+    permits[1]!.resolve(undefined);
+    expect(await c.bound("db")).toBe("a");
   });
 
   test("sorts the queue where a profile says so, and is refused beside another", () => {
