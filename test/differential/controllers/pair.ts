@@ -58,10 +58,12 @@ const weights = {
   DynamicResources: 400,
   VolumeBinding: 200,
 };
-const schedulerConfig = {
-  podMaxBackoffSeconds: 1,
-  profiles: [{ plugins: { multiPoint: { enabled: Object.entries(weights).map(([name, weight]) => ({ name, weight })) } } }],
-};
+function schedulerConfigOf(versions: Versions): object {
+  const multiPoint = { enabled: Object.entries(weights).map(([name, weight]) => ({ name, weight })) };
+  // This plugin has a score since 1.35.
+  const score = { disabled: versions.upstream === OLDER_UPSTREAM ? [{ name: "DynamicResources" }] : [] };
+  return { podMaxBackoffSeconds: 1, profiles: [{ plugins: { multiPoint, score } }] };
+}
 
 /** Without the node lifecycle controller, nothing would remove the taint of a new node. */
 const apiServerArgs = ["disable-admission-plugins=TaintNodesByCondition,ServiceAccount"];
@@ -74,7 +76,7 @@ export class Pair implements AsyncDisposable {
   static async start(versions: Versions): Promise<Pair> {
     const pair = new Pair();
     try {
-      await pair.#addCluster(versions, controllers, schedulerConfig);
+      await pair.#addCluster(versions, controllers, schedulerConfigOf(versions));
       await pair.#runUpstream(await pair.#addCluster(versions, [], { profiles: [{ schedulerName: "unused" }] }), versions);
     } catch (error) {
       await pair[Symbol.asyncDispose]();
@@ -118,7 +120,10 @@ export class Pair implements AsyncDisposable {
     const kubeconfig = await cluster.kubeconfig();
     const file = (name: string): string => join(dirname(kubeconfig), name);
     const header = { apiVersion: "kubescheduler.config.k8s.io/v1", kind: "KubeSchedulerConfiguration" };
-    writeFileSync(file("scheduler.json"), JSON.stringify({ ...header, ...schedulerConfig, clientConnection: { kubeconfig, qps: -1 } }));
+    writeFileSync(
+      file("scheduler.json"),
+      JSON.stringify({ ...header, ...schedulerConfigOf(versions), clientConnection: { kubeconfig, qps: -1 } }),
+    );
     const gates =
       versions.upstream === OLDER_UPSTREAM
         ? ["--feature-gates=DeploymentReplicaSetTerminatingReplicas=true,NominatedNodeNameForExpectation=true"]
