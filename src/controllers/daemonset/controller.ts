@@ -113,7 +113,7 @@ class DaemonSetController implements Controller {
     if (!deepEqual(present, plan.status))
       await execute(this.#ctx.transport, this.#events, updateStatus(daemonSets, { ...set, status: plan.status }));
     const live = new Set(pods.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""));
-    await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10));
+    await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10, "all"));
     const again = untilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
     if (!settled) return { requeueAfter: Math.min(again ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
     return again === undefined ? undefined : { requeueAfter: again };

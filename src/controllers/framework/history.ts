@@ -94,8 +94,11 @@ function ownAnnotations(all: Record<string, string>): Record<string, string> {
   return rest;
 }
 
-/** Deletes the oldest revisions that no pod is of, down to the limit. */
-export function truncateHistory(old: readonly Revision[], live: ReadonlySet<string>, limit: number): Write[] {
+/**
+ * Deletes the oldest revisions that no pod is of, down to the limit.
+ * @param counted which old revisions count against it: a DaemonSet's all do, a StatefulSet's only without pods
+ */
+export function truncateHistory(old: readonly Revision[], live: ReadonlySet<string>, limit: number, counted: "all" | "unused"): Write[] {
   const dead = old.filter((r) => !live.has(r.metadata.name ?? "") && !live.has(hashOf(r)));
-  return dead.slice(0, Math.max(0, dead.length - limit)).map((r) => remove(controllerRevisions, r));
+  return dead.slice(0, Math.max(0, (counted === "all" ? old : dead).length - limit)).map((r) => remove(controllerRevisions, r));
 }

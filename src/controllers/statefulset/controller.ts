@@ -95,7 +95,7 @@ class StatefulSetController implements Controller {
       await execute(this.#ctx.transport, this.#events, updateStatus(statefulSets, { ...set, status: plan.status }));
     if (failure !== undefined) throw failure;
     const live = new Set([current.name, ...owned.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? "")]);
-    await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10));
+    await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10, "unused"));
     const again = untilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
     return again === undefined ? undefined : { requeueAfter: again };
   }

@@ -34,10 +34,11 @@ function slices(index: number, devices: object[], flavor: Flavor): Step[] {
   return parts.map((part, i) => create("resource.k8s.io/v1/ResourceSlice", `${node}-part${i}`, { spec: { ...common, ...part } }));
 }
 
-function claimSpec(dice: Dice, flavor: Flavor): object {
-  const request = (): object => ({
+function claimSpec(dice: Dice, flavor: Flavor, minor: number): object {
+  // Before 1.36, upstream can give a subrequest for all devices only some of them.
+  const request = (mayTakeAll = minor >= 36): object => ({
     deviceClassName: CLASS,
-    ...dice.pick<object>({}, {}, { count: 2 }, flavor === "shared" ? {} : { allocationMode: "All" }),
+    ...dice.pick<object>({}, {}, { count: 2 }, flavor === "shared" || !mayTakeAll ? {} : { allocationMode: "All" }),
     selectors: dice.maybe(0.3, [{ cel: { expression: `device.attributes["${DRIVER}"].model == "large"` } }]),
     tolerations: dice.maybe(0.3, [
       { operator: "Exists", ...dice.pick<object>({}, { effect: "NoExecute", tolerationSeconds: dice.pick(undefined, 0) }) },
@@ -47,8 +48,8 @@ function claimSpec(dice: Dice, flavor: Flavor): object {
   const requests = ["first", "second"].slice(0, dice.pick(1, 1, 2)).map((name) => ({
     name,
     ...dice.pick<object>(
-      { exactly: request() },
-      { exactly: request() },
+      { exactly: request(true) },
+      { exactly: request(true) },
       { firstAvailable: ["a", "b"].map((name) => ({ name, ...request() })) },
     ),
   }));
@@ -73,8 +74,8 @@ export function devices(dice: Dice, minor: number): Scenario {
         extendedResourceName: EXTENDED,
       },
     }),
-    create("resource.k8s.io/v1/ResourceClaim", "common", { spec: claimSpec(dice, flavor) }),
-    ...[0, 1].map((i) => create("resource.k8s.io/v1/ResourceClaimTemplate", `template${i}`, { spec: { spec: claimSpec(dice, flavor) } })),
+    create("resource.k8s.io/v1/ResourceClaim", "common", { spec: claimSpec(dice, flavor, minor) }),
+    ...[0, 1].map((i) => create("resource.k8s.io/v1/ResourceClaimTemplate", `template${i}`, { spec: { spec: claimSpec(dice, flavor, minor) } })),
   ];
   // Upstream reserves and releases a shared claim without end once one of its pods has exited.
   const isShared = dice.pick(true, false);
