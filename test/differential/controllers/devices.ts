@@ -75,7 +75,9 @@ export function devices(dice: Dice, minor: number): Scenario {
       },
     }),
     create("resource.k8s.io/v1/ResourceClaim", "common", { spec: claimSpec(dice, flavor, minor) }),
-    ...[0, 1].map((i) => create("resource.k8s.io/v1/ResourceClaimTemplate", `template${i}`, { spec: { spec: claimSpec(dice, flavor, minor) } })),
+    ...[0, 1].map((i) =>
+      create("resource.k8s.io/v1/ResourceClaimTemplate", `template${i}`, { spec: { spec: claimSpec(dice, flavor, minor) } }),
+    ),
   ];
   // Upstream reserves and releases a shared claim without end once one of its pods has exited.
   const isShared = dice.pick(true, false);

@@ -11,8 +11,11 @@ import type { Side } from "./side.ts";
 import { type Difference, differences } from "./snapshot.ts";
 import { workloadScenarios } from "./workloads.ts";
 
-/** Milliseconds without a change after which equal clusters have settled. Upstream's Job controller batches for a second. */
-const settledAfter = ({ family }: Scenario): number => (family === "Job" ? 1500 : 400);
+/**
+ * Milliseconds without a change after which equal clusters have settled. Upstream's Job controller batches for
+ * a second, and a DaemonSet tells its pods apart by their creation times, which are in seconds.
+ */
+const settledAfter = ({ family }: Scenario): number => ({ Job: 1500, DaemonSet: 1000 })[family] ?? 400;
 /** Milliseconds without a change after which a difference stays. Upstream's volume binder retries every 15 s. */
 const DIFFERENT_AFTER = 20_000;
 /** Upstream's result can depend on which of its controllers is first. A difference counts if it shows in every attempt. */
