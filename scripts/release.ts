@@ -7,6 +7,7 @@ import lock from "../package-lock.json" with { type: "json" };
 import { compile } from "../src/cmd/install/program.ts";
 import { mustRun } from "../src/platform/process.ts";
 import { VERSION } from "../src/platform/version.ts";
+import { removeSignature } from "./mach-o.ts";
 
 const root = join(import.meta.dirname, "..");
 const platforms = ["linux-x64", "linux-arm64", "linux-x64-musl", "linux-arm64-musl", "darwin-x64", "darwin-arm64"];
@@ -63,6 +64,15 @@ async function bunFor(platform: string): Promise<string> {
   return file;
 }
 
+async function buildExecutable(file: string, platform: string): Promise<void> {
+  await compile(file, { platform, bun: await bunFor(platform) });
+  if (platform !== "darwin-x64") return;
+  // Bun signs the result only for arm64. Here it leaves its own signature, which no longer matches, and x86-64 needs none.
+  const bytes = readFileSync(file);
+  removeSignature(bytes);
+  writeFileSync(file, bytes);
+}
+
 async function buildImage(out: string, name: string, base: string | undefined): Promise<void> {
   const flags = [
     "--timestamp=0",
@@ -95,7 +105,7 @@ function add(name: string): string {
   return join(out, name);
 }
 
-for (const platform of wanted) await compile(add(`kubun-${platform}`), { platform, bun: await bunFor(platform) });
+for (const platform of wanted) await buildExecutable(add(`kubun-${platform}`), platform);
 for (const source of ["LICENSE", "release/Dockerfile", "release/entrypoint"])
   copyFileSync(join(root, source), add(source.split("/").at(-1)!));
 const installer = readFileSync(join(root, "release/install.sh"), "utf8");
