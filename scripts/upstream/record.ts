@@ -9,6 +9,9 @@ import { boundUsers, partsOf, recordedUser, recordedVerbs } from "../../src/apis
 import type { Client } from "../../test/differential/api/client.ts";
 import { RBAC } from "./inventories.ts";
 
+/** Those of the recorded objects. */
+const namespaces = ["a", "default", "t"];
+
 const pathOf = (file: string): string => join(import.meta.dirname, "../../src", file);
 
 const rowsOf = (file: string): string[][] =>
@@ -34,12 +37,19 @@ export function recordFlags(flags: ReadonlyMap<string, readonly string[]>): void
 export async function recordValidation(client: Client): Promise<void> {
   const file = pathOf("api/validation/testdata/upstream.txt");
   const rows = rowsOf(file);
-  await client.send({ method: "POST", path: "/api/v1/namespaces", body: { metadata: { name: "a" } } });
+  for (const name of namespaces) await client.send({ method: "POST", path: "/api/v1/namespaces", body: { metadata: { name } } });
   let kept = 0;
   for (const row of rows) {
     const { group, version, namespaced, plural } = kindNamed(row[0]!.replace(/^\//, "") as never);
-    const path = `${group ? `/apis/${group}` : "/api"}/${version}${namespaced ? "/namespaces/a" : ""}/${plural}?dryRun=All`;
-    const { code, text } = await client.send({ method: "POST", path, body: JSON.parse(row[2]!) });
+    const body = JSON.parse(row[2]!);
+    const { namespace } = body.metadata ?? {};
+    const path = `${group ? `/apis/${group}` : "/api"}/${version}${namespaced ? `/namespaces/${namespace}` : ""}/${plural}?dryRun=All`;
+    // The request's path would correct the namespace.
+    if (namespaced ? !namespaces.includes(namespace) : namespace) {
+      kept++;
+      continue;
+    }
+    const { code, text } = await client.send({ method: "POST", path, body });
     const causes: FieldError[] = JSON.parse(text).details?.causes ?? [];
     if ((code !== 201 && code !== 422) || text.includes("failed to allocate")) {
       kept++;

@@ -49,7 +49,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
   },
   {
-    matches: /^ResourceSlice object \.metadata\.generation; .*spec\.(perDevice|sharedCounters|devices)[^;]*$/,
+    matches: /^ResourceSlice object \.metadata\.generation; .*spec\.(perDevice|sharedCounters|skipNodeOperations|devices)[^;]*$/,
     difference: "A write to a ResourceSlice that sets only fields of disabled features does not increase its generation.",
     reason: "Nothing changed. Upstream compares before it drops those fields.",
   },
