@@ -121,7 +121,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     registry: registry,
     authorizer,
     virtual: [
-      ...reviews({ authorizer, authenticator: authenticator }),
+      ...reviews({ authorizer, authenticator, gates: registry.gates }),
       ...components(registry, options.store),
       ...usage(resources, clientTls.kubelet),
     ],

@@ -23,7 +23,7 @@ export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string
   try {
     const applied = parseJsonStrict(text, parseExact).value as Json | null;
     if (applied?.apiVersion !== apiVersion) return emptySet;
-    const paths = fieldSetOf(type, applied);
+    const paths = fieldSetOf(type, applied, true);
     const { added, modified, removed } = compare(type, applied, live);
     return difference(paths, union(added, union(modified, removed)));
   } catch (error) {

@@ -1,4 +1,4 @@
-// What kube-apiserver 1.37.3 answers to the same requests.
+// Behavior in which the differential test found kubun to differ from kube-apiserver.
 import { afterAll, expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
 
@@ -37,4 +37,30 @@ test("a Binding cannot give a pod annotations or labels that it could not have",
   expect(await bind({ annotations: { "kubernetes.io/config.mirror": "a" } })).toBe(422);
   expect(await bind({ labels: { a: "b/c" } })).toBe(422);
   expect(await bind({ annotations: { a: "b" } })).toBe(201);
+});
+
+test("kubectl takes over what it applied client-side only if that configuration is valid", async () => {
+  const maps = "/api/v1/namespaces/default/configmaps";
+  const switchOver = async (name: string, more: object): Promise<number> => {
+    const config = { apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: { a: "1" } };
+    const annotations = { "kubectl.kubernetes.io/last-applied-configuration": JSON.stringify({ ...config, ...more }) };
+    await create(maps, { ...config, metadata: { name, annotations } });
+    const changed = { ...config, data: { a: "2" } };
+    return (await s.call("PATCH", `${maps}/${name}?fieldManager=kubectl`, changed, "application/apply-patch+yaml")).code;
+  };
+  expect([await switchOver("valid", {}), await switchOver("invalid", { unknown: 1 })]).toEqual([200, 409]);
+});
+
+test("the first apply gives the fields of an object without managers to before-first-apply, even if it changes nothing", async () => {
+  const path = "/api/v1/namespaces/default/configmaps/unmanaged";
+  const config = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "unmanaged" } };
+  const apply = () => s.call("PATCH", `${path}?fieldManager=m`, config, "application/apply-patch+yaml");
+  await apply();
+  await s.call("PUT", path, { ...config, data: { a: "1" } });
+  expect((await apply()).body.metadata.managedFields).toMatchObject([{ manager: "before-first-apply" }]);
+});
+
+test("an access review without attributes is rejected for its spec", async () => {
+  const { body } = await s.call("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", { spec: {} });
+  expect(body.details.causes).toMatchObject([{ field: "spec" }]);
 });

@@ -1,5 +1,6 @@
 // Questions about who somebody is and what they may do: kinds that are
 // answered and never stored (pkg/registry/authentication, pkg/registry/authorization).
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as authn from "../../api/gen/authentication/v1.ts";
 import type * as authz from "../../api/gen/authorization/v1.ts";
 import type { Kinds } from "../../api/gen/kinds.ts";
@@ -23,6 +24,7 @@ export interface ReviewOptions {
   /** What requests are decided by. */
   authorizer: Authorizer & Pick<ModesAuthorizer, "rulesFor">;
   authenticator: Authenticator;
+  gates: FeatureGates;
 }
 
 /** What becomes the review's status. */
@@ -75,9 +77,10 @@ function requirements(
 /** What holds for the spec of each access review (pkg/apis/authorization/validation). */
 function check(spec: authz.SubjectAccessReviewSpec, errors: Errors, ofSubject: boolean): void {
   const { resourceAttributes: r, nonResourceAttributes: n } = spec;
-  if (r && n) errors.invalid("spec.nonResourceAttributes", n, "cannot be specified in combination with resourceAttributes");
-  if (!r && !n)
-    errors.invalid("spec.resourceAttributes", null, "exactly one of nonResourceAttributes or resourceAttributes must be specified");
+  const exactlyOne = "exactly one of nonResourceAttributes or resourceAttributes must be specified";
+  if (!r === !n && errors.gates.atLeast("1.37")) errors.invalid("spec", n ?? null, exactlyOne);
+  else if (r && n) errors.invalid("spec.nonResourceAttributes", n, "cannot be specified in combination with resourceAttributes");
+  else if (!r && !n) errors.invalid("spec.resourceAttributes", null, exactlyOne);
   if (ofSubject && !spec.user && !spec.groups?.length) errors.invalid("spec.user", "", "at least one of user or group must be specified");
   selector(r?.fieldSelector, "spec.resourceAttributes.fieldSelector", errors);
   selector(r?.labelSelector, "spec.resourceAttributes.labelSelector", errors);
@@ -178,14 +181,14 @@ async function decide(
 
 const rows: readonly Row[] = [
   row("authorization.k8s.io/v1/SubjectAccessReview", (o) => (r) => {
-    const errors = new Errors();
+    const errors = new Errors(o.gates);
     check(r.spec, errors, true);
     noMetadata(r, errors);
     refuse("SubjectAccessReview", errors);
     return decide(o, r.spec, subject(r.spec));
   }),
   row("authorization.k8s.io/v1/SelfSubjectAccessReview", (o) => (r, context) => {
-    const errors = new Errors();
+    const errors = new Errors(o.gates);
     check(r.spec, errors, false);
     noMetadata(r, errors);
     refuse("SelfSubjectAccessReview", errors);
@@ -193,7 +196,7 @@ const rows: readonly Row[] = [
   }),
   row("authorization.k8s.io/v1/LocalSubjectAccessReview", (o) => (r, _context, namespace) => {
     const { spec } = r;
-    const errors = new Errors();
+    const errors = new Errors(o.gates);
     check(spec, errors, true);
     noMetadata(r, errors, "namespace");
     if (spec.nonResourceAttributes)

@@ -39,8 +39,9 @@ export const customResourceDefinition: Strategy<Definition> = {
       import("../../customresources/definition/warnings.ts"),
     ]);
     if (door === "status") return checkDefinitionStatus(definition);
-    if (warn) for (const text of schemaWarnings(definition, old, gates)) warn(text);
-    return checkDefinition(definition, old, gates);
+    const errors = checkDefinition(definition, old, gates);
+    if (warn && errors.length === 0) for (const text of schemaWarnings(definition, old, gates)) warn(text);
+    return errors;
   },
   cleanup: "customresourcecleanup.apiextensions.k8s.io",
   markDeleted(definition) {
