@@ -51,7 +51,8 @@ export async function recordValidation(client: Client): Promise<void> {
     }
     const { code, text } = await client.send({ method: "POST", path, body });
     const causes: FieldError[] = JSON.parse(text).details?.causes ?? [];
-    if ((code !== 201 && code !== 422) || text.includes("failed to allocate")) {
+    // A Service is given its IP families and addresses before it is validated.
+    if ((code !== 201 && code !== 422) || /failed to allocate|spec\.ipFamil/.test(text)) {
       kept++;
       continue;
     }

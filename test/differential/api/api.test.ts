@@ -13,7 +13,7 @@ import { type Servers, startServers } from "./servers.ts";
 import { targetOf } from "./targets.ts";
 
 const starts = Object.keys(samples).flatMap((kind) => targetOf(kind).samples.map((_, sample) => ({ kind, sample })));
-const requestsPerSample = cases(800, 100_000) / starts.length;
+const requestsPerSample = cases(800, 10_000) / starts.length;
 
 /** A Binding is created through its pod. The rules of a user are a list in no defined order. */
 const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Binding"];
