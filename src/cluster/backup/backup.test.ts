@@ -100,6 +100,14 @@ test("a copy has the objects, keys and volumes, another ID, and a revision above
   });
 });
 
+test("a backup keeps the Kubernetes version, in a format that earlier releases refuse", async () => {
+  const dir = await stoppedCluster();
+  const parts = readState(dir, { ...settings, kubernetesVersion: "1.37" }, { volumes: false, note });
+  const file = Buffer.concat(await Array.fromAsync(encodeArchive(parts)));
+  expect([await backUp(dir), file].map((archive) => archive.readUInt32LE("kubunbak".length))).toEqual([1, 2]);
+  expect((await restore(file)).read()).toMatchObject({ kubernetesVersion: "1.37", format: 3 });
+});
+
 test("without their contents, volumes are restored as empty directories", async () => {
   expect(tree((await restore(await backUp(await stoppedCluster(), false))).file("node"))).toEqual(["volumes", "volumes/pvc-1"]);
 });
@@ -205,7 +213,8 @@ test("a page at a past revision does not read the rest of the store", async () =
 test("an etcd snapshot with only the keys beside it becomes a cluster with the snapshot's node and networks", async () => {
   const original = await stoppedCluster();
   await withStore(original.file("etcd"), async (client) => {
-    await put(client, "/registry/minions/old", JSON.stringify({ metadata: { name: "old" }, spec: { podCIDR: "10.201.0.0/24" } }));
+    const status = { nodeInfo: { kubeletVersion: "v1.36.2" } };
+    await put(client, "/registry/minions/old", JSON.stringify({ metadata: { name: "old" }, spec: { podCIDR: "10.201.0.0/24" }, status }));
     await put(client, "/registry/servicecidrs/kubernetes", JSON.stringify({ metadata: {}, spec: { cidrs: ["10.202.0.0/16"] } }));
   });
   const snapshot = join(temporary(), "cluster.db");
@@ -213,6 +222,7 @@ test("an etcd snapshot with only the keys beside it becomes a cluster with the s
   const copy = new DataDir(join(temporary(), "copy"));
   await writeState(stateOfSnapshot(snapshot, original.path, note), copy, { note, podCidr: "10.201.0.0/16", serviceCidr: "10.202.0.0/16" });
   expect(copy.read()).toMatchObject({ nodeName: "old", nodes: 1, podCidr: "10.201.0.0/16", serviceCidr: "10.202.0.0/16" });
+  expect(copy.read()?.kubernetesVersion).toBe("1.36");
   expect([tree(copy.file("pki")), (await keysOf(copy)).length]).toEqual([["ca.key"], 3]);
 });
 

@@ -1,10 +1,12 @@
 // The state of a cluster from an etcd snapshot, and a copy of files from its data directory.
+
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { formatNetwork, networkOf, parseAddress } from "../../api/rules/ip.ts";
+import { minorOf, nearestVersion } from "../../api/version.ts";
 import { Codec } from "../../apiserver/storage/codec.ts";
 import { protobufForm } from "../../apiserver/stored-form.ts";
 import { currentVersions } from "../../store/backup/create.ts";
@@ -27,7 +29,10 @@ function inferCluster(state: StateMachine): ClusterFile {
     currentVersions(state)
       .filter(({ text }) => text.startsWith(`/registry/${prefix}`))
       .map((version) => codec.decode(version) as T);
-  const nodes = below<core.Node>("minions/").filter(({ metadata }) => !metadata.annotations?.["kwok.x-k8s.io/node"]);
+  const allNodes = below<core.Node>("minions/");
+  // No kubelet is newer than its cluster.
+  const newest = Math.max(0, ...new Set(allNodes.map(({ status }) => minorOf(status?.nodeInfo?.kubeletVersion ?? "") || 0)));
+  const nodes = allNodes.filter(({ metadata }) => !metadata.annotations?.["kwok.x-k8s.io/node"]);
   const [first] = nodes.map(({ metadata }) => metadata.name!).sort((a, b) => a.length - b.length);
   const podAddress = parseAddress(nodes.find(({ metadata }) => metadata.name === first)?.spec.podCIDR?.split("/")[0] ?? "");
   const [services] = below<networking.ServiceCIDR>("servicecidrs/kubernetes");
@@ -41,6 +46,7 @@ function inferCluster(state: StateMachine): ClusterFile {
     id: "snapshot",
     runDir: "",
     createdAt: new Date().toISOString(),
+    kubernetesVersion: nearestVersion(`1.${newest}`),
     clusterDomain: "cluster.local",
     podCidr,
     serviceCidr,
@@ -63,7 +69,9 @@ export async function* stateOfSnapshot(path: string, files: string | undefined, 
     ? (JSON.parse(readFileSync(join(files!, "cluster.json"), "utf8")) as ClusterFile)
     : inferCluster(state);
   if (!has("cluster.json"))
-    note("Without cluster.json, the nodes and CIDRs were taken from the objects, and all other settings have their defaults.");
+    note(
+      "Without cluster.json, the nodes, CIDRs and Kubernetes version were taken from the objects, and all other settings have their defaults.",
+    );
   if (!has("pki"))
     note("Without pki/, the cluster gets new keys: earlier kubeconfigs and tokens stop working, and encrypted Secrets can't be read.");
   yield headerOf(cluster, true);
