@@ -41,6 +41,8 @@ export const testPackages: readonly SystemPackage[] = [
   { name: "dbus-daemon", why: "a bus on which a shutdown is told", files: ["dbus-daemon"] },
   { name: "openssl", why: "another reader and writer of certificates", files: ["openssl"] },
   { name: "e2fsprogs", why: "file systems on loop devices", files: ["mkfs.ext4"] },
+  { name: "uidmap", why: "maps the users of a rootless node", files: ["newuidmap"] },
+  { name: "slirp4netns", why: "the network of a rootless node", files: ["slirp4netns"] },
   { name: "unzip", why: "unpacks kubectl 1.35 and Helm", files: ["unzip"] },
 ];
 

@@ -33,6 +33,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/e2e/upgrade.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/dual-stack.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/components.test.ts", name: "over Debian's etcd", reason: SLOW },
+  { file: "test/e2e/rootless.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/join.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/configuration.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/nodes.test.ts", name: "silent for the grace period", reason: SLOW },

@@ -55,6 +55,7 @@ const runtimeIndependent: readonly string[] = [
   "networks",
   "outside-store",
   "release",
+  "rootless",
   "run",
   "services",
   "shared-host",

@@ -9,6 +9,7 @@ import { rewriteSecrets } from "./spec/encryption.ts";
 import { clusterStatus, type StatusSources } from "./status.ts";
 import { addonContext, startAddons } from "./steps/addons.ts";
 import { admitPeers, startPlane } from "./steps/control-plane.ts";
+import { publishPorts } from "./steps/host-ports.ts";
 import { prepareMachine } from "./steps/machine.ts";
 import { prepareNodes, runtimeEndpointOf, startFirstNode, startWorkerNodes } from "./steps/nodes.ts";
 import { beginStart, recordStart, type Start } from "./steps/start.ts";
@@ -37,7 +38,7 @@ async function runSteps(start: Start): Promise<StatusSources> {
   await startFetch();
   const machine = await prepareMachine(start);
   const plane = await startPlane(start, machine);
-  const addons = addonContext(start, machine, plane);
+  const addons = addonContext(start, machine, plane, await publishPorts(start, machine, plane));
   await prepareNodes(start, machine, plane, addons.setup);
   const [node] = await Promise.all([startFirstNode(start, machine, plane), startAddons("withControlPlane", addons)]);
   const workers = await startWorkerNodes(start, machine, plane);

@@ -15,6 +15,7 @@ import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
 import { cgroupRootOf, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
+import { isRootless } from "./model/owner.ts";
 import { type Ending, endPrograms } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { endGroup } from "./processes/process-group.ts";
@@ -24,6 +25,10 @@ import { endMainProcess } from "./processes/supervisor.ts";
 export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boolean> {
   const cluster = dir.read();
   if (!cluster) return false;
+  if (cluster.rootless?.cgroup && !isRootless()) {
+    await (await import("./rootless/namespaces.ts")).takeDownInside(dir, cluster, ending.gracePeriod);
+    return true;
+  }
   await endMainProcess(dir, cluster);
   await Promise.all([endGroup(dir, "addon"), endGroup(dir, "balancer"), endGroup(dir, "node")]);
   const homes = nodeHomes(dir, cluster);

@@ -10,7 +10,7 @@ import { isRoot } from "../cluster/model/owner.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
-import { needsRoot } from "./model/sudo.ts";
+import { checkMayChange, needsRoot } from "./model/sudo.ts";
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
@@ -41,6 +41,8 @@ export default command({
         `this machine is a worker node: back up the cluster on a control plane's machine, and this node's volumes by copying ${dir.file("node/volumes")}`,
       );
     if (cluster.owner && !isRoot()) throw needsRoot("only root can read this cluster's keys");
+    checkMayChange(cluster);
+    if (cluster.rootless && !isRoot()) return (await import("./model/mapped-root.ts")).runAsMappedRoot(process.argv.slice(2));
     const summary = new Summary();
     const content = interruptible(encodeArchive(summary.count(readState(dir, cluster, { volumes: values.volumes, note }))));
     if (target === "-") await pipeline(content, process.stdout, { end: false });

@@ -7,13 +7,13 @@ import { cloneCluster } from "../cluster/clone/clone.ts";
 import { shellWord } from "../cluster/kubeconfig/hint.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
-import { isRoot } from "../cluster/model/owner.ts";
+import { isRoot, isRootless } from "../cluster/model/owner.ts";
 import { parseClusterName } from "../cluster/model/state-dir.ts";
 import { isLinux } from "../platform/system.ts";
 import { type ClusterChoice, clusterToStart, findCluster } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 import { preloadDetached } from "./model/main-process.ts";
-import { needsRoot } from "./model/sudo.ts";
+import { checkMayChange, needsRoot } from "./model/sudo.ts";
 import { timeFlag } from "./model/time.ts";
 
 /** A name or, with a slash in it, a directory. */
@@ -38,6 +38,14 @@ export async function cloneInto(
   const isDirectory = existsSync(join(source, "cluster.json")) && !byName(knownClusters(), source);
   const { dir, cluster } = await findCluster(isDirectory ? { "data-dir": source } : choiceOf(source));
   if (!isRoot() && cluster.owner) throw needsRoot("only root can read this cluster's data");
+  checkMayChange(cluster);
+  if (!isRoot() && cluster.rootless) {
+    const at = options.at === undefined ? [] : [`--at=${new Date(options.at).toISOString()}`];
+    const { runAsMappedRoot } = await import("./model/mapped-root.ts");
+    const code = await runAsMappedRoot(["clone", "--start=false", ...at, dir.path, options.name ?? target.path]);
+    if (code !== 0) throw new Error(`failed to clone the cluster in ${dir.path}`);
+    return [];
+  }
   if (!isRoot() && needsRootToRun(cluster)) throw needsRoot("a clone of this cluster needs root");
   const notes: string[] = [];
   const cloned = await cloneCluster(dir, cluster, target, { ...options, note: (line) => void notes.push(line) });
@@ -75,7 +83,9 @@ export default command({
     // The clone's process loads its code while this one copies.
     const preloaded = start && isLinux ? preloadDetached(["up", ...argv]) : undefined;
     using _ = { [Symbol.dispose]: () => void preloaded?.stdin?.end() };
-    process.stdout.write(`${(await cloneInto(source, dir, { name, at })).join("\n")}\n`);
+    for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
+    // The user's own command goes on from here.
+    if (isRootless()) return;
     const flag = name ? `--name ${name}` : `--data-dir ${shellWord(dir.path)}`;
     if (!start) return void process.stdout.write(`Start it with 'kubun up --detach ${flag}'.\n`);
     const { upWith } = await import("./up.ts");

@@ -3,6 +3,7 @@
 import { hasData, reviveDataDir } from "../cluster/catalog/orphan.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
+import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
@@ -12,6 +13,11 @@ import { checkMayChange } from "./model/sudo.ts";
 /** Returns the rest of the sentence that begins with "stopped". */
 async function purge(dir: DataDir): Promise<string> {
   for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
+  const cluster = dir.read();
+  if (cluster?.rootless) {
+    const { removeAsMappedRoot } = await import("../cluster/rootless/id-map.ts");
+    await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));
+  }
   const others = await dir.purge();
   return `, data deleted${others.length > 0 ? ` except for files that do not belong to the cluster: ${others.join(", ")} in ${dir.path}` : ""}`;
 }

@@ -360,6 +360,12 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./addon.ts")).default,
       },
       {
+        name: "forward-ports",
+        needsBun: true,
+        summary: "Forwards ports into a rootless cluster (used by up)",
+        load: async () => (await import("./forward-ports.ts")).default,
+      },
+      {
         name: "balancer",
         summary: "Runs the control plane's load balancer (used by up --control-planes)",
         load: async () => (await import("./balancer.ts")).default,

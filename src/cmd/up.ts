@@ -60,7 +60,6 @@ function checkRuntimeAndUser(options: UpOptions): void {
   if (isDeno && !options.controlPlaneOnly)
     throw new UsageError("a node needs Bun, and this is Deno: run with --control-plane-only, or 'npm run up'");
   if (isRoot()) return;
-  if (!options.controlPlaneOnly) throw needsRoot("a node needs root for containers and their networks; --control-plane-only does not");
   if (options.controlPlanes > 1) throw needsRoot("--control-planes needs root, for the network namespace of each");
   if (options.owner) throw needsRoot("--owner needs root");
 }
@@ -127,6 +126,11 @@ async function up(
   if (values["detached-child"]) return runAsDetachedChild(mainProcess(options, said));
   checkRuntimeAndUser(options);
   checkMayChange(stored);
+  // Containers that outlived the main process are in its namespaces, also for a start without a node.
+  const rootless = !isRoot() && (!options.controlPlaneOnly || stored?.rootless?.cgroup) ? await import("./up/rootless.ts") : undefined;
+  rootless?.checkRootless(options, stored);
+  // The same checks follow in the namespaces, where a cluster that has lost them no longer counts as running.
+  if (rootless && stored?.rootless?.cgroup) return rootless.upRootless(options, dir, said, argv);
   if (stored) checkMemberOptions(dir, stored, options);
   // An upgrade replaces the processes of a running cluster, as a start after a crash does.
   const replaces = upgrade !== undefined && isRunning(stored);
@@ -146,6 +150,7 @@ async function up(
   }
   checkRuntime(options, stored, said);
   for (const warning of await checkSettings(options, stored, dir)) process.stderr.write(`${warning}\n`);
+  if (rootless) return rootless.upRootless(options, dir, said, argv);
   const isUsual = !options.controlPlaneOnly && options.controlPlanes === 1 && !(options.etcd ?? stored?.etcd);
   const preloaded = (options.controlPlanes === 1 ? spawned : undefined) ?? (detaches && isUsual ? preloadDetached(childArgv) : undefined);
   using _ = { [Symbol.dispose]: () => void preloaded?.stdin?.end() };
@@ -187,7 +192,7 @@ const upCommand = command({
     "--advertise-address": "--node-ip",
   },
   examples: [
-    ["kubun up --name dev --detach", "Start the cluster dev with one node in the background; needs sudo"],
+    ["kubun up --name dev --detach", "Start the cluster dev with one node in the background"],
     ["kubun up --detach --nodes 3 --network calico", "Start three nodes with Calico"],
     ["kubun up --name dev --detach --kubernetes-version 1.36", "Create the cluster dev with Kubernetes 1.36, or upgrade it from 1.35"],
     ["kubun up --detach --config cluster.yaml", "Start the cluster that a ClusterSpec describes; 'kubun config' prints one"],

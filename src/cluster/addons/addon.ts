@@ -7,6 +7,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import type { UpOptions } from "../model/up-options.ts";
 import type { Progress } from "../progress/progress.ts";
+import type { HostPorts } from "../rootless/host-ports.ts";
 
 export interface PlaneContext {
   options: UpOptions;
@@ -17,6 +18,8 @@ export interface PlaneContext {
   api: ApiTransport;
   /** The address of the node on this machine. Undefined for a control plane alone. */
   nodeIp: string | undefined;
+  /** Opens ports on the machine for a rootless cluster. Undefined where the cluster's ports are the machine's own. */
+  hostPorts?: HostPorts | undefined;
   /** The CRI socket of this machine's first node, unless its runtime is external. */
   runtimeSocket: string | undefined;
   renewal: Renewal;

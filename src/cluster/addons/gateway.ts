@@ -19,6 +19,7 @@ export async function startGateway(context: PlaneContext, nodeIp: string): Promi
     runDir: cluster.runDir,
     verbosity: options.verbosity,
     transport: api,
+    hostPorts: context.hostPorts,
     settings: { ...settings, advertiseAddress: nodeIp, nodeName: nodeName(cluster, 0) },
     credentials: () =>
       apiAccess(

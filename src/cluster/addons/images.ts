@@ -31,12 +31,14 @@ export async function startImageSync(context: PlaneContext): Promise<void> {
 }
 
 /** The port is part of the images' names, so it stays the same over restarts. */
-function portOf({ dir, cluster }: PlaneContext): number {
+async function portOf({ dir, cluster, hostPorts }: PlaneContext): Promise<number> {
   const file = dir.file("registry/port");
   const kept = cluster.registryPort || Number(readText(file) ?? 0);
   const taken = new Set(listeners().map(({ port }) => port));
   let port = kept || FIRST_PORT;
-  while (!kept && taken.has(port)) port++;
+  const isPublished = async () => (await hostPorts?.publishPort("registry", port, "127.0.0.1", ["127.0.0.1"])) ?? true;
+  while (!kept && (taken.has(port) || !(await isPublished()))) port++;
+  if (!(await isPublished())) throw new UsageError(`the registry's port ${port} is in use: choose another port with --registry-port`);
   mkdirSync(dir.file("registry"), { recursive: true, mode: 0o700 });
   writeDurable(file, String(port));
   return port;
@@ -47,7 +49,7 @@ export async function startRegistry(context: PlaneContext, nodeIp: string): Prom
   if (!(await isFirstMachine(context))) return;
   const settings: RegistryProgramSettings = {
     dir: dir.file("registry"),
-    port: portOf(context),
+    port: await portOf(context),
     node: runtimeSocket === undefined ? undefined : { dir: nodeHome(dir, cluster, 0).dir, runtimeSocket },
     nodeIp,
     caFile: dir.file("pki/ca.crt"),

@@ -16,6 +16,7 @@ import { runDirOf } from "../model/data-dir.ts";
 import { checkIPv6, readPair } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import { checkSupported } from "../model/upgrade.ts";
+import { isRootless } from "../model/user.ts";
 
 export type Networks = Pick<ClusterFile, "podCidr" | "serviceCidr" | "ipv6">;
 
@@ -31,8 +32,10 @@ const isOwnAddress = (ip: string): boolean =>
 export function copyOf(original: ClusterFile, name: string | undefined, note: (line: string) => void): ClusterFile {
   checkSupported(original, "the backup");
   const { pid, startTime, server, kubeconfig, kubeconfigs, path, owner, hostCidr, linkMtu, etcd, joinedControlPlane, ...kept } = original;
+  // Its files belong to whoever writes them.
+  const rootless = isRootless() ? {} : undefined;
   const id = randomBytes(4).toString("hex");
-  let copy: ClusterFile = { ...kept, id, name, runDir: runDirOf(id), restoredFrom: original.id };
+  let copy: ClusterFile = { ...kept, id, name, runDir: runDirOf(id), restoredFrom: original.id, rootless };
   if (etcd) {
     note(`The objects are now in the built-in etcd; the one at ${etcd.servers.join(",")} is not used.`);
     // An encrypted value is bound to its key.

@@ -5,9 +5,11 @@ import { ClassController } from "../../gateway/classes.ts";
 import { candidatePorts, urlOf, usableAddresses } from "../../gateway/model/host-ports.ts";
 import type { Component, ComponentStatus } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { isWildcard } from "../model/bind-address.ts";
 import { AddonProcess, type AddonProcessOptions, addonSettingsFile } from "../processes/addon-process.ts";
 import { processesOf, readSettings } from "../processes/process-group.ts";
 import { componentRows } from "../processes/status-socket.ts";
+import type { HostPorts } from "../rootless/host-ports.ts";
 import { PortClaim } from "./port-claim.ts";
 import type { GatewayProgramSettings } from "./program.ts";
 
@@ -15,6 +17,7 @@ const log = logger("gateway");
 
 export interface OnDemandGatewayOptions extends Pick<AddonProcessOptions, "dir" | "runDir" | "verbosity"> {
   transport: ApiTransport;
+  hostPorts?: HostPorts | undefined;
   settings: Omit<GatewayProgramSettings, "api">;
   /** Called once, when the process is needed. */
   credentials(): GatewayProgramSettings["api"];
@@ -79,7 +82,7 @@ export class OnDemandGateway implements Component {
   }
 
   async #choosePorts(): Promise<void> {
-    const { transport, settings, runDir } = this.#options;
+    const { transport, settings, runDir, hostPorts } = this.#options;
     const { http, https } = this.#claims;
     const before = readSettings<GatewayProgramSettings>(addonSettingsFile(runDir, this.name));
     // Its own ports would look taken.
@@ -87,8 +90,13 @@ export class OnDemandGateway implements Component {
     const { items } = await resource(transport, pods).list({ fieldSelector: `spec.nodeName=${settings.nodeName}`, resourceVersion: "0" });
     const addresses = await usableAddresses(settings.ingressAddress);
     if (addresses.length === 0) return;
-    await http.choose(candidatePorts("http", settings.ingressHttpPort, items), addresses);
-    await https.choose(candidatePorts("https", settings.ingressHttpsPort, items), addresses);
+    // The namespace has ::1 also on a machine without IPv6.
+    const [first = "", ...others] = addresses;
+    const hosts = [first, ...others.filter((address) => address !== "::1")];
+    const publish = (scheme: string) =>
+      hostPorts && ((port: number) => hostPorts.publishPort(`ingress ${scheme}`, port, isWildcard(first) ? "127.0.0.1" : first, hosts));
+    await http.choose(candidatePorts("http", settings.ingressHttpPort, items), addresses, publish("http"));
+    await https.choose(candidatePorts("https", settings.ingressHttpsPort, items), addresses, publish("https"));
   }
 
   #startProcess(): Promise<void> {

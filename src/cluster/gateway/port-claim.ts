@@ -9,11 +9,14 @@ export class PortClaim {
   /** An abstract Unix socket: like a port it belongs to the network namespace, and it ends with the process. */
   #lock: { stop(now: boolean): void } | undefined;
 
-  /** Takes the first candidate that is free, preferring the one that it has. */
-  async choose(candidates: readonly number[], addresses: readonly string[]): Promise<void> {
+  /**
+   * Takes the first candidate that is free, preferring the one that it has.
+   * @param publish for a rootless cluster, opens the port on the machine; false if that fails
+   */
+  async choose(candidates: readonly number[], addresses: readonly string[], publish?: (port: number) => Promise<boolean>): Promise<void> {
     for (const port of candidates.includes(this.port) ? [this.port, ...candidates] : candidates) {
       const errors = await Promise.all(addresses.map((address) => probe(address, port)));
-      if (!errors.some((error) => error && isTaken(error)) && this.take(port)) return;
+      if (!errors.some((error) => error && isTaken(error)) && this.take(port) && (!publish || (await publish(port)))) return;
     }
     this.release();
   }

@@ -8,6 +8,7 @@ import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import type { NetworksV6 } from "../model/dual-stack.ts";
 import { tryMakeStateDir } from "../model/state-index.ts";
+import { isMachineRoot } from "../model/user.ts";
 
 const SHARED_DIR = "/run/kubun";
 
@@ -49,7 +50,7 @@ const isThere = ({ id, dataDir }: Neighbour) =>
 
 /** Clusters that run here, or crashed and were not taken down. */
 export function neighbours(): Neighbour[] {
-  if (process.getuid?.() !== 0 || !existsSync(SHARED_DIR)) return [];
+  if (!isMachineRoot() || !existsSync(SHARED_DIR)) return [];
   return readdirSync(SHARED_DIR, { withFileTypes: true })
     .filter((e) => e.isDirectory())
     .map(({ name: id }) => {
@@ -65,7 +66,7 @@ const LOCK_FILE = "lock";
 
 /** Undefined for a user without a home directory. */
 function lockedDir(): string | undefined {
-  if (process.getuid?.() !== 0) return tryMakeStateDir();
+  if (!isMachineRoot()) return tryMakeStateDir();
   mkdirSync(SHARED_DIR, { recursive: true });
   // Whatever the umask, the owner of a cluster has to reach its run directory.
   chmodSync(SHARED_DIR, 0o755);

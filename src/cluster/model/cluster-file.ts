@@ -1,5 +1,6 @@
 // What is on record of a cluster: cluster.json in its data directory.
 
+import type { ProcessId } from "../../platform/process.ts";
 import type { ClusterSettings } from "./cluster-settings.ts";
 import type { ClusterSpec } from "./spec.ts";
 import type { Owner } from "./user.ts";
@@ -23,6 +24,8 @@ export interface ClusterConfig extends ClusterSpec {
   linkMtu?: number;
   /** Who can use the cluster without root, if root runs it for somebody. */
   owner?: Owner;
+  /** Set if an ordinary user runs its node. The fields are those of its namespaces, until `down`. */
+  rootless?: { cgroup?: string; holder?: ProcessId | undefined } | undefined;
   /** Set on a machine that joined the cluster as a control plane. The rest is then a copy of the first machine's spec. */
   joinedControlPlane?: {
     /** The node's address at its last start. */

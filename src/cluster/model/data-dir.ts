@@ -27,7 +27,7 @@ import { isLinux } from "../../platform/system.ts";
 import type { ClusterConfig, ClusterFile, RunState } from "./cluster-file.ts";
 import { rangesOf } from "./dual-stack.ts";
 import { nodeName } from "./node-layout.ts";
-import { Access, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
+import { Access, isMachineRoot, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
 import { StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { openStored } from "./store-choice.ts";
@@ -282,7 +282,7 @@ export class DataDir {
 
 /** A short folder for sockets, whose paths the kernel limits to 107 bytes. */
 export function runDirOf(id: string): string {
-  if (process.getuid?.() === 0) return `/run/kubun/${id}`;
+  if (isMachineRoot()) return `/run/kubun/${id}`;
   return join(socketFolder([process.env.XDG_RUNTIME_DIR ?? "", tmpdir(), "/tmp"]), `kubun-${id}`);
 }
 

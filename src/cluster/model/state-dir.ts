@@ -2,7 +2,7 @@
 import { readdirSync } from "node:fs";
 import { isAbsolute, join, resolve } from "node:path";
 import { readText } from "../../platform/files.ts";
-import { invokingHome, isRoot, sudoUser } from "./user.ts";
+import { invokingHome, isMachineRoot, sudoUser } from "./user.ts";
 
 export const SYSTEM_STATE_DIR = "/var/lib/kubun";
 
@@ -16,13 +16,13 @@ function userStateDir(): string {
 /** Where this user's new clusters go. */
 export function stateDir(): string {
   const { KUBUN_HOME } = process.env;
-  return KUBUN_HOME ? resolve(KUBUN_HOME) : isRoot() ? SYSTEM_STATE_DIR : userStateDir();
+  return KUBUN_HOME ? resolve(KUBUN_HOME) : isMachineRoot() ? SYSTEM_STATE_DIR : userStateDir();
 }
 
 /** Where clusters are looked for, this user's own first. A user may own a cluster that root runs, and sudo sees the user's. */
 export function stateDirs(): string[] {
   if (process.env.KUBUN_HOME) return [stateDir()];
-  return isRoot() ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])] : [userStateDir(), SYSTEM_STATE_DIR];
+  return isMachineRoot() ? [SYSTEM_STATE_DIR, ...(sudoUser() ? [userStateDir()] : [])] : [userStateDir(), SYSTEM_STATE_DIR];
 }
 
 /** Throws an Error that says what would be right. A name is a path component, and part of a kubeconfig context. */

@@ -11,9 +11,18 @@ export interface Owner {
 
 export const isRoot = (): boolean => process.getuid?.() === 0;
 
+/** Set for the processes in the namespaces of a rootless cluster. */
+export const ROOTLESS_VARIABLE = "KUBUN_ROOTLESS";
+
+/** Whether this process is root only of a rootless cluster's namespaces, and an ordinary user to the machine. */
+export const isRootless = (): boolean => isRoot() && process.env[ROOTLESS_VARIABLE] === "1";
+
+/** Whether this process is root of the machine, whose clusters are in /var/lib and /run. */
+export const isMachineRoot = (): boolean => isRoot() && !isRootless();
+
 /** The user who became root with sudo, if any. */
 export function sudoUser({ SUDO_UID = "", SUDO_GID = SUDO_UID }: NodeJS.ProcessEnv = process.env): Owner | undefined {
-  if (!isRoot() || ![SUDO_UID, SUDO_GID].every((id) => /^\d+$/.test(id)) || Number(SUDO_UID) === 0) return undefined;
+  if (!isMachineRoot() || ![SUDO_UID, SUDO_GID].every((id) => /^\d+$/.test(id)) || Number(SUDO_UID) === 0) return undefined;
   return { uid: Number(SUDO_UID), gid: Number(SUDO_GID) };
 }
 

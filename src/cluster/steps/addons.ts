@@ -7,11 +7,12 @@ import type { ControlPlane } from "../control-plane/single.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { isEnabled } from "../model/spec.ts";
 import { runtimeSocket } from "../node/runtime.ts";
+import type { HostPorts } from "../rootless/host-ports.ts";
 import type { Machine } from "./machine.ts";
 import { setupSteps } from "./setup-step.ts";
 import type { Start } from "./start.ts";
 
-export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPlane): PlaneContext {
+export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPlane, hostPorts?: HostPorts): PlaneContext {
   const { options, dir, cluster, runtime, renewal, progress } = start;
   const adopt = (component: Component): void => {
     start.group.adopt(component);
@@ -27,6 +28,7 @@ export function addonContext(start: Start, { nodeIp }: Machine, plane: ControlPl
     plane,
     api,
     nodeIp,
+    hostPorts,
     runtimeSocket: socket,
     renewal,
     progress,

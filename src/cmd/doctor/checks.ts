@@ -11,8 +11,11 @@ const OPEN_FILES = 4096;
 const rules: readonly Rule<Facts>[] = [
   {
     name: "root",
-    judge: ({ root, sudoCommand }) =>
-      root ? ok("this user is root") : missing("a node needs root; 'kubun up --control-plane-only' does not", sudoCommand),
+    judge: ({ root, rootless, sudoCommand }) => {
+      if (root) return ok("this user is root");
+      if (rootless?.length === 0) return ok("this user can run a node without root");
+      return missing("a node needs root, or what is listed as rootless; 'kubun up --control-plane-only' does not", sudoCommand);
+    },
   },
   ...nodeRules,
   {
@@ -100,4 +103,7 @@ const rules: readonly Rule<Facts>[] = [
   },
 ];
 
-export const judge = (facts: Facts): Check[] => applyRules(rules, facts);
+export const judge = (facts: Facts): Check[] => [
+  ...applyRules(rules, facts),
+  ...(facts.rootless ?? []).map((check) => ({ ...check, name: "rootless" })),
+];

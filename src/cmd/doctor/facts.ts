@@ -15,12 +15,16 @@ import { CONTAINERD_SOCKET } from "../../cluster/node/runtime.ts";
 import { closedChains } from "../../network/firewall/firewall.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { sudoCommand } from "../model/sudo.ts";
+import type { Check } from "./finding.ts";
 import { gatherNodeFacts, type NodeFacts } from "./node-facts.ts";
 import { containerd, missingOf } from "./packages.ts";
+import { gatherRootlessFacts, rootlessProblems } from "./rootless.ts";
 
 export interface Facts extends NodeFacts {
   /** Runs `doctor` as root. */
   sudoCommand: string;
+  /** What keeps an ordinary user from running a node. Undefined for root. */
+  rootless?: readonly Check[] | undefined;
   /** Server of the cluster in the data directory, if it is running. */
   running?: string;
   /** Whether somebody's containerd runs, and whether one is installed. */
@@ -78,6 +82,7 @@ export async function gather(dir: DataDir): Promise<Facts> {
   return {
     ...node,
     sudoCommand: sudoCommand(),
+    rootless: isRoot() ? undefined : rootlessProblems(gatherRootlessFacts([])),
     ...(running ? { running } : {}),
     containerd: existsSync(CONTAINERD_SOCKET) ? "running" : missingOf([containerd]).length === 0 ? "installed" : "absent",
     networks: networksOf(dir),

@@ -28,7 +28,8 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
     }
   }
   // Only root can open the image store itself, and a file system of its own is mounted only while the cluster runs.
-  const isStoreClosed = home.runtimeDir !== home.dir || (cluster.owner !== undefined && process.getuid?.() !== 0);
+  const isStoreClosed =
+    home.runtimeDir !== home.dir || cluster.rootless !== undefined || (cluster.owner !== undefined && process.getuid?.() !== 0);
   if (isStoreClosed || (cluster.runtime !== undefined && cluster.runtime !== "embedded")) {
     throw new UsageError(`the cluster in ${dir.path} is not running; start it with 'kubun ${cluster.worker ? "join" : "up"}'`);
   }

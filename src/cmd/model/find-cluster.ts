@@ -5,7 +5,7 @@ import { byName, flagFor, infer, noClusterMessage } from "../../cluster/catalog/
 import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
-import { isRoot } from "../../cluster/model/owner.ts";
+import { isMachineRoot } from "../../cluster/model/owner.ts";
 import { namedDir, parseClusterName } from "../../cluster/model/state-dir.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
@@ -116,7 +116,7 @@ export function clusterToStart(choice: ClusterChoice): Located {
   const { dir, name } = located;
   if (dir.read()?.worker)
     throw new UsageError(`${dir.path} holds a worker node of another cluster: 'kubun join --data-dir ${dir.path}' starts it`);
-  if (isRoot() && name && dir.read()?.runDir.startsWith("/run/kubun/") === false)
+  if (isMachineRoot() && name && dir.read()?.runDir.startsWith("/run/kubun/") === false)
     throw new UsageError(`the cluster ${name} was created without root: start it without sudo, or choose another --name`);
   return located;
 }

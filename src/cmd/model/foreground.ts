@@ -39,14 +39,14 @@ export function runForwardingSignals(
   name: string,
   args: readonly string[],
   env: NodeJS.ProcessEnv,
-  spawned: (pid: number) => void,
+  spawned?: (pid: number) => void,
 ): Promise<number> {
   const { promise, resolve: done } = Promise.withResolvers<number>();
   const failed = (error: Error) => done(refuse(name, error.message, NOT_EXECUTABLE));
   try {
     const child = spawn(program, args, { argv0: name, env, stdio: "inherit" });
     child.once("error", failed).once("exit", (code, signal) => done(code ?? 128 + constants.signals[signal!]));
-    if (child.pid !== undefined) spawned(child.pid);
+    if (child.pid !== undefined) spawned?.(child.pid);
     // A terminal sends Ctrl-C and Ctrl-\ to the command too, and many programs take a second one as "stop at once".
     const hasTerminal = [0, 1, 2].some((fd) => isatty(fd));
     for (const signal of hasTerminal ? (["SIGTERM"] as const) : forwardedSignals) process.on(signal, () => child.kill(signal));

@@ -1,7 +1,7 @@
 // How a command that needs root tells the user to run it again.
 import { shellWord } from "../../cluster/kubeconfig/hint.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { isRoot } from "../../cluster/model/owner.ts";
+import { isMachineRoot, isRoot } from "../../cluster/model/owner.ts";
 import { isExecutable, sourceFile } from "../../platform/program.ts";
 import { UsageError } from "./flags.ts";
 
@@ -15,4 +15,7 @@ export const needsRoot = (reason: string): UsageError => new UsageError(`${reaso
 /** Throws UsageError if root runs the cluster and this user is not root. Its owner can read it, but not start or stop it. */
 export function checkMayChange(cluster: ClusterFile | undefined): void {
   if (cluster?.owner && !isRoot()) throw needsRoot("this cluster runs as root");
+  // Its images and volumes belong to that user's subordinate IDs.
+  if (cluster?.rootless && isMachineRoot())
+    throw new UsageError("this cluster runs without root: run this command as its user, without sudo");
 }

@@ -7,6 +7,7 @@ import { O_PATH } from "../files.ts";
 import { runSync } from "../process.ts";
 import { realPath } from "../real-path.ts";
 import { unescaped } from "./mount-table.ts";
+import { isInUserNamespace } from "./own-user-namespace.ts";
 import { isRemoteMountPoint, remoteMountPoints } from "./remote-mounts.ts";
 
 /** mount(2)'s flags, from sys/mount.h. */
@@ -57,7 +58,7 @@ const MAX_LAYERS = 500;
 export function mountOverlay(target: string, lower: readonly string[], upper: string, work: string): void {
   if (lower.length > MAX_LAYERS) throw new Error(`too many image layers (${lower.length}): overlayfs takes at most ${MAX_LAYERS}`);
   const options = (layers: readonly string[], top: string, scratch: string) =>
-    `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}`;
+    `lowerdir=${layers.join(":")},upperdir=${top},workdir=${scratch}${isInUserNamespace() ? ",userxattr" : ""}`;
   const paths = [...lower, upper, work];
   const direct = options(lower, upper, work);
   if (paths.every((path) => PLAIN.test(path)) && Buffer.byteLength(direct) <= PAGE) return mount("overlay", target, "overlay", 0, direct);

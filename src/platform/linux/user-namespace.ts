@@ -3,7 +3,6 @@
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { check, cstring, libc, ptr } from "../ffi.ts";
-import { readText } from "../files.ts";
 import { spawnPiped } from "../runtime/spawn.ts";
 import { bindMount } from "./mount.ts";
 import { type NamespaceKind, removeNamespace } from "./netns.ts";
@@ -13,9 +12,6 @@ export interface IdRange {
   hostId: number;
   length: number;
 }
-
-/** Whether this process is in a user namespace other than the initial one, which maps every ID to itself. */
-export const isInUserNamespace = (): boolean => !/^\s*0\s+0\s+4294967295\s*$/.test(readText("/proc/self/uid_map") ?? "0 0 4294967295");
 
 type Pins = Partial<Record<NamespaceKind, string>> & { user: string };
 

@@ -4,7 +4,7 @@ import { posix } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { getXattr } from "../../platform/ffi.ts";
 import { binary, bytesOf, quoted } from "../images/bytes.ts";
-import { OPAQUE } from "../images/layer-folders.ts";
+import { opaqueAttribute } from "../images/layer-folders.ts";
 import { end, paddingOf, tarHeader } from "../images/tar-writer.ts";
 import { entriesOf, filesOf } from "./layer.ts";
 
@@ -34,7 +34,7 @@ function* pieces(dir: string): Generator<Uint8Array> {
       continue;
     }
     yield tarHeader(header);
-    if (type === "directory" && getXattr(bytesOf(source!), OPAQUE) !== undefined)
+    if (type === "directory" && getXattr(bytesOf(source!), opaqueAttribute) !== undefined)
       yield tarHeader({ name: `${name}.wh..wh..opq`, type: "file" });
     if (type !== "file" || size === 0) continue;
     yield* contentOf(source!, size);

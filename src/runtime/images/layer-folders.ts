@@ -1,10 +1,14 @@
 // The files of an image as its containers see them: unpacked layers laid over
 // each other, as overlayfs does it (kernel Documentation/filesystems/overlayfs.rst).
+
 import { type BigIntStats, lstatSync, readlinkSync } from "node:fs";
 import { getXattr } from "../../platform/ffi.ts";
+import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { binary, bytesOf, follow } from "./bytes.ts";
 
-export const OPAQUE = "trusted.overlay.opaque";
+/** In a user namespace, overlays are mounted with `userxattr`. */
+export const overlayAttributes: string = isInUserNamespace() ? "user.overlay." : "trusted.overlay.";
+export const opaqueAttribute: string = `${overlayAttributes}opaque`;
 
 /** What is at a path itself, links not followed; undefined if nothing is. */
 export function statOf(path: string): BigIntStats | undefined {
@@ -53,7 +57,7 @@ export class LayerFolders {
         if (stats === undefined) continue;
         if (stats.isDirectory()) merged.push(at);
         if (stats.isDirectory() || (merged.length === 0 && !isWhiteout(stats))) found ??= { path: at, stats };
-        if (!stats.isDirectory() || getXattr(bytesOf(at), OPAQUE) !== undefined) break;
+        if (!stats.isDirectory() || getXattr(bytesOf(at), opaqueAttribute) !== undefined) break;
       }
       if (found === undefined) return undefined;
       folders = merged;

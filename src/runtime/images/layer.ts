@@ -17,8 +17,9 @@ import {
 } from "node:fs";
 import { posix } from "node:path";
 import { getXattr, listXattrs, mkfifo, mknod, SystemError, setTime, setXattr } from "../../platform/ffi.ts";
+import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { binary, bytesOf, follow, quoted } from "./bytes.ts";
-import { type Found, isWhiteout, type LayerFolders, linkTarget, OPAQUE, statOf } from "./layer-folders.ts";
+import { type Found, isWhiteout, type LayerFolders, linkTarget, opaqueAttribute, overlayAttributes, statOf } from "./layer-folders.ts";
 import { type TarEntry, tarEntries } from "./tar-reader.ts";
 
 const WHITEOUT = ".wh.";
@@ -36,7 +37,7 @@ export function resolveInside(root: string, path: string): string {
 
 /** Attributes are the layer's, but those of overlayfs itself would reach what is not the layer's. */
 function setAttribute(path: string, name: string, value: Uint8Array): void {
-  if (name.startsWith("trusted.")) return;
+  if (name.startsWith("trusted.") || name.startsWith(overlayAttributes)) return;
   try {
     setXattr(bytesOf(path), bytesOf(name), value);
   } catch (error) {
@@ -68,7 +69,7 @@ class LayerWriter {
     if (name === ".." || name.startsWith("../")) throw new Error(`layer entry leaves the root file system: ${quoted(entry.name)}`);
     const folder = this.#folder(posix.dirname(`/${name}`));
     const base = posix.basename(name);
-    if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + folder), OPAQUE, Buffer.from("y"));
+    if (base === OPAQUE_MARK) setXattr(bytesOf(this.#root + folder), opaqueAttribute, Buffer.from("y"));
     else if (base.startsWith(WHITEOUT)) this.#hide(folder, base.slice(WHITEOUT.length));
     else await this.#make(`${this.#root}${folder}/${base}`, entry);
   }
@@ -97,7 +98,7 @@ class LayerWriter {
     this.#imply(folder.slice(0, folder.lastIndexOf("/")));
     if (before !== undefined) rmSync(bytesOf(path));
     mkdirSync(bytesOf(path));
-    if (before && isWhiteout(before)) setXattr(bytesOf(path), OPAQUE, Buffer.from("y"));
+    if (before && isWhiteout(before)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
     chmodSync(bytesOf(path), 0o755);
     const model = this.#below?.find(this.#below.resolve(folder));
     if (model?.stats.isDirectory()) this.#copyAttributes(model, path);
@@ -120,7 +121,7 @@ class LayerWriter {
     const isNeeded = this.#below === undefined || this.#below.find(`${folder}/${name}`) !== undefined;
     if (before === undefined && isNeeded) mknod(bytesOf(path), "char", 0, 0, 0);
     // What the layer itself has there stays; only what is below it goes.
-    else if (before?.isDirectory()) setXattr(bytesOf(path), OPAQUE, Buffer.from("y"));
+    else if (before?.isDirectory()) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
   }
 
   async #make(path: string, entry: TarEntry): Promise<void> {
@@ -134,7 +135,7 @@ class LayerWriter {
     switch (entry.type) {
       case "directory":
         if (!before?.isDirectory()) mkdirSync(bytesOf(path));
-        if (before && isWhiteout(before)) setXattr(bytesOf(path), OPAQUE, Buffer.from("y"));
+        if (before && isWhiteout(before)) setXattr(bytesOf(path), opaqueAttribute, Buffer.from("y"));
         break;
       case "file":
         await this.#write(path, entry);
@@ -147,6 +148,8 @@ class LayerWriter {
         break;
       case "character-device":
       case "block-device":
+        // The kernel allows none there. Containers get a /dev of their own anyway.
+        if (isInUserNamespace()) return;
         mknod(bytesOf(path), entry.type === "character-device" ? "char" : "block", entry.mode, entry.devmajor, entry.devminor);
         break;
       case "fifo":
@@ -189,7 +192,13 @@ class LayerWriter {
   }
 
   #attributes(path: string, entry: TarEntry): void {
-    lchownSync(bytesOf(path), entry.uid, entry.gid);
+    try {
+      lchownSync(bytesOf(path), entry.uid, entry.gid);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EINVAL") throw error;
+      const owner = `${entry.uid}:${entry.gid}`;
+      throw new Error(`${quoted(entry.name)} belongs to ${owner}, beyond this user's IDs in /etc/subuid and /etc/subgid`, { cause: error });
+    }
     // chown clears the set-user-ID bit and the file's capabilities, so both come after it.
     if (entry.type !== "symlink") chmodSync(bytesOf(path), entry.mode);
     for (const [name, value] of entry.xattrs) setAttribute(path, name, value);

@@ -1,5 +1,7 @@
 // Host devices for containers that get some or, privileged, all of them.
+
 import { lstatSync, readdirSync, realpathSync, statSync } from "node:fs";
+import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import type { OciDevice } from "./types.ts";
 
 const skipped = new Set(["/dev/pts", "/dev/shm", "/dev/mqueue", "/dev/fd", "/dev/console", "/dev/ptmx", "/dev/.lxc", "/dev/.lxd-mounts"]);
@@ -21,7 +23,8 @@ function* walk(dir: string): Generator<OciDevice> {
     const path = `${dir}/${entry}`;
     if (skipped.has(path)) continue;
     const s = lstatSync(path, { throwIfNoEntry: false });
-    if (s?.isDirectory()) yield* walk(path);
+    // Root of a user namespace may not read the directories of the machine's root.
+    if (s?.isDirectory()) yield* isInUserNamespace() && (s.mode & 0o005) !== 0o005 ? [] : walk(path);
     else if (s?.isCharacterDevice() || s?.isBlockDevice()) {
       const device = describeDevice(path, path);
       if (device) yield device;

@@ -16,8 +16,9 @@ import {
   setHostname,
   setSysctls,
 } from "../../platform/linux/netns.ts";
+import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
 import { checkSysctls } from "../../platform/linux/sysctl.ts";
-import { createUserNamespace, isInUserNamespace } from "../../platform/linux/user-namespace.ts";
+import { createUserNamespace } from "../../platform/linux/user-namespace.ts";
 import type { Logger } from "../../platform/log.ts";
 import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";

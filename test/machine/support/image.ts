@@ -12,6 +12,7 @@ const availablePackages: readonly string[] = [
   ...["runc", "crun", "conmon", "containernetworking-plugins", "nftables", "conntrack", "iproute2", "kmod", "procps", "iptables"],
   ...["containerd", "docker.io", "docker-cli"],
   ...["busybox-static", "nfs-kernel-server"],
+  ...["uidmap", "passt", "slirp4netns"],
 ];
 
 /** Returns the directory with the files `disk`, `kernel` and `initrd`. Building them needs root and Debian's mirror. */

@@ -8,7 +8,7 @@ export const README_ENV = "export PATH=$PATH:$PWD/bin KUBECONFIG=$PWD/.kubun/adm
 /** Emulation on a busy host is slow. */
 export const WAIT = "--timeout=20m";
 
-const CURL = "curl -fsS --max-time 20 --retry 200 --retry-delay 3 --retry-all-errors";
+export const CURL = "curl -fsS --max-time 20 --retry 200 --retry-delay 3 --retry-all-errors";
 
 /** Prints the answers of examples/hello at its cluster IP and at its node port. */
 export const ASK_HELLO = `

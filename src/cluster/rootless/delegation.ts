@@ -1,0 +1,93 @@
+// The cgroup that holds all processes of a rootless cluster. It is a delegated scope of the user's
+// systemd, or a child of the cgroup that KUBUN_CGROUP names.
+//
+//   host/        the network helper and the port forwarder
+//   node/        what the node sees as the root
+//     init/      the cluster's own processes
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readText } from "../../platform/files.ts";
+import { cgroupDir, cgroupDirs, cgroups, createCgroup, killCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
+import { shellWord } from "../kubeconfig/hint.ts";
+
+export const HOST_GROUP = "host";
+export const NODE_GROUP = "node";
+export const INIT_GROUP = "node/init";
+
+/** Milliseconds for the kernel to end the processes of a cluster, with their mounts and networks. */
+const KILL_TIMEOUT = 60_000;
+/** Seconds that systemd gives them at logout and shutdown. A container's first process often ignores SIGTERM. */
+const STOP_TIMEOUT = 10;
+
+/** A cgroup that an administrator has delegated to this user, as a path such as /users/jo. */
+export const chosenParent = (): string | undefined => process.env.KUBUN_CGROUP || undefined;
+
+export const hasUserManager = (): boolean => existsSync(join(process.env.XDG_RUNTIME_DIR || "/nonexistent", "systemd/private"));
+
+export const userManagerGroup = (uid = process.getuid!()): string => `/user.slice/user-${uid}.slice/user@${uid}.service`;
+
+export const controllersOf = (group: string): string[] =>
+  (readText(join(cgroupDir("", group) ?? "/nonexistent", "cgroup.controllers")) ?? "").split(/\s+/).filter(Boolean);
+
+const nameOf = (clusterId: string): string => `kubun-${clusterId}`;
+
+/** Whether a path is this cluster's, and not that of a cluster whose record was copied. */
+export const isGroupOf = (clusterId: string, group: string): boolean => group.split("/").at(-1)!.startsWith(nameOf(clusterId));
+
+const isScope = (group: string): boolean => group.endsWith(".scope");
+
+const SCRIPT = "KUBUN_SCRIPT";
+
+export interface Launch {
+  argv: string[];
+  env: Record<string, string>;
+}
+
+/** Runs a shell script, in a new scope if `scope` has its properties. Not as an argument, in which systemd-run may expand variables. */
+function launchScript(script: string, scope?: readonly string[]): Launch {
+  const shell = ["sh", "-ec", `eval "$${SCRIPT}"`];
+  const env = { [SCRIPT]: `unset ${SCRIPT}\n${script}` };
+  return { argv: scope ? ["systemd-run", "--user", "--scope", "--quiet", "--collect", ...scope, ...shell] : shell, env };
+}
+
+export const execLine = (argv: readonly string[]): string => `exec ${argv.map(shellWord).join(" ")}`;
+
+/** Starts the first process of a cluster. */
+export function launchFirst(clusterId: string, argv: readonly string[]): Launch {
+  const properties = ["Delegate=yes", "TasksMax=infinity", `TimeoutStopSec=${STOP_TIMEOUT}`, `Description=kubun cluster ${clusterId}`];
+  // systemd may not have forgotten the scope of the last start yet.
+  const scope = [`--unit=${nameOf(clusterId)}-${process.pid}`, ...properties.map((property) => `--property=${property}`)];
+  return launchScript(execLine(argv), chosenParent() ? undefined : scope);
+}
+
+/**
+ * Runs a script in one of a cluster's cgroups. A user may move a process only within what is delegated,
+ * so systemd first takes it out of the login session.
+ */
+export function launchIn(group: string, child: string, script: string): Launch {
+  const moves = cgroupDirs(join(group, child)).map((dir) => `echo 0 >${shellWord(join(dir, "cgroup.procs"))}`);
+  return launchScript([...moves, script].join("\n"), isScope(group) ? [] : undefined);
+}
+
+/** The cgroup of a cluster whose first process has this ID. */
+export function groupOf(clusterId: string, pid: number): string {
+  const parent = chosenParent();
+  const group = parent ? join("/", parent, nameOf(clusterId)) : (/^0::(.*)$/m.exec(readText(`/proc/${pid}/cgroup`) ?? "")?.[1] ?? "");
+  if (!isGroupOf(clusterId, group)) throw new Error(`systemd did not move process ${pid} into a scope: it is in ${group}`);
+  return group;
+}
+
+/** Moves the only process of a cgroup to a new child, so that the cgroup can pass its controllers on. */
+export function moveDown(group: string, child: string, pid: number): void {
+  createCgroup(join(group, child));
+  for (const dir of cgroupDirs(join(group, child))) writeFileSync(join(dir, "cgroup.procs"), String(pid));
+  if (cgroups().version === 1) return;
+  const names = controllersOf(group).map((name) => `+${name}`);
+  writeFileSync(join(cgroupDir("", group)!, "cgroup.subtree_control"), names.join(" "));
+}
+
+/** Kills all that is left in a cluster's cgroup, and removes it. */
+export async function removeGroup(group: string): Promise<void> {
+  await killCgroup(group, KILL_TIMEOUT);
+  await removeCgroup(group, KILL_TIMEOUT);
+}

@@ -1,0 +1,68 @@
+import { afterEach, beforeEach, expect, test } from "bun:test";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { type AddressInfo, connect, createServer, type Server } from "node:net";
+import { freePort } from "../../testing/ports.ts";
+import { Forwarder } from "./forwarder.ts";
+import { HostPorts } from "./host-ports.ts";
+
+const HOST = "127.0.0.1";
+
+let dir: string;
+let forwarder: Forwarder;
+let ports: HostPorts;
+let echo: Server;
+
+beforeEach(async () => {
+  // Not tmpdir(), which may be too long for the path of a socket.
+  dir = mkdtempSync("/tmp/kubun-ports-");
+  forwarder = new Forwarder(dir);
+  ports = new HostPorts(dir, HOST);
+  echo = createServer({ allowHalfOpen: true }, (socket) => void socket.pipe(socket));
+  await Promise.all([forwarder.start(), ports.start(), once(echo.listen(0, HOST), "listening")]);
+});
+afterEach(async () => {
+  forwarder.stop();
+  echo.close();
+  await ports.stop();
+  rmSync(dir, { recursive: true, force: true });
+});
+
+const echoPort = (): number => (echo.address() as AddressInfo).port;
+const forward = (port: number, to = echoPort()) => [{ from: { host: HOST, port }, to: { host: HOST, port: to } }];
+
+/** Sends all, closes its side, and resolves with what comes back. */
+async function exchange(port: number, bytes: Buffer): Promise<Buffer> {
+  const socket = connect({ host: HOST, port, allowHalfOpen: true });
+  socket.end(bytes);
+  return Buffer.concat(await Array.fromAsync(socket));
+}
+
+test("bytes pass in both directions, also after the client has closed its side", async () => {
+  const [port, bytes] = [freePort(), randomBytes(4 << 20)];
+  expect(await ports.publish("a", forward(port))).toEqual({});
+  expect((await exchange(port, bytes)).equals(bytes)).toBe(true);
+});
+
+test("a port that is in use is reported, and one that is no longer wanted is closed", async () => {
+  const port = freePort();
+  await ports.publish("a", forward(port));
+  expect(await ports.publish("a", forward(echoPort()))).toEqual({ [echoPort()]: "EADDRINUSE" });
+  await expect(exchange(port, Buffer.from("x"))).rejects.toMatchObject({ code: "ECONNREFUSED" });
+});
+
+test("a client is disconnected if the target refuses", async () => {
+  const port = freePort();
+  await ports.publish("a", forward(port, freePort()));
+  expect(await exchange(port, Buffer.from("x")).catch(() => Buffer.alloc(0))).toHaveLength(0);
+});
+
+test("a new forwarder opens the ports of the one before", async () => {
+  const port = freePort();
+  await ports.publish("a", forward(port));
+  forwarder.stop();
+  forwarder = new Forwarder(dir);
+  await forwarder.start();
+  expect(String(await exchange(port, Buffer.from("again")))).toBe("again");
+});

@@ -1,0 +1,104 @@
+// The cluster's side of a rootless cluster's ports (port-protocol.ts).
+import { once } from "node:events";
+import { rmSync } from "node:fs";
+import { connect, createServer, type Socket } from "node:net";
+import type * as core from "../../api/gen/core/v1.ts";
+import { Informer } from "../../client/informer.ts";
+import { pods, services } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { hostPortsOf } from "../../gateway/model/host-ports.ts";
+import type { Component } from "../../platform/component.ts";
+import { type Address, dialerSocket, type Forward, forwarderSocket, line, type Refusals, readLine, splice } from "./port-protocol.ts";
+
+/** Milliseconds between attempts to open a port that is taken. */
+const RETRY_INTERVAL = 5000;
+
+const nodePortsOf = ({ spec }: core.Service): number[] =>
+  (spec.ports ?? []).flatMap(({ nodePort, protocol = "TCP" }) => (nodePort && protocol === "TCP" ? [nodePort] : []));
+
+export class HostPorts implements Component {
+  readonly name = "port forwarding";
+  /** The machine's address on which the API server, node ports and host ports are opened. */
+  readonly address: string;
+  readonly #runDir: string;
+  readonly #dialer = createServer({ allowHalfOpen: true }, (socket) => void this.#dial(socket));
+  readonly #informers: Pick<Informer<never>, "stop">[] = [];
+  #retry: ReturnType<typeof setTimeout> | undefined;
+  #syncing: Promise<void> = Promise.resolve();
+  #synced: string | undefined;
+  #problem: string | undefined;
+
+  constructor(runDir: string, address: string) {
+    this.#runDir = runDir;
+    this.address = address;
+  }
+
+  async start(): Promise<void> {
+    rmSync(dialerSocket(this.#runDir), { force: true });
+    await once(this.#dialer.listen(dialerSocket(this.#runDir)), "listening");
+  }
+
+  notReady(): string | undefined {
+    return this.#problem;
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all(this.#informers.map((informer) => informer.stop()));
+    await this.#syncing;
+    clearTimeout(this.#retry);
+    this.#dialer.close();
+  }
+
+  /** Replaces the ports that the machine has open for a holder. */
+  async publish(holder: string, forwards: readonly Forward[]): Promise<Refusals> {
+    const socket = connect(forwarderSocket(this.#runDir));
+    socket.write(line({ holder, forwards }));
+    return readLine<Refusals>(socket).finally(() => socket.destroy());
+  }
+
+  /** Opens one port on addresses of the machine, leading to the same port of `to`. False if it is taken, or below 1024. */
+  async publishPort(holder: string, port: number, to: string, hosts: readonly string[] = [this.address]): Promise<boolean> {
+    const refusals = await this.publish(
+      holder,
+      hosts.map((host) => ({ from: { host, port }, to: { host: to, port } })),
+    );
+    return refusals[port] === undefined;
+  }
+
+  /** From now on keeps the node ports of Services, and the host ports of the node's pods, open on the machine. */
+  follow(api: ApiTransport, nodeName: string, nodeIp: string): void {
+    const ofServices = new Informer<core.Service>(api, services);
+    const ofPods = new Informer<core.Pod>(api, pods, { fieldSelector: `spec.nodeName=${nodeName}` });
+    const sync = async () => {
+      const ports = [...new Set([...ofServices.lister.list().flatMap(nodePortsOf), ...ofPods.lister.list().flatMap(hostPortsOf)])].sort();
+      if (ports.join() === this.#synced && this.#problem === undefined) return;
+      this.#synced = ports.join();
+      const forwards = ports.map((port) => ({ from: { host: this.address, port }, to: { host: nodeIp, port } }));
+      this.#problem = await this.publish("workloads", forwards).then(describeRefusals, (error: Error) => error.message);
+      clearTimeout(this.#retry);
+      if (this.#problem) this.#retry = setTimeout(changed, RETRY_INTERVAL);
+    };
+    const changed = () => {
+      // Until both have listed, the ports that the forwarder has from before a restart stay.
+      if (ofServices.hasSynced && ofPods.hasSynced) this.#syncing = this.#syncing.then(sync);
+    };
+    for (const informer of [ofServices, ofPods]) {
+      informer.on({ add: changed, update: changed, delete: changed });
+      informer.start();
+      this.#informers.push(informer);
+    }
+    void Promise.all([ofServices.synced, ofPods.synced]).then(changed);
+  }
+
+  async #dial(socket: Socket): Promise<void> {
+    const to = await readLine<Address>(socket).catch(() => undefined);
+    if (to) splice(socket, connect({ ...to, allowHalfOpen: true, noDelay: true }));
+    else socket.destroy();
+  }
+}
+
+function describeRefusals(refusals: Refusals): string | undefined {
+  const why = (code: string) => (code === "EACCES" ? "only root may open it" : code === "EADDRINUSE" ? "it is in use" : code);
+  const texts = Object.entries(refusals).map(([port, code]) => `port ${port} is not open on the machine: ${why(code)}`);
+  return texts.join("; ") || undefined;
+}

@@ -1,0 +1,155 @@
+// The namespaces in which an ordinary user is root of a machine. The whole cluster runs in them, unchanged.
+// There is no PID namespace, and paths are the same, so commands outside find its processes and sockets.
+import { spawn } from "node:child_process";
+import { closeSync, existsSync, mkdirSync, realpathSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { readText } from "../../platform/files.ts";
+import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.ts";
+import { alive, identify, run } from "../../platform/process.ts";
+import { selfCommand } from "../../platform/program.ts";
+import { shellWord } from "../kubeconfig/hint.ts";
+import type { ClusterFile } from "../model/cluster-file.ts";
+import type { DataDir } from "../model/data-dir.ts";
+import { ROOTLESS_VARIABLE } from "../model/owner.ts";
+import {
+  execLine,
+  groupOf,
+  HOST_GROUP,
+  INIT_GROUP,
+  isGroupOf,
+  type Launch,
+  launchFirst,
+  launchIn,
+  moveDown,
+  NODE_GROUP,
+  removeGroup,
+} from "./delegation.ts";
+import { MappedProcess, removeAsMappedRoot } from "./id-map.ts";
+import { forwarderSocket } from "./port-protocol.ts";
+import { findUplinkHelper, hasDefaultRoute, resolvConfOf, uplinkCommand } from "./uplink.ts";
+
+const LOG = "rootless.log";
+/** Milliseconds for the network helper and the port forwarder to start. */
+const START_TIMEOUT = 60_000;
+
+/** What stays visible of /run: the user's sockets, removable disks, and the programs of NixOS. */
+const keptInRun = (): string[] =>
+  ["/run/user", "/run/media", "/run/current-system", "/run/wrappers", process.env.XDG_RUNTIME_DIR ?? ""].filter(
+    (path, i, all) => path.startsWith("/run/") && existsSync(path) && !all.slice(0, i).some((other) => path.startsWith(other)),
+  );
+
+const CGROUP_ROOT = "/sys/fs/cgroup";
+
+function cgroupMounts(): string[] {
+  const { version, hierarchies } = cgroups();
+  if (version === 2) return [`mount -t cgroup2 cgroup2 ${CGROUP_ROOT}`];
+  const mounts = hierarchies.map(({ mountPoint, controllers }) => {
+    const names = controllers.filter((name) => !name.startsWith("release_agent=")).join();
+    return `mkdir -p ${mountPoint}; mount -t ${names ? `cgroup -o ${names}` : "cgroup2"} cgroup ${mountPoint}`;
+  });
+  return [`mount -t tmpfs -o mode=755 tmpfs ${CGROUP_ROOT}`, ...new Set(mounts)];
+}
+
+/** What the first process does in the new namespaces. It then stays, to keep them. */
+function holderScript(): string {
+  // The new /run is put together in a directory that is covered afterwards.
+  const stage = CGROUP_ROOT;
+  const resolvConf = existsSync("/etc/resolv.conf") ? realpathSync("/etc/resolv.conf") : "/run/resolv.conf";
+  const ownFile = shellWord(resolvConf.startsWith("/run/") ? resolvConf : "/run/resolv.conf");
+  return [
+    `mount -t tmpfs -o mode=755 tmpfs ${stage}`,
+    ...keptInRun().map((path) => {
+      const staged = shellWord(stage + path.slice("/run".length));
+      return `mkdir -p ${staged}; mount --rbind ${shellWord(path)} ${staged}`;
+    }),
+    `mount -n --move ${stage} /run`,
+    `mkdir -p "$(dirname ${ownFile})"`,
+    `printf %s ${shellWord(resolvConfOf(readText("/etc/resolv.conf") ?? ""))} >${ownFile}`,
+    ...(resolvConf.startsWith("/run/") ? [] : [`mount --bind ${ownFile} /etc/resolv.conf`]),
+    "mount -t sysfs sysfs /sys",
+    ...cgroupMounts(),
+    "mount --make-rshared /",
+    "ip link set lo up",
+    "echo",
+    "exec sleep 2147483647 >/dev/null 2>&1",
+  ].join("\n");
+}
+
+/** Whether the cluster's namespaces exist. */
+export function hasNamespaces({ id, rootless }: ClusterFile): boolean {
+  const { holder, cgroup } = rootless ?? {};
+  return holder !== undefined && cgroup !== undefined && isGroupOf(id, cgroup) && alive(holder) && cgroupPids(cgroup).includes(holder.pid);
+}
+
+/** Starts the two programs that connect the namespaces to the machine. Each is started again if it exits. */
+async function connect(dir: DataDir, { runDir }: ClusterFile, cgroup: string, pid: number): Promise<void> {
+  const helper = findUplinkHelper()!;
+  const keep = (argv: readonly string[]) => `while kill -0 ${pid}; do ${argv.map(shellWord).join(" ")} || true; sleep 1; done &`;
+  const script = [keep(uplinkCommand(helper, pid)), keep(selfCommand("forward-ports", `--run-dir=${runDir}`))].join("\n");
+  const { argv, env } = launchIn(cgroup, HOST_GROUP, script);
+  const log = dir.openLog(LOG);
+  spawn(argv[0]!, argv.slice(1), { cwd: "/", env: { ...process.env, ...env }, detached: true, stdio: ["ignore", log, log] }).unref();
+  closeSync(log);
+  const deadline = performance.now() + START_TIMEOUT;
+  for (;;) {
+    const isRouted = hasDefaultRoute(readText(`/proc/${pid}/net/route`) ?? "");
+    if (isRouted && existsSync(forwarderSocket(runDir))) return;
+    if (performance.now() > deadline) {
+      const said = (readText(dir.file("log", LOG)) ?? "").trim().split("\n").at(-1);
+      throw new Error(`${isRouted ? "the port forwarder" : helper} did not start: ${said}`);
+    }
+    await delay(10);
+  }
+}
+
+/** Creates them, and puts them on record first, so that `down` finds them after a crash. */
+export async function createNamespaces(dir: DataDir): Promise<void> {
+  const cluster = dir.read()!;
+  mkdirSync(cluster.runDir, { recursive: true, mode: 0o700 });
+  // After the IDs are mapped, so that the files of /proc/net and /sys belong to the namespace's root.
+  const others = ["unshare", "--mount", "--net", "--ipc", "--uts", "--cgroup", "--propagation=slave", "sh", "-ec", holderScript()];
+  const holder = new MappedProcess(others, (argv) => launchFirst(cluster.id, argv));
+  try {
+    await holder.nextLine();
+    const cgroup = groupOf(cluster.id, holder.pid);
+    dir.write({ ...cluster, rootless: { cgroup, holder: identify(holder.pid) } });
+    moveDown(cgroup, NODE_GROUP, holder.pid);
+    await holder.release();
+    await holder.nextLine();
+    moveDown(join(cgroup, NODE_GROUP), "init", holder.pid);
+    createCgroup(join(cgroup, HOST_GROUP));
+    await connect(dir, cluster, cgroup, holder.pid);
+  } catch (error) {
+    throw new Error(`failed to create the namespaces for a node without root: ${(error as Error).message}`, { cause: error });
+  } finally {
+    holder.detach();
+  }
+}
+
+/** Runs a command as root of the namespaces, in this directory. They have to exist. */
+export function inNamespaces({ rootless }: ClusterFile, command: readonly string[], cwd = "/"): Launch {
+  const enter = ["nsenter", `--target=${rootless!.holder!.pid}`, "--preserve-credentials", "-U", "-m", "-n", "-i", "-u", "-C"];
+  const { argv, env } = launchIn(rootless!.cgroup!, INIT_GROUP, execLine([...enter, "sh", "-c", 'cd "$0" && exec "$@"', cwd, ...command]));
+  return { argv, env: { ...env, [ROOTLESS_VARIABLE]: "1" } };
+}
+
+/** Kills whatever runs in them. Mounts, links and firewall rules end with the namespaces. */
+export async function removeNamespaces(dir: DataDir, cluster: ClusterFile): Promise<void> {
+  const { cgroup } = cluster.rootless ?? {};
+  if (cgroup !== undefined && isGroupOf(cluster.id, cgroup)) await removeGroup(cgroup);
+  if (cgroup !== undefined && existsSync(cluster.runDir)) await removeAsMappedRoot([cluster.runDir]);
+  const { pid: _, startTime: __, ...stopped } = dir.read() ?? cluster;
+  dir.write({ ...stopped, rootless: {} });
+}
+
+/** Stops the pods as `down` does, and then the namespaces. */
+export async function takeDownInside(dir: DataDir, cluster: ClusterFile, gracePeriod: number | undefined): Promise<void> {
+  if (hasNamespaces(cluster)) {
+    const down = selfCommand("down", `--data-dir=${dir.path}`, `--grace-period=${gracePeriod ?? -1}`);
+    const { argv, env } = inNamespaces(cluster, down);
+    const { code, stderr } = await run(argv, { env: { ...process.env, ...env } });
+    if (code !== 0) process.stderr.write(`kubun: failed to stop the pods in order; killing them: ${stderr.replace(/^kubun: /, "")}`);
+  }
+  await removeNamespaces(dir, cluster);
+}

@@ -1,0 +1,66 @@
+// How ports of the machine lead into the network namespace of a rootless cluster. No process can have
+// sockets in both, so each connection passes through a Unix socket:
+//
+//   client → forwarder, on the machine → dialer, in the cluster's main process → target
+//
+// On both Unix sockets, a connection begins with one line of JSON.
+import type { Socket } from "node:net";
+import { join } from "node:path";
+
+export interface Address {
+  host: string;
+  port: number;
+}
+
+/** A TCP port of the machine, and where it leads. */
+export interface Forward {
+  from: Address;
+  to: Address;
+}
+
+/** Replaces all forwards of a holder, such as the API server or the Services. */
+export interface ForwardRequest {
+  holder: string;
+  forwards: readonly Forward[];
+}
+
+/** The error codes of the ports that could not be opened. */
+export type Refusals = Record<number, string>;
+
+/** Takes a ForwardRequest, and responds with Refusals. */
+export const forwarderSocket = (runDir: string): string => join(runDir, "forward.sock");
+
+/** Takes an Address, and from then on the bytes for it. */
+export const dialerSocket = (runDir: string): string => join(runDir, "dial.sock");
+
+export const line = (message: unknown): string => `${JSON.stringify(message)}\n`;
+
+/** Reads the first line, and leaves the socket paused with the rest. Rejects if the connection ends before. */
+export function readLine<T>(socket: Socket): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<Buffer>();
+  let received = Buffer.alloc(0);
+  const onData = (chunk: Buffer) => {
+    received = Buffer.concat([received, chunk]);
+    const end = received.indexOf("\n");
+    if (end < 0) return;
+    socket.pause().off("data", onData);
+    if (end + 1 < received.length) socket.unshift(received.subarray(end + 1));
+    resolve(received.subarray(0, end));
+  };
+  socket.on("data", onData).on("error", reject);
+  socket.once("end", () => reject(new Error("the connection ended")));
+  return promise.then((bytes) => JSON.parse(bytes.toString()) as T);
+}
+
+/** Copies in both directions, each until it ends. An error on one socket closes the other. */
+export function splice(a: Socket, b: Socket): void {
+  for (const [from, to] of [
+    [a, b],
+    [b, a],
+  ] as const) {
+    from.on("error", () => to.destroy());
+    // What is still to be written goes first.
+    from.once("close", () => to.destroySoon());
+    from.pipe(to);
+  }
+}

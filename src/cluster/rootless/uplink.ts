@@ -1,0 +1,31 @@
+// How a rootless cluster reaches the outside: a program on the machine turns its packets into ordinary sockets.
+import { which } from "../../platform/runtime/which.ts";
+
+/** Of the range for benchmarks (RFC 2544). slirp4netns' default is also QEMU's and VirtualBox's, and would hide their network. */
+const PREFIX = "198.19.254";
+export const UPLINK_DNS = `${PREFIX}.3`;
+const LINK = "tap0";
+const MTU = "65520";
+
+/** The command for the namespaces of a process. Neither lets pods reach the machine's loopback. */
+const helpers: Readonly<Record<string, (pid: string) => string[]>> = {
+  // First, because it also works while the machine is offline.
+  slirp4netns: (pid) => ["--configure", `--mtu=${MTU}`, `--cidr=${PREFIX}.0/24`, "--disable-host-loopback", pid, LINK],
+  pasta: (pid) => [
+    ...["--foreground", "--quiet", "--config-net", "--ipv4-only", "--no-map-gw", "--mtu", MTU, "--ns-ifname", LINK],
+    ...["--address", `${PREFIX}.100`, "--netmask", "24", "--gateway", `${PREFIX}.2`, "--dns-forward", UPLINK_DNS],
+    ...["--tcp-ports", "none", "--udp-ports", "none", "--tcp-ns", "none", "--udp-ns", "none", pid],
+  ],
+};
+
+/** Undefined if neither is installed. */
+export const findUplinkHelper = (): string | undefined => Object.keys(helpers).find((name) => which(name));
+
+export const uplinkCommand = (helper: string, pid: number): string[] => [helper, ...helpers[helper]!(String(pid))];
+
+/** Whether the text of /proc/PID/net/route has the helper's default route. */
+export const hasDefaultRoute = (routes: string): boolean => routes.includes(`\n${LINK}\t00000000\t`);
+
+/** The machine's resolv.conf for the namespace, from which a resolver on the machine's loopback is out of reach. */
+export const resolvConfOf = (machine: string): string =>
+  [`nameserver ${UPLINK_DNS}`, ...machine.split("\n").filter((line) => /^(search|domain|options)\s/.test(line)), ""].join("\n");

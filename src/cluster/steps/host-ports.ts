@@ -1,0 +1,24 @@
+// For a rootless cluster, opens its ports on the machine.
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { ControlPlane } from "../control-plane/single.ts";
+import { isWildcard } from "../model/bind-address.ts";
+import { nodeName } from "../model/node-layout.ts";
+import { isRootless } from "../model/owner.ts";
+import type { HostPorts } from "../rootless/host-ports.ts";
+import type { Machine } from "./machine.ts";
+import type { Start } from "./start.ts";
+
+/** Undefined for a cluster whose ports are the machine's own. */
+export async function publishPorts(start: Start, { nodeIp }: Machine, plane: ControlPlane): Promise<HostPorts | undefined> {
+  if (!isRootless()) return undefined;
+  const { runDir, bindAddress = "" } = start.cluster;
+  const ports = new (await import("../rootless/host-ports.ts")).HostPorts(runDir, isWildcard(bindAddress) ? bindAddress : "127.0.0.1");
+  start.group.adopt(ports);
+  start.shown.push(ports);
+  await ports.start();
+  const port = Number(new URL(plane.server).port);
+  if (!(await ports.publishPort("apiserver", port, "127.0.0.1")))
+    throw new UsageError(`--port ${port} is in use by another process, or needs root: choose another port`);
+  if (nodeIp) ports.follow(plane.transport("system:kubun", "system:masters"), nodeName(start.cluster, 0), nodeIp);
+  return ports;
+}

@@ -1,0 +1,155 @@
+// Whether an ordinary user can run a node on this machine, and what an administrator has to do if not.
+import { accessSync, constants, existsSync } from "node:fs";
+import { chosenParent, controllersOf, hasUserManager, userManagerGroup } from "../../cluster/rootless/delegation.ts";
+import { subordinateIds, userName } from "../../cluster/rootless/id-map.ts";
+import { readText } from "../../platform/files.ts";
+import { cgroupDirs, cgroups } from "../../platform/linux/cgroup.ts";
+import { runSync } from "../../platform/process.ts";
+import { which } from "../../platform/runtime/which.ts";
+import { applyRules, type Check, missing, ok, type Rule } from "./finding.ts";
+import { findPackageManager } from "./package-managers.ts";
+import { installCommand, missingOf, type SystemPackage } from "./packages.ts";
+
+/** Images have files of users up to nobody, 65534. */
+const MIN_IDS = 65_535;
+/** Overlays in user namespaces came with Linux 5.11. */
+const MIN_KERNEL = "5.11";
+
+const rootlessPackages: readonly SystemPackage[] = [
+  {
+    name: "uidmap",
+    names: { dnf: "shadow-utils", pacman: "shadow", apk: "shadow-subids", zypper: "shadow" },
+    why: "maps users",
+    files: ["newuidmap"],
+  },
+  { name: "slirp4netns", why: "connects the node to the network", files: ["slirp4netns", "pasta"] },
+  { name: "util-linux", why: "creates and enters namespaces", files: ["nsenter"] },
+];
+
+/** Settings with which distributions restrict user namespaces: the value that does, and one that does not. */
+const restrictions: Readonly<Record<string, readonly [off: string, on: string]>> = {
+  "user.max_user_namespaces": ["0", "15000"],
+  "kernel.unprivileged_userns_clone": ["0", "1"],
+  "kernel.apparmor_restrict_unprivileged_userns": ["1", "0"],
+};
+
+export interface RootlessFacts {
+  user: string;
+  kernel: string;
+  missingPackages: string[];
+  installCommand?: string | undefined;
+  /** The settings of `restrictions` that apply, as they have to be. */
+  sysctls: string[];
+  userNamespaceError?: string | undefined;
+  /** The smaller of the numbers of subordinate UIDs and GIDs. */
+  ids: number;
+  cgroup: { chosen: string; isWritable: boolean } | { version: 1 | 2; hasUserManager: boolean; controllers: readonly string[] };
+  hasBridgeNetfilter: boolean;
+  hasTun: boolean;
+}
+
+const DELEGATE = "/etc/systemd/system/user@.service.d";
+
+const rules: readonly Rule<RootlessFacts>[] = [
+  {
+    name: "programs",
+    judge: ({ missingPackages, installCommand }) =>
+      missingPackages.length > 0
+        ? missing(`not installed: ${missingPackages.join(", ")}`, installCommand && `sudo ${installCommand}`)
+        : ok("installed"),
+  },
+  {
+    name: "user namespaces",
+    judge: ({ kernel, sysctls, userNamespaceError }) => {
+      if (kernel.localeCompare(MIN_KERNEL, "en", { numeric: true }) < 0) return missing(`Linux ${kernel} is older than ${MIN_KERNEL}`);
+      if (userNamespaceError === undefined) return ok("allowed");
+      return missing(
+        `this user cannot create one (${userNamespaceError})`,
+        sysctls.length > 0 ? `sudo sysctl -w ${sysctls.join(" ")}` : undefined,
+      );
+    },
+  },
+  {
+    name: "subordinate IDs",
+    judge: ({ user, ids }) =>
+      ids >= MIN_IDS
+        ? ok(String(ids))
+        : missing(
+            `/etc/subuid and /etc/subgid give this user ${ids} IDs, and a node needs 65536 that no other user has`,
+            user ? `sudo usermod --add-subuids 10000000-10065535 --add-subgids 10000000-10065535 ${user}` : undefined,
+          ),
+  },
+  {
+    name: "cgroups",
+    judge: ({ user, cgroup }) => {
+      if ("chosen" in cgroup)
+        return cgroup.isWritable ? ok(cgroup.chosen) : missing(`KUBUN_CGROUP=${cgroup.chosen} is not a cgroup of this user`);
+      if (cgroup.version === 1) return missing("systemd delegates only cgroup v2: boot with systemd.unified_cgroup_hierarchy=1");
+      if (!cgroup.hasUserManager)
+        return missing(
+          "no systemd user session was found in $XDG_RUNTIME_DIR: log in directly instead of with su, or name a delegated cgroup in KUBUN_CGROUP",
+          user ? `sudo loginctl enable-linger ${user}; export XDG_RUNTIME_DIR=/run/user/$(id -u)` : undefined,
+        );
+      if (cgroup.controllers.includes("cpu")) return ok("delegated by systemd");
+      return missing(
+        "systemd does not delegate the cpu controller to users",
+        `sudo mkdir -p ${DELEGATE}; printf '[Service]\\nDelegate=cpu cpuset io memory pids\\n' | sudo tee ${DELEGATE}/delegate.conf; sudo systemctl daemon-reload`,
+      );
+    },
+  },
+  {
+    name: "bridges",
+    judge: ({ hasBridgeNetfilter }) =>
+      hasBridgeNetfilter
+        ? ok("br_netfilter is loaded")
+        : missing(
+            "the kernel module br_netfilter is not loaded, which Services and NetworkPolicies need",
+            "sudo modprobe br_netfilter; echo br_netfilter | sudo tee /etc/modules-load.d/br_netfilter.conf",
+          ),
+  },
+  {
+    name: "TUN device",
+    judge: ({ hasTun }) => (hasTun ? ok("usable") : missing("this user cannot open /dev/net/tun", "sudo chmod 666 /dev/net/tun")),
+  },
+];
+
+function isWritable(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function probeUserNamespace(): string | undefined {
+  if (!which("unshare")) return "unshare is not installed";
+  const { code, stderr } = runSync(["unshare", "--user", "--map-root-user", "--mount", "--net", "true"]);
+  return code === 0 ? undefined : stderr.trim();
+}
+
+/** @param packages those that the node itself needs */
+export function gatherRootlessFacts(packages: readonly SystemPackage[]): RootlessFacts {
+  const [user, chosen] = [userName(), chosenParent()];
+  const absent = missingOf([...packages, ...rootlessPackages]);
+  const manager = absent.length > 0 ? findPackageManager() : undefined;
+  const sysctl = (name: string) => readText(`/proc/sys/${name.replace(".", "/")}`)?.trim();
+  const count = (kind: "uid" | "gid") => subordinateIds(kind, user).reduce((sum, [, size]) => sum + size, 0);
+  return {
+    user,
+    kernel: sysctl("kernel.osrelease") ?? "",
+    missingPackages: absent.map(({ name }) => name),
+    installCommand: manager && installCommand(manager, absent),
+    sysctls: Object.entries(restrictions).flatMap(([name, [off, on]]) => (sysctl(name) === off ? [`${name}=${on}`] : [])),
+    userNamespaceError: probeUserNamespace(),
+    ids: Math.min(count("uid"), count("gid")),
+    cgroup: chosen
+      ? { chosen, isWritable: cgroupDirs(chosen).every(isWritable) }
+      : { version: cgroups().version, hasUserManager: hasUserManager(), controllers: controllersOf(userManagerGroup()) },
+    hasBridgeNetfilter: existsSync("/proc/sys/net/bridge/bridge-nf-call-iptables"),
+    hasTun: isWritable("/dev/net/tun"),
+  };
+}
+
+/** What keeps this user from running a node; nothing if it can run. */
+export const rootlessProblems = (facts: RootlessFacts): Check[] => applyRules(rules, facts).filter(({ state }) => state === "missing");
