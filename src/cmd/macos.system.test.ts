@@ -66,7 +66,8 @@ test.skipIf(lacks("kubectl"))(
     const calls = readFileSync(syncs, "utf8").split("\n");
     const filesOf = (call: string) => new Set(calls.filter((line) => line.startsWith(call)).map((line) => line.slice(call.length)));
     expect([...filesOf("F_FULLFSYNC ")]).toContainEqual(expect.stringMatching(/\.wal$/));
-    expect(filesOf("F_FULLFSYNC ")).toEqual(filesOf("fsync "));
+    expect([...filesOf("F_FULLFSYNC ")]).toContainEqual(expect.stringContaining("/backup."));
+    expect([...filesOf("fsync ").difference(filesOf("F_FULLFSYNC "))]).toEqual([]);
   },
 );
 
