@@ -107,7 +107,7 @@ export function toContainer(status: pb.ContainerStatus, sandboxId: string): Runt
     exitCode: status.exitCode,
     reason: status.reason,
     message: status.message,
-    image: status.image?.userSpecifiedImage || status.image?.image || "",
+    image: status.image?.image || status.image?.userSpecifiedImage || "",
     imageId: status.imageRef || status.imageId,
     hash: info.hash,
     restartCount: info.restartCount,

@@ -3,6 +3,7 @@
 
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
+import { resolve } from "node:path";
 import { checkResponsive } from "../../platform/linux/remote-mounts.ts";
 import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { containerInfo } from "../model/labels.ts";
@@ -45,7 +46,7 @@ async function logTail(path: string): Promise<string> {
 async function lastWords(status: pb.ContainerStatus): Promise<string> {
   const info = containerInfo(status.annotations);
   if (info.terminationMessagePath) {
-    const mount = status.mounts.find((m) => m.containerPath === info.terminationMessagePath);
+    const mount = status.mounts.find((m) => resolve("/", m.containerPath) === resolve("/", info.terminationMessagePath));
     const text = mount ? await tail(mount.hostPath, MAX_FILE) : "";
     if (text !== "") return text;
   }

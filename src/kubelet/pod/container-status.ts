@@ -24,7 +24,11 @@ export interface ContainerView {
   deviceHealth?(container: coreV1.Container): coreV1.ResourceStatus[];
 }
 
-/** RFC 3339 in whole seconds, as metav1.Time. */
+const notLocated = {
+  reason: "ContainerStatusUnknown",
+  message: "The container could not be located when the pod was terminated",
+  exitCode: 137,
+} as const;
 
 const id = (view: ContainerView, c: RuntimeContainer) => `${view.runtimeName}://${c.id}`;
 
@@ -48,9 +52,7 @@ function stateOf(view: ContainerView, c: RuntimeContainer, waiting: WaitReason):
     case "unknown":
       return {
         terminated: {
-          reason: "ContainerStatusUnknown",
-          message: "The container could not be located when the pod was terminated",
-          exitCode: 137,
+          ...notLocated,
           startedAt: timestamp(c.startedAt || c.createdAt),
           finishedAt: timestamp(c.finishedAt || c.startedAt || c.createdAt),
           containerID: id(view, c),
@@ -79,7 +81,7 @@ function one(
   const isRestarting = newest?.state === "created" && ended.length > 0 && !over;
   const [current, previous] = isRestarting ? ended : [newest, ended[0]];
   const waitDefault: WaitReason = {
-    reason: kind !== "ephemeral" && (pod.spec.initContainers?.length ?? 0) > 0 ? "PodInitializing" : "ContainerCreating",
+    reason: (pod.spec.initContainers?.length ?? 0) > 0 ? "PodInitializing" : "ContainerCreating",
     message: "",
   };
   const status: coreV1.ContainerStatus = {
@@ -106,19 +108,12 @@ function one(
     status.restartCount = old.restartCount + 1;
   } else if (old) {
     // Known before, gone from the runtime: what is known of it stays.
-    if (old.state?.terminated) {
-      status.state = old.state;
-      status.lastState = old.lastState ?? {};
-      status.imageID = old.imageID;
-      status.image = old.image;
-      if (old.containerID) status.containerID = old.containerID;
-    } else if (old.lastState?.terminated) status.lastState = old.lastState;
+    if (old.state?.terminated) Object.assign(status, old);
+    else if (old.lastState?.terminated) status.lastState = old.lastState;
     if (old.state?.running && over) {
       status.state = {
         terminated: {
-          reason: "ContainerStatusUnknown",
-          message: "The container could not be located when the pod was terminated",
-          exitCode: 137,
+          ...notLocated,
           startedAt: old.state.running.startedAt,
           finishedAt: old.state.running.startedAt,
           ...(old.containerID ? { containerID: old.containerID } : {}),
@@ -149,7 +144,7 @@ function one(
       ? { readOnly: true, recursiveReadOnly: current?.recursiveReadOnly?.includes(m.mountPath) ? "Enabled" : "Disabled" }
       : {}),
   }));
-  if (mounts.length > 0 && kind !== "ephemeral") status.volumeMounts = mounts;
+  if (mounts.length > 0) status.volumeMounts = mounts;
   if (current) {
     const { limits, requests } = view.resources?.(current) ?? c.resources ?? {};
     status.resources = { ...(limits && { limits }), ...(requests && { requests }) };
@@ -194,8 +189,9 @@ export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: Contain
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
   };
   // Old ones that ran long ago and were collected stand for success once a later one exists.
-  if (initStarted >= 0 && pod.spec.containers.some((c) => findContainer(rt, c.name))) {
-    for (const s of statuses.init) {
+  if (initStarted >= 0 && pod.spec.containers.some((c) => findContainer(rt, c.name)) && !isRestartingAll(pod, rt)) {
+    for (const [i, s] of statuses.init.entries()) {
+      if (isSidecar(pod.spec.initContainers![i]!)) continue;
       if (s.state?.waiting && !view.reasons.has(s.name)) s.state = { terminated: { exitCode: 0, reason: "Completed" } };
       if (s.state?.terminated?.exitCode === 0) s.ready = true;
     }
@@ -203,4 +199,18 @@ export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: Contain
   const limit = Math.floor(MAX_MESSAGES / (statuses.init.length + statuses.regular.length + statuses.ephemeral.length));
   const all = (list: coreV1.ContainerStatus[]) => list.map((s) => withinLimit(s, limit));
   return { init: all(statuses.init), regular: all(statuses.regular), ephemeral: all(statuses.ephemeral) };
+}
+
+/**
+ * For a pod that has ended (upstream's TerminatePod): a container whose turn had come counts as terminated
+ * even if it never ran. Those behind an init container that did not finish keep waiting.
+ */
+export function finalStatuses(pod: coreV1.Pod, { init, regular, ephemeral }: ContainerStatuses): ContainerStatuses {
+  const hasRun = (s: coreV1.ContainerStatus) => !s.state?.waiting || s.lastState?.terminated !== undefined;
+  const ended = (s: coreV1.ContainerStatus) => (s.state?.terminated ? s : { ...s, state: { terminated: notLocated } });
+  const last = init.at(-1);
+  const isInitialized =
+    !last || regular.some(hasRun) || (!isSidecar(pod.spec.initContainers!.at(-1)!) && last.state?.terminated?.exitCode === 0);
+  const reached = Math.max(0, init.findLastIndex(hasRun));
+  return { init: init.map((s, i) => (i <= reached ? ended(s) : s)), regular: isInitialized ? regular.map(ended) : regular, ephemeral };
 }

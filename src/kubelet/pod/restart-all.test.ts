@@ -37,7 +37,13 @@ test("an exit that matches the rule removes all containers, its own last, and th
   const killed = sync(due.pod, exited("a", 137), exited("watcher", 42), exited("init", 0));
   expect(killed.status.phase).toBe("Running");
 
-  const removed = sync(killed.pod);
+  const halfway = sync(killed.pod, exited("a", 137), exited("watcher", 42));
+  expect(halfway.status.initContainerStatuses?.[0]).toMatchObject({
+    restartCount: 1,
+    state: { waiting: { reason: "RestartingAllContainers" } },
+  });
+
+  const removed = sync(halfway.pod);
   expect([removed.status.phase, removed.condition("AllContainersRestarting"), removed.condition("Initialized")]).toEqual([
     "Running",
     "False",

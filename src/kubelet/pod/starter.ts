@@ -141,7 +141,10 @@ async function mountedImages(ctx: PodContext, { pod, container, sandbox, signal 
       const { reference = "", pullPolicy } = image!;
       const asked = { ...container, image: reference, imagePullPolicy: pullPolicy ?? "IfNotPresent" };
       const { ref } = await ensureImage(ctx, pod, asked, sandbox.config, signal);
-      return [name, { image: ref, userSpecifiedImage: reference, runtimeHandler: handler }] as const;
+      return [
+        name,
+        { image: ref, userSpecifiedImage: reference, runtimeHandler: handler, annotations: sandbox.config.annotations },
+      ] as const;
     }),
   );
   return new Map(found);

@@ -262,3 +262,40 @@ test("a restart is counted when the new container has started, and not when it i
   expect(told("created")).toEqual([0, ["waiting"], 1]);
   expect(told("running")).toEqual([1, ["running"], 1]);
 });
+
+describe("the last status of a pod", () => {
+  const reasons = (list: coreV1.ContainerStatus[] | undefined) => list?.map(({ state }) => (state?.terminated ?? state?.waiting)?.reason);
+
+  test("containers that never ran count as terminated, unless an init container kept them waiting", () => {
+    const last = (spec: Partial<coreV1.PodSpec>) => podStatus(makePod(spec), runtimePod([], []), input({ terminal: true }));
+    expect(last({}).containerStatuses).toMatchObject([{ state: { terminated: { reason: "ContainerStatusUnknown", exitCode: 137 } } }]);
+    const status = last({ initContainers: ["i", "j"].map((name) => ({ name, image: "img:1" })) });
+    expect(reasons(status.initContainerStatuses)).toEqual(["ContainerStatusUnknown", "PodInitializing"]);
+    expect(reasons(status.containerStatuses)).toEqual(["PodInitializing"]);
+  });
+
+  test("a rejected pod has no conditions and no addresses", () => {
+    const status = podStatus(makePod(), runtimePod([], []), input({ ended: { reason: "OutOfcpu", message: "why", rejected: true } }));
+    expect(status).toEqual({
+      phase: "Failed",
+      reason: "OutOfcpu",
+      message: "why",
+      conditions: [],
+      qosClass: "BestEffort",
+      startTime: "2026-01-02T00:00:00Z",
+    });
+  });
+});
+
+test("a pod that never restarts does not fail while its container is replaced for a new image", () => {
+  const pod = { ...makePod({ restartPolicy: "Never" }), status: { phase: "Running" as const } };
+  const phaseIf = (replacing: boolean) => podStatus(pod, runtimePod(up, [exited("a", 143)]), input({ replacing })).phase;
+  expect([phaseIf(true), phaseIf(false)]).toEqual(["Running", "Failed"]);
+});
+
+test("a pod that has ended keeps its status when its containers are removed", () => {
+  const pod = makePod({ restartPolicy: "Never" });
+  const user = { uid: 1000, gid: 0, supplementalGroups: [] };
+  const status = podStatus(pod, runtimePod([sandbox({ ready: false })], [exited("a", 0, { user })]), input({ terminal: true }));
+  expect(podStatus({ ...pod, status }, runtimePod([], []), input({ terminal: true }))).toEqual(status);
+});

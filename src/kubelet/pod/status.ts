@@ -11,7 +11,7 @@ import type { RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
 import { hasInitialized, sandboxProblem } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
-import { type ContainerView, containerStatuses } from "./container-status.ts";
+import { type ContainerView, containerStatuses, finalStatuses } from "./container-status.ts";
 import type { Ended } from "./lifecycle.ts";
 import { podResourcesStatus } from "./pod-resources-status.ts";
 import { containersToRemove, RESTARTING_CONDITION, removedForRestart } from "./restart-all.ts";
@@ -36,6 +36,8 @@ export interface StatusInput extends ContainerView {
   ended?: Ended;
   /** The kubelet ends the pod: nothing of it waits to be started again. */
   ending?: boolean;
+  /** A container is being stopped so that a new one can take its place, whatever its restart policy is. */
+  replacing?: boolean;
 }
 
 const runsAgain = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
@@ -88,13 +90,10 @@ export function podPhase(
     else unknown++;
   }
   if (counts.failedInit > 0) return "Failed";
-  if (terminal && running === 0 && !isStaticPod(pod)) {
-    return stopped > 0 && stopped === succeeded && waiting === 0 && unknown === 0 && counts.pendingInit === 0 ? "Succeeded" : "Failed";
-  }
   if (counts.pendingInit > 0 || (counts.pendingSidecars > 0 && !initialized) || waiting > 0) return "Pending";
   if (running > 0 && unknown === 0) return "Running";
   if (running === 0 && stopped > 0 && unknown === 0) {
-    if (stopped !== final) return "Running";
+    if (stopped !== final && (!terminal || isStaticPod(pod))) return "Running";
     return stopped === succeeded ? "Succeeded" : "Failed";
   }
   return "Pending";
@@ -192,13 +191,29 @@ function dated(draft: Draft, before: coreV1.PodCondition | undefined, pod: coreV
 /** The whole status of a pod. `pod.status` is the last one known. */
 export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): coreV1.PodStatus {
   const old = pod.status ?? {};
+  const ended = input.ended ?? (old.phase === "Failed" && old.reason ? { reason: old.reason, message: old.message ?? "" } : undefined);
+  const common = {
+    ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
+    ...(ended?.message ? { message: ended.message } : {}),
+    ...(ended ? { reason: ended.reason } : {}),
+    startTime: old.startTime ?? timestamp(input.now),
+    qosClass: old.qosClass ?? qosClass(pod.spec),
+  };
+  // A pod that the node refused never had containers, nor conditions that are about them.
+  if (input.ended?.rejected ?? (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses))
+    return { ...common, phase: "Failed", conditions: (old.conditions ?? []).filter((c) => !ownedConditions.has(c.type)) };
+
+  // Once its containers are removed, the last status of a pod that has ended is all that is known of it.
+  const isGone = rt.sandboxes.length === 0 && rt.containers.length === 0;
+  if (isGone && isTerminalPhase(old.phase) && old.containerStatuses?.every(({ state }) => !state?.running)) return old;
+
   const over = input.terminal || input.ending || input.ended !== undefined || Boolean(pod.metadata.deletionTimestamp);
   const statuses = containerStatuses(pod, rt, input, over);
   const initialized = hasInitialized(pod, rt, input.verdicts);
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
   const isRestarting = !over && containersToRemove(pod, rt).length > 0;
-  // The containers that are killed for the restart look as if they had failed for good.
-  if (isRestarting && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
+  // Containers that are killed in order to start again look as if they had ended for good.
+  if ((isRestarting || input.replacing) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
   // A pod that has ended stays ended.
   if (isTerminalPhase(old.phase)) phase = old.phase;
   if (input.ended) phase = "Failed";
@@ -235,31 +250,20 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   ];
 
   const hostIP = input.hostIPs[0];
-  const ips = pod.spec.hostNetwork
-    ? rt.sandboxes.length > 0
-      ? input.hostIPs
-      : []
-    : sandboxUp
-      ? sandbox.ips
-      : (old.podIPs ?? []).map((p) => p.ip);
-  const ended = input.ended ?? (old.phase === "Failed" && old.reason ? { reason: old.reason, message: old.message ?? "" } : undefined);
-  // A pod that the node refused never had containers.
-  const rejected = input.ended?.rejected ?? (old.phase === "Failed" && old.reason !== undefined && !old.containerStatuses);
+  const ips = pod.spec.hostNetwork ? input.hostIPs : sandboxUp ? sandbox.ips : (old.podIPs ?? []).map((p) => p.ip);
+  const { init, regular, ephemeral } = input.terminal ? finalStatuses(pod, statuses) : statuses;
   return {
-    ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
-    phase,
+    ...common,
+    // One that is ended before all of its containers have run has failed. As upstream, its conditions stay those of a pending pod.
+    phase: input.terminal && !isStaticPod(pod) && !isTerminalPhase(phase) ? "Failed" : phase,
     conditions,
-    ...(ended?.message ? { message: ended.message } : {}),
-    ...(ended ? { reason: ended.reason } : {}),
     ...(hostIP ? { hostIP, hostIPs: input.hostIPs.map((ip) => ({ ip })) } : {}),
     ...(ips.length > 0 ? { podIP: ips[0]!, podIPs: ips.map((ip) => ({ ip })) } : {}),
-    startTime: old.startTime ?? timestamp(input.now),
-    ...(statuses.init.length > 0 && !rejected ? { initContainerStatuses: statuses.init } : {}),
-    ...(rejected ? {} : { containerStatuses: statuses.regular }),
-    ...(statuses.ephemeral.length > 0 ? { ephemeralContainerStatuses: statuses.ephemeral } : {}),
-    ...(input.gates.enabled("InPlacePodLevelResourcesVerticalScaling") && !rejected
+    ...(init.length > 0 ? { initContainerStatuses: init } : {}),
+    containerStatuses: regular,
+    ...(ephemeral.length > 0 ? { ephemeralContainerStatuses: ephemeral } : {}),
+    ...(input.gates.enabled("InPlacePodLevelResourcesVerticalScaling")
       ? podResourcesStatus(pod.spec, phase === "Running" ? (input.podResources ?? pod.spec) : undefined)
       : {}),
-    qosClass: old.qosClass ?? qosClass(pod.spec),
   };
 }

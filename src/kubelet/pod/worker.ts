@@ -54,6 +54,8 @@ export class PodWorker {
   #status: coreV1.PodStatus | undefined;
   #ended: Ended | undefined;
   #stage: Stage = "running";
+  /** The last status has been published. */
+  #isFinal = false;
   #removed = false;
   /** What containers that are being ended were given. */
   readonly #graces = new Set<Grace>();
@@ -69,6 +71,8 @@ export class PodWorker {
   /** Why the next sync runs, for metrics. */
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
+  /** Unlike #isReplacing, until the sync that starts the successors is over, however long that takes. */
+  #awaitsSuccessors = false;
   #lastReset = Number.NEGATIVE_INFINITY;
   #replacingTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -205,6 +209,7 @@ export class PodWorker {
 
   /** Writes the status that follows from what is known now. */
   publish(): coreV1.PodStatus {
+    if (this.#isFinal) return this.#status!;
     const { probes, pleg, statuses } = this.#ctx;
     const rt = pleg.get(this.uid);
     const pod = this.#withStatus();
@@ -229,6 +234,7 @@ export class PodWorker {
       // Whoever hears that it has ended takes what it had, so nobody does while its containers may run.
       ...(this.#ended && (!isActive || this.#ended.rejected) ? { ended: this.#ended } : {}),
       ending: this.#ended !== undefined,
+      replacing: this.#awaitsSuccessors,
     });
     // While it ends, a phase must not look as if it had ended.
     if (this.#stage === "terminating" && isTerminalPhase(status.phase) && !isTerminalPhase(pod.status?.phase))
@@ -324,18 +330,19 @@ export class PodWorker {
           this.#syncType = "sync";
           return await metrics.podWorker.time(labels, () => this.#execute(this.#actions()));
         } finally {
+          this.#awaitsSuccessors = false;
           if (this.#isReplacing) this.#replaced();
         }
       case "end containers":
         return this.#endContainers();
       case "tell the end":
         this.publish();
+        this.#isFinal = true;
         return ctx.probes.remove(this.uid);
       case "clean up":
       case "clean up, keeping data":
         return cleanUp(ctx, pod, effect !== "clean up");
       case "delete the object":
-        this.publish();
         return deleteObject(ctx, pod);
       case "remove what is left":
         return removeRemains(ctx, pod);
@@ -383,6 +390,7 @@ export class PodWorker {
       }
     } else if (actions.kill.length > 0) {
       this.#isReplacing = true;
+      this.#awaitsSuccessors = actions.containers.length > 0;
       await Promise.all(actions.kill.map((k) => this.#killOne(pod, k)));
       rt = await ctx.pleg.refresh(this.uid);
       acted = true;

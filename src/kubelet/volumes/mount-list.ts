@@ -2,7 +2,7 @@
 // hosts file, and the file for its last words.
 
 import { chmod, mkdir, open, realpath, stat, writeFile } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { dirname, join, relative, resolve } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { makeFoldersInside, withPathInside } from "../../platform/linux/inside.ts";
 import { bindMount, detachAllUnder } from "../../platform/linux/mount.ts";
@@ -62,7 +62,7 @@ const exists = (path: string) =>
     (error: NodeJS.ErrnoException) => error.code !== "ENOENT",
   );
 
-const absolute = (path: string) => (path.startsWith("/") ? path : `/${path}`);
+const absolute = (path: string) => (path.startsWith("/") ? path : resolve("/", path));
 
 /** PATH_MAX. */
 const MAX_SUB_PATH = 4096;
@@ -168,7 +168,7 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
     await mkdir(dirname(path), { recursive: true });
     await writeFile(path, "");
     await chmod(path, 0o666);
-    mounts.push({ hostPath: path, containerPath: container.terminationMessagePath });
+    mounts.push({ hostPath: path, containerPath: resolve("/", container.terminationMessagePath) });
   }
   // An image's place is a folder.
   const places = mounts.map((mount) => (mount.image ? { ...mount, hostPath: "/" } : mount));
