@@ -173,6 +173,19 @@ describe("pod certificates", () => {
     await until("it is renewed", async () => (await get()).key !== old.key);
   });
 
+  test("a signer can add to the empty status with a JSON patch", async () => {
+    const { request } = await requesting("patched");
+    const patch = Object.entries(issued(request.spec.stubPKCS10Request!)).map(([field, value]) => ({
+      op: "add",
+      path: `/status/${field}`,
+      value,
+    }));
+    const path = `/apis/certificates.k8s.io/v1/namespaces/${NAMESPACE}/podcertificaterequests/${request.metadata.name}/status`;
+    expect((await server.call("PATCH", path, patch, "application/json-patch+json")).body).toMatchObject({
+      status: { conditions: [{ type: "Issued" }] },
+    });
+  });
+
   test("a denial is final", async () => {
     const { pod, events, manager, get, request } = await requesting("denied");
     await setStatus(request, { conditions: [condition("Denied")] });
