@@ -128,7 +128,47 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
 
 const scheduler: readonly Omit<AcceptedDifference, "area">[] = [];
 
-const kubelet: readonly Omit<AcceptedDifference, "area">[] = [];
+/** The name of a difference is "PATH: OURS | UPSTREAM'S", with `undefined` for a value that is absent. */
+const kubelet: readonly Omit<AcceptedDifference, "area">[] = [
+  {
+    matches: /\.annotations\.kubun\.dev\//,
+    difference: "Sandboxes and containers have further annotations under `kubun.dev/`.",
+    reason: "They hold what upstream keeps in checkpoint files, such as a container's resources and devices.",
+  },
+  {
+    matches: /\.annotations\.kubernetes\.io\/config\.seen: undefined/,
+    difference: "Sandboxes lack the annotation `kubernetes.io/config.seen`.",
+    reason: "Only upstream's kubelet reads it, for its latency metrics.",
+  },
+  {
+    matches: /\.sidecarPortMappings: .* \| undefined$/,
+    difference: "The `hostPort` of a sidecar container is opened.",
+    reason: "Upstream's scheduler reserves the port, but its kubelet does not pass it to the runtime.",
+  },
+  {
+    matches: /\.hugepageLimits\[\w+\]\.pageSize: undefined/,
+    difference: "Containers get no limit of zero for huge page sizes of which the node has no pages.",
+    reason: "The limit has no effect, and OCI runtimes refuse it on kernels without the hugetlb controller.",
+  },
+  {
+    matches: /^status\.resources\.limits\.(cpu|memory): undefined|^status\.resources\.limits\.memory: \d+ \| 9223372036854771712/,
+    difference: "A running pod's `status.resources` has only the limits that its cgroup enforces.",
+    reason: "For a pod without a limit, upstream reports the sum of some containers' limits, or 2^63 bytes on cgroup v1.",
+  },
+  {
+    matches: /\.unified\.memory\.(min|low|high): undefined \| "(0|max)"/,
+    difference: "On cgroup v2, `memory.min`, `memory.low` and `memory.high` are not sent with their default values.",
+    reason: "A new cgroup has them already.",
+  },
+  {
+    difference: "A pod that has ended shows its allocated resources in `status.resources`.",
+    reason: "Upstream shows these or those of its cgroup, depending on timing.",
+  },
+  {
+    difference: "A pod that the kubelet rejected gets no container statuses when it is deleted.",
+    reason: "Its containers never existed.",
+  },
+];
 
 export const acceptedDifferences: readonly AcceptedDifference[] = [
   ...apiServer.map((row) => ({ area: "API server" as const, ...row })),

@@ -1,0 +1,125 @@
+// Starts our kubelet and upstream's with the same settings, each on a recording runtime.
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { KubernetesVersion } from "../../../src/api/version.ts";
+import type { ApiTransport } from "../../../src/client/transport.ts";
+import { Kubelet } from "../../../src/kubelet/kubelet.ts";
+import { createCgroup } from "../../../src/platform/linux/cgroup.ts";
+import { detachAllUnder } from "../../../src/platform/linux/mount.ts";
+import { upstream } from "../setup.ts";
+import { RecordingRuntime } from "./recording-runtime.ts";
+
+export interface Side extends AsyncDisposable {
+  /** Of its node, its pods' namespace, its directory and its cgroup. Both have the same length. */
+  readonly name: string;
+  readonly runtime: RecordingRuntime;
+}
+
+const NODE_IP = "192.0.2.10";
+const RESOLV_CONF = "nameserver 192.0.2.53\nnameserver 192.0.2.54\nsearch corp.example example.org\noptions timeout:2 ndots:1\n";
+
+async function prepare(parent: string, name: string, cleanUp: AsyncDisposableStack) {
+  const dir = join(parent, name);
+  mkdirSync(dir);
+  writeFileSync(join(dir, "resolv.conf"), RESOLV_CONF);
+  createCgroup(`/${name}`);
+  const runtime = new RecordingRuntime();
+  cleanUp.use(await runtime.listen(join(dir, "cri.sock"), dir));
+  const settings = {
+    containerRuntimeEndpoint: `unix://${dir}/cri.sock`,
+    cgroupRoot: `/${name}`,
+    clusterDNS: ["10.96.0.10"],
+    clusterDomain: "cluster.local",
+    resolvConf: join(dir, "resolv.conf"),
+    podLogsDir: join(dir, "logs"),
+    maxPods: 250,
+    allowedUnsafeSysctls: ["net.core.somaxconn"],
+    evictionHard: { "memory.available": "1Mi" },
+    imageGCHighThresholdPercent: 100,
+    failSwapOn: false,
+  };
+  return { dir, runtime, settings, rootDir: join(dir, "root") };
+}
+
+export async function startOurs(parent: string, transport: ApiTransport, kubernetesVersion: KubernetesVersion): Promise<Side> {
+  const name = "side-one";
+  await using cleanUp = new AsyncDisposableStack();
+  const { runtime, settings, rootDir } = await prepare(parent, name, cleanUp);
+  const kubelet = new Kubelet({ ...settings, transport, kubernetesVersion, rootDir, nodeName: name, nodeIP: NODE_IP });
+  cleanUp.defer(() => void detachAllUnder(rootDir));
+  cleanUp.defer(() => kubelet.stop());
+  await kubelet.start();
+  const kept = cleanUp.move();
+  return { name, runtime, [Symbol.asyncDispose]: () => kept.disposeAsync() };
+}
+
+/** Upstream's kubelet sets these for the whole machine, so it gets plain files in their place. */
+const kernelParameters = [
+  "vm/overcommit_memory",
+  "vm/panic_on_oom",
+  "kernel/panic",
+  "kernel/panic_on_oops",
+  "kernel/keys/root_maxkeys",
+  "kernel/keys/root_maxbytes",
+];
+
+export async function startUpstream(parent: string, kubeconfig: string): Promise<Side & { log(): string }> {
+  const name = "side-two";
+  await using cleanUp = new AsyncDisposableStack();
+  const { dir, runtime, settings, rootDir } = await prepare(parent, name, cleanUp);
+  const configuration = {
+    apiVersion: "kubelet.config.k8s.io/v1beta1",
+    kind: "KubeletConfiguration",
+    ...settings,
+    volumePluginDir: join(dir, "volume-plugins"),
+    containerLogMonitorInterval: "1h",
+    enableServer: false,
+    healthzPort: 0,
+    failCgroupV1: false,
+    makeIPTablesUtilChains: false,
+    kubeAPIQPS: 1000,
+    kubeAPIBurst: 1000,
+    registryPullQPS: 0,
+    eventRecordQPS: 1,
+    // Some changes show in the status only with the next periodic sync.
+    syncFrequency: "5s",
+  };
+  writeFileSync(join(dir, "config.json"), JSON.stringify(configuration));
+  const mounts = [
+    // It writes to /var/lib/kubelet and /var/log/containers whatever its settings are.
+    "mount -t tmpfs tmpfs /var/lib",
+    "mount -t tmpfs tmpfs /var/log",
+    ...kernelParameters
+      .filter((parameter) => existsSync(`/proc/sys/${parameter}`))
+      .map((parameter, i) => `echo 0 >/var/lib/${i} && mount --bind /var/lib/${i} /proc/sys/${parameter}`),
+  ];
+  const flags = {
+    config: join(dir, "config.json"),
+    kubeconfig,
+    "root-dir": rootDir,
+    "cert-dir": dir,
+    "hostname-override": name,
+    "node-ip": NODE_IP,
+  };
+  const log = join(dir, "kubelet.log");
+  const script = `ip address add ${NODE_IP}/32 dev lo && ${mounts.join(" && ")} && exec "$@"`;
+  const child = Bun.spawn(
+    [
+      "unshare",
+      "--mount",
+      "sh",
+      "-c",
+      script,
+      "sh",
+      upstream("kubelet"),
+      ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`),
+    ],
+    { cwd: dir, stdout: "ignore", stderr: Bun.file(log) },
+  );
+  cleanUp.defer(async () => {
+    child.kill("SIGKILL");
+    await child.exited;
+  });
+  const kept = cleanUp.move();
+  return { name, runtime, log: () => readFileSync(log, "utf8"), [Symbol.asyncDispose]: () => kept.disposeAsync() };
+}
