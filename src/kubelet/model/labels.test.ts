@@ -1,8 +1,16 @@
 import { expect, test } from "bun:test";
-import { containerHash, isMadeFrom } from "./labels.ts";
+import { makePod } from "../testing/pods.ts";
+import { containerAnnotations, containerHash, isMadeFrom } from "./labels.ts";
 
 test("a container's hash is upstream's, and that of earlier versions is known", () => {
   const container = { name: "c", image: "kubun.dev/bun" };
   expect(containerHash(container)).toBe("3a03367");
   expect(["3a03367", "ecf90c86", "", "1"].map((hash) => isMadeFrom(hash, container))).toEqual([true, true, true, false]);
+});
+
+test("the ports annotation has upstream's order of fields", () => {
+  const container = { name: "c", ports: [{ protocol: "TCP" as const, containerPort: 80, hostPort: 8080 }] };
+  expect(containerAnnotations(makePod({}), container, 0)["io.kubernetes.container.ports"]).toBe(
+    '[{"hostPort":8080,"containerPort":80,"protocol":"TCP"}]',
+  );
 });

@@ -24,6 +24,8 @@ const POD_LIMITS_ANNOTATION = "kubun.dev/pod-limits";
 /** The devices that a container was given. */
 const DEVICES_ANNOTATION = "kubun.dev/devices";
 const PORTS_ANNOTATION = "io.kubernetes.container.ports";
+/** In the order in which upstream writes them. */
+const portFields = ["name", "hostPort", "containerPort", "protocol", "hostIP"];
 
 /** Which of the pod's sidecars a container is, from 0 in the order of their start; no label of upstream's tells that. */
 const SIDECAR_ANNOTATION = "kubun.dev/sidecar";
@@ -82,7 +84,7 @@ export function containerAnnotations(
     ...(devices ? { [DEVICES_ANNOTATION]: JSON.stringify(devices) } : {}),
     ...(grace === undefined ? {} : { [POD_GRACE_ANNOTATION]: String(grace) }),
     ...(container.lifecycle?.preStop ? { [PRE_STOP_ANNOTATION]: JSON.stringify(container.lifecycle.preStop) } : {}),
-    ...(container.ports?.length ? { [PORTS_ANNOTATION]: JSON.stringify(container.ports) } : {}),
+    ...(container.ports?.length ? { [PORTS_ANNOTATION]: JSON.stringify(container.ports, portFields) } : {}),
     ...(sidecar >= 0 ? { [SIDECAR_ANNOTATION]: String(sidecar) } : {}),
   };
 }

@@ -203,8 +203,10 @@ export async function startContainer(ctx: PodContext, input: StartInput): Promis
   const images = await mountedImages(ctx, input);
   let id: string;
   try {
+    const targetId = target ? findContainer(rt, target)?.id : undefined;
+    if (target && !targetId) throw new Error(`unable to find target container ${target}`);
     const [config] = await Promise.all([
-      buildConfig(ctx, { ...input, images }, image, restartCount, target ? findContainer(rt, target)?.id : undefined),
+      buildConfig(ctx, { ...input, images }, image, restartCount, targetId),
       mkdir(join(podLogDirectory(ctx.node.podLogsDir, pod), containerLogPath(container.name, 0), ".."), { recursive: true }),
     ]);
     Object.assign(config.linux!.resources!, await ctx.topology?.resourcesOf(pod, container.name));

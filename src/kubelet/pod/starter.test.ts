@@ -1,0 +1,14 @@
+import { expect, test } from "bun:test";
+import { makePod, runtimePod, sandbox } from "../testing/pods.ts";
+import type { PodContext } from "./context.ts";
+import { startContainer } from "./starter.ts";
+
+test("an ephemeral container waits for a target that was never created", async () => {
+  const container = { name: "debug", image: "img:1", targetContainerName: "a" };
+  const ctx = { events: { event() {} } } as unknown as PodContext;
+  const input = { pod: makePod({ ephemeralContainers: [container] }), container, rt: runtimePod([sandbox()], []) };
+  await expect(startContainer(ctx, input as unknown as Parameters<typeof startContainer>[1])).rejects.toMatchObject({
+    reason: "CreateContainerConfigError",
+    message: "unable to find target container a",
+  });
+});
