@@ -18,6 +18,9 @@ import { FOREGROUND_FINALIZER, judge, ORPHAN_FINALIZER, type OwnerState, type Ve
 
 /** Milliseconds between looks for kinds that have come or gone. */
 const DISCOVERY_PERIOD = 30_000;
+/** Milliseconds from a change of a CRD to the next discovery. Upstream waits for the period, which outlasts most tests. */
+const CRD_DELAY = 500;
+const CRDS = "apiextensions.k8s.io/customresourcedefinitions";
 /** Milliseconds after which work begins although some kinds have not shown their objects. */
 const SYNC_TIMEOUT = 30_000;
 /** Milliseconds between looks whether all kinds have. */
@@ -52,14 +55,27 @@ class GarbageCollector implements Controller {
   #timer: Timer | undefined;
   /** Ends the waiting for kinds that don't show their objects. */
   #patience: Timer | undefined;
+  /** Whether `#timer` waits for the whole period. */
+  #isIdle = false;
+  #crdsChanged = false;
+  /** UIDs whose deletion waits for a kind that discovery did not have. */
+  readonly #unresolved = new Set<string>();
   #stopped = false;
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
     this.#events = ctx.events("garbage-collector-controller");
     const options = queueOptions(ctx, workers);
-    this.#deletions = new WorkQueue("garbage_collector_attempt_to_delete", (uid) => this.#resolvable(() => this.#attempt(uid)), options);
-    this.#orphanings = new WorkQueue("garbage_collector_attempt_to_orphan", (uid) => this.#resolvable(() => this.#orphan(uid)), options);
+    this.#deletions = new WorkQueue(
+      "garbage_collector_attempt_to_delete",
+      (uid) => this.#resolvable(uid, () => this.#attempt(uid)),
+      options,
+    );
+    this.#orphanings = new WorkQueue(
+      "garbage_collector_attempt_to_orphan",
+      (uid) => this.#resolvable(uid, () => this.#orphan(uid)),
+      options,
+    );
   }
 
   start(): void {
@@ -91,11 +107,12 @@ class GarbageCollector implements Controller {
 
   /** Watches what is new, forgets what is gone, and comes back later. Keeps trying until the first one works. */
   async #discover(): Promise<boolean> {
+    [this.#isIdle, this.#crdsChanged] = [false, false];
     for (let delay = 500; !this.#stopped; delay = Math.min(delay * 2, DISCOVERY_PERIOD)) {
       try {
         await this.#sync();
         if (this.#stopped) break;
-        this.#timer = this.#ctx.clock.after(DISCOVERY_PERIOD, () => void this.#discover());
+        this.#scheduleDiscovery();
         return true;
       } catch (error) {
         this.#ctx.log.warn("Garbage collector failed to discover API resources", {
@@ -108,6 +125,12 @@ class GarbageCollector implements Controller {
       }
     }
     return false;
+  }
+
+  #scheduleDiscovery(): void {
+    this.#timer?.cancel();
+    this.#isIdle = !this.#crdsChanged;
+    this.#timer = this.#ctx.clock.after(this.#isIdle ? DISCOVERY_PERIOD : CRD_DELAY, () => void this.#discover());
   }
 
   async #sync(): Promise<void> {
@@ -130,15 +153,25 @@ class GarbageCollector implements Controller {
       if (alone) await this.#ctx.informers.drop(of);
     }
     if (this.#stopped) return;
-    for (const [key, r] of present) if (!this.#watched.has(key)) this.#watch(key, r);
+    const added = [...present].filter(([key]) => !this.#watched.has(key));
+    for (const [key, r] of added) this.#watch(key, r);
+    if (added.length === 0) return;
+    for (const uid of this.#unresolved) this.#deletions.add(uid);
+    this.#unresolved.clear();
   }
 
   #watch(key: string, of: Collection): void {
     const alone = !this.#ctx.informers.has(of);
     const informer = this.#ctx.informers.for<KubeObject>(of);
+    const upsert = (o: KubeObject) => {
+      this.#change((effects) => this.#graph.upsert(of, o, effects));
+      if (key !== CRDS) return;
+      this.#crdsChanged = true;
+      if (this.#isIdle) this.#scheduleDiscovery();
+    };
     const off = informer.on({
-      add: (o) => this.#change((effects) => this.#graph.upsert(of, o, effects)),
-      update: (_, o) => this.#change((effects) => this.#graph.upsert(of, o, effects)),
+      add: upsert,
+      update: (_, o) => upsert(o),
       delete: (o) => this.#change((effects) => this.#graph.remove(of, o, effects)),
     });
     this.#watched.set(key, { of, informer, alone, off });
@@ -158,13 +191,15 @@ class GarbageCollector implements Controller {
   }
 
   /** What can't be looked up is not gone: it is left alone, and looked up again where that may help. */
-  async #resolvable(work: () => Promise<Outcome>): Promise<Outcome> {
+  async #resolvable(uid: string, work: () => Promise<Outcome>): Promise<Outcome> {
+    this.#unresolved.delete(uid);
     try {
       return await work();
     } catch (error) {
       if (error instanceof UnknownNamespace) return;
       if (!(error instanceof UnknownKind)) throw error;
       this.#ctx.log.info("Skipping garbage collection of an object whose owner has an unknown kind", { err: error.message }, 5);
+      this.#unresolved.add(uid);
       return { requeueAfter: DISCOVERY_PERIOD };
     }
   }

@@ -1,0 +1,30 @@
+import { expect, test } from "bun:test";
+import { until } from "../testing/until.ts";
+import { Cluster, collection } from "./mod.ts";
+
+test("what an object of a new CRD owns is collected before the garbage collector's next periodic discovery", async () => {
+  await using cluster = await Cluster.start();
+  const schema = { openAPIV3Schema: { type: "object" } };
+  const [, owner] = await cluster.apply([
+    {
+      apiVersion: "apiextensions.k8s.io/v1",
+      kind: "CustomResourceDefinition",
+      metadata: { name: "sites.example.com" },
+      spec: {
+        group: "example.com",
+        scope: "Namespaced",
+        names: { kind: "Site", plural: "sites" },
+        versions: [{ name: "v1", served: true, storage: true, schema }],
+      },
+    },
+    { apiVersion: "example.com/v1", kind: "Site", metadata: { name: "shop" } },
+  ]);
+  const ownerReferences = [{ apiVersion: "example.com/v1", kind: "Site", name: "shop", uid: owner!.metadata.uid }];
+  await cluster.apply({ apiVersion: "v1", kind: "ConfigMap", metadata: { name: "owned", ownerReferences } });
+  await cluster.in(collection("example.com", "v1", "sites", "Site", "Namespaced"), "default").delete("shop");
+
+  const owned = () => cluster.in("v1/ConfigMap", "default").list({ fieldSelector: "metadata.name=owned" });
+  // The period is 30 s.
+  await until("the collection", async () => (await owned()).items.length === 0, 25_000);
+  expect((await owned()).items).toEqual([]);
+});
