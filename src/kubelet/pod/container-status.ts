@@ -1,6 +1,7 @@
 // Container statuses of the API from what the runtime reports (upstream's
 // convertToAPIContainerStatuses).
 
+import { resolve } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import { restartsAfter } from "../../api/rules/restarts.ts";
@@ -137,12 +138,11 @@ function one(
     status.started = current?.state === "running";
     status.ready = status.state?.terminated?.exitCode === 0;
   } else if (current?.state === "running") status.ready = false;
+  const recursive = (current?.recursiveReadOnly ?? []).map((path) => resolve("/", path));
   const mounts = (c.volumeMounts ?? []).map((m) => ({
     name: m.name,
     mountPath: m.mountPath,
-    ...(m.readOnly
-      ? { readOnly: true, recursiveReadOnly: current?.recursiveReadOnly?.includes(m.mountPath) ? "Enabled" : "Disabled" }
-      : {}),
+    ...(m.readOnly ? { readOnly: true, recursiveReadOnly: recursive.includes(resolve("/", m.mountPath)) ? "Enabled" : "Disabled" } : {}),
   }));
   if (mounts.length > 0) status.volumeMounts = mounts;
   if (current) {

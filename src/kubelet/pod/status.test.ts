@@ -299,3 +299,9 @@ test("a pod that has ended keeps its status when its containers are removed", ()
   const status = podStatus(pod, runtimePod([sandbox({ ready: false })], [exited("a", 0, { user })]), input({ terminal: true }));
   expect(podStatus({ ...pod, status }, runtimePod([], []), input({ terminal: true }))).toEqual(status);
 });
+
+test("a recursive read-only mount with a relative path is reported as enabled", () => {
+  const pod = makePod({ containers: [{ name: "a", image: "img:1", volumeMounts: [{ name: "v", mountPath: "data/", readOnly: true }] }] });
+  const status = podStatus(pod, runtimePod(up, [container("a", { recursiveReadOnly: ["/data"] })]), input());
+  expect(status.containerStatuses?.[0]?.volumeMounts?.[0]?.recursiveReadOnly).toBe("Enabled");
+});
