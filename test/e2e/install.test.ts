@@ -109,11 +109,12 @@ for (const { title, install, start, needs = [] } of sources)
     ).not.toContain("kubun");
   });
 
-/** Each has the types of its runtime, and checks the declarations of all packages. */
+/** `options` are those of a second `tsc`, with the types of the runtime. */
 const projects: Record<string, () => { install: string[]; options?: object; test: string[] }> = {
   vitest: () => ({
     install: ["npm", "install", file, "vitest@3.2.4", "@types/node@20.19.9"],
-    options: { types: ["node"], lib: ["es2022", "dom"] },
+    // The declarations of vitest conflict with those of chai. The first `tsc` has checked ours.
+    options: { types: ["node"], lib: ["es2022", "dom"], skipLibCheck: true },
     test: ["npx", "vitest", "run", "vitest.spec.ts"],
   }),
   bun: () => ({
