@@ -64,6 +64,12 @@ test("a request is rounded up to a fractional step", async () => {
   expect(await allocate("part", { capacity: { requests: { cores: "600m" } } })).toMatchObject([{ consumedCapacity: { cores: "750m" } }]);
 });
 
+test("a request for two devices does not get one shared device twice", async () => {
+  await offer("twice", [shared({ default: "1" }), shared({ default: "1" })]);
+  const selectors = [{ cel: { expression: 'device.driver == "twice"' } }];
+  expect((await allocate("two", { count: 2, selectors })).map(({ device }) => device)).toEqual(["d0", "d1"]);
+});
+
 test("lists match if they have a value in common, and are distinct if they have none", async () => {
   await offer(
     "lists",

@@ -115,6 +115,11 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream leaves it stale until a pod has to be created or deleted.",
   },
   {
+    difference:
+      "A Job reacts to each pod that ends at once. If one pod fails the Job, others that end within the same second count as failed.",
+    reason: "Upstream collects changes of pods for a second, which delays every Job.",
+  },
+  {
     difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
     reason: "Upstream recreates the one that the garbage collector has just deleted.",
   },

@@ -191,8 +191,7 @@ class Attempt {
         if (this.#isTaken(now, wanted, at) || !this.#selects(now.name, wanted, at)) continue;
         const undo = this.#give(now, wanted, at);
         if (typeof undo !== "function") continue;
-        const next = at.device.allowMultipleAllocations ? place - 1 : place;
-        const outcome = yield* this.#take(open, claimAt, requestAt, taken + 1, next);
+        const outcome = yield* this.#take(open, claimAt, requestAt, taken + 1, place);
         if (outcome === "done") return outcome;
         undo();
         if (outcome === "too many") return outcome;

@@ -168,7 +168,8 @@ const job: Workload = {
     const image = dice.pick("exit0", "exit0", "exit1", "ok1", "missing", isIndexed ? "exit-by-index" : "exit0");
     return {
       completions,
-      parallelism: dice.int(1, 3),
+      // See the accepted differences: pods that end differently do not end together.
+      parallelism: image === "exit-by-index" ? 1 : dice.int(1, 3),
       completionMode: isIndexed ? "Indexed" : "NonIndexed",
       backoffLimit: dice.pick(0, 1, 3),
       ...perIndex,
