@@ -14,6 +14,8 @@ const forOthers = [
   "certificates.k8s.io/certificatesigningrequests",
   "storage.k8s.io/volumeattributesclasses",
 ];
+/** Admission finds these by the name of their policy's kind, which the search below does not see. */
+const namedIndirectly = ["admissionregistration.k8s.io/validatingadmissionpolicybindings"];
 /** Sources that store a kind, and leave it to others to heed it. */
 const onlyStored = [
   "controllers/statefulset/controller.ts persistentvolumeclaims",
@@ -45,5 +47,5 @@ async function heeded(): Promise<(info: Kind) => boolean> {
 test("every kind is heeded, but those that upstream leaves to others too", async () => {
   const isHeeded = await heeded();
   const idle = kinds.filter((k) => !k.virtual && !isHeeded(k)).map((k) => `${k.group}/${k.plural}`);
-  expect(idle.filter((name) => !forOthers.includes(name))).toEqual([]);
+  expect(idle.filter((name) => ![...forOthers, ...namedIndirectly].includes(name))).toEqual([]);
 });

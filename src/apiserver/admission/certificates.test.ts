@@ -90,7 +90,7 @@ test("only who may sign for a signer issues its certificates, and once", async (
     'user not permitted to sign requests with signerName "example.com/x"',
   );
   expect(await decide("sign-mine", "status", { certificate: Buffer.from("a").toString("base64") })).toContain(
-    "must contain one or more PEM blocks",
+    "must contain at least one CERTIFICATE PEM block",
   );
   expect(await decide("sign-mine", "status", { certificate: pem("a") })).toBe("done");
   expect(await decide("sign-mine", "status", { certificate: pem("b") })).toContain("updates may not modify existing certificate content");
