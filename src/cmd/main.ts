@@ -1,5 +1,6 @@
 // Runs one command from its words to its exit code.
 
+import { compileSoon } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
@@ -85,6 +86,7 @@ async function run(words: readonly string[]): Promise<number> {
   }
   checkSystem(row.name);
   if (!parsed.given.has("version")) installPackages(packagesByCommand[row.name] ?? []);
+  compileSoon();
   if (row.isLarge) shrinkWhenIdle();
   const work = () => found.run(parsed.values, parsed.args, parsed.given);
   return (await (found.working ? whileWorking(found.working, work) : work())) ?? 0;

@@ -10,6 +10,7 @@ import { armWatchdog } from "../cluster/processes/watchdog.ts";
 import { DetachedProgress } from "../cluster/progress/progress.ts";
 import type { ComponentStatus } from "../platform/component.ts";
 import { setVerbosity, watchProblems } from "../platform/log.ts";
+import { interpretUntilReady, markReady } from "../platform/runtime/jit.ts";
 import { startFetch } from "../platform/runtime/start-fetch.ts";
 import { bool, command, integer, UsageError, verbosity } from "./model/flags.ts";
 import { dataDir } from "./model/shared-flags.ts";
@@ -69,6 +70,7 @@ export const partCommand = ({ name, summary, index: [value, what, range], argume
     },
     async run(values, args) {
       setVerbosity(values.v);
+      interpretUntilReady();
       await Promise.all([load?.(args), startFetch()]);
       if (values.preload && !isReleased()) return 0;
       // A terminal's and `up`'s may both come, and the second must not cut the end short.
@@ -82,6 +84,7 @@ export const partCommand = ({ name, summary, index: [value, what, range], argume
         const cluster = dir.read();
         if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
         const part = await start({ dir, cluster, index: values.index, args, progress, ended }).finally(unwatch);
+        markReady();
         armWatchdog();
         progress.send({ type: "ready", server: part.server, kubeconfig: part.kubeconfig ?? "", rows: part.rows });
         const code = await Promise.race([ended.then(() => 0), part.broken?.then(() => 1) ?? new Promise<never>(() => {})]);

@@ -20,6 +20,7 @@ import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts"
 import { checkEncryption } from "../cluster/spec/encryption.ts";
 import { settingRows } from "../cluster/spec/table.ts";
 import { setVerbosity } from "../platform/log.ts";
+import { interpretUntilReady } from "../platform/runtime/jit.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { isLinux } from "../platform/system.ts";
 import type { NodeFacts } from "./doctor/node-facts.ts";
@@ -89,6 +90,7 @@ const mainProcess = (options: UpOptions, given: ReadonlySet<string>): MainProces
 
 /** In the process of `preloadDetached`. False if the start has failed meanwhile. */
 async function loadAndWait(): Promise<boolean> {
+  interpretUntilReady();
   const [{ loadAhead }] = await Promise.all([import("../cluster/steps/control-plane.ts"), import("../cluster/start.ts")]);
   await loadAhead("own");
   return isReleased();

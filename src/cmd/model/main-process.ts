@@ -16,6 +16,7 @@ import { notify } from "../../platform/linux/systemd.ts";
 import { setLogWriter } from "../../platform/log.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { selfEnvironment } from "../../platform/program-files.ts";
+import { interpretUntilReady, markReady } from "../../platform/runtime/jit.ts";
 import { UsageError } from "./flags.ts";
 
 export interface MainProcess {
@@ -136,6 +137,7 @@ async function announce(server: string, { what, hint }: MainProcess, progress: P
 }
 
 async function runUntilSignal(main: MainProcess, progress: Progress): Promise<number> {
+  interpretUntilReady();
   const stop = ended();
   const interrupt = new AbortController();
   void stop.then(() => interrupt.abort(new Error("interrupted")));
@@ -147,6 +149,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
     if (interrupt.signal.aborted) return undefined;
     throw inWords(error, dir.path);
   });
+  markReady();
   if (progress instanceof Checklist) progress.close();
   const command = selfCommand(...(main.restart ? [...main.restart, "--detached-child"] : process.argv.slice(2)));
   const supervised = running && progress instanceof DetachedProgress ? supervise({ dir, runDir: dir.read()!.runDir, command }) : undefined;
