@@ -42,7 +42,7 @@ const always: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** The files that only preloaded processes run. Those have the time to parse them, and bytecode is three times the text's size. */
-const PRELOADED = /^(node|dns)_[a-z0-9]+\.js$/;
+const PRELOADED = /^((plane|node|dns)_)+[a-z0-9]+\.js$/;
 
 const root = join(import.meta.dirname, "..");
 const src = join(root, "src");
