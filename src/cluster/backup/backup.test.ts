@@ -243,6 +243,8 @@ describe("renumbering", () => {
       object("minions/a", { podCIDR: "10.244.1.0/24" }),
       object("networkpolicies/default/p", { cidrs: ["10.0.0.0/8", "10.244.1.5/32"] }),
       object("crd.projectcalico.org/ipamblocks/10-244-0-0-26", {}),
+      object("projectcalico.org/ipamblocks/10-244-0-0-26", {}),
+      object("projectcalico.org/ippools/default", { cidr: "10.244.0.0/16" }),
       object("configmaps/default/mine", { data: "10.96.0.10" }),
     ];
     expect(moved(objects, ["10.96.0.0/12", "10.112.0.0/16"], ["10.244.0.0/16", "10.245.0.0/16"], ["fd00:96::/112", "fd01::/112"])).toEqual({
@@ -253,6 +255,7 @@ describe("renumbering", () => {
       "/r/ipaddresses/10.112.255.253": { name: "10.112.255.253" },
       "/r/minions/a": { podCIDR: "10.245.1.0/24" },
       "/r/networkpolicies/default/p": { cidrs: ["10.0.0.0/8", "10.245.1.5/32"] },
+      "/r/projectcalico.org/ippools/default": { cidr: "10.245.0.0/16" },
       "/r/configmaps/default/mine": { data: "10.96.0.10" },
     });
   });

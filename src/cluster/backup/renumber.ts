@@ -18,9 +18,9 @@ export type Move = readonly [from: string, to: string];
 
 /** Below the store's prefix: what the cluster writes addresses into, and what selects by them. */
 const WITH_ADDRESSES =
-  /^(services\/(specs|endpoints)|endpointslices|ipaddresses|servicecidrs|minions|pods|ingress(es)?|networkpolicies|(crd\.projectcalico\.org|gateway\.networking\.k8s\.io)\/[^/]+)\//;
+  /^(services\/(specs|endpoints)|endpointslices|ipaddresses|servicecidrs|minions|pods|ingress(es)?|networkpolicies|((crd\.)?projectcalico\.org|gateway\.networking\.k8s\.io)\/[^/]+)\//;
 /** Calico's allocations are named after their addresses, and describe pods that no longer run. */
-const OBSOLETE = /^crd\.projectcalico\.org\/(ipamblocks|ipamhandles|blockaffinities)\//;
+const OBSOLETE = /^(crd\.)?projectcalico\.org\/(ipamblocks|ipamhandles|blockaffinities)\//;
 /** A JSON string that is an address or a CIDR, also within another string. */
 const LITERAL = /(?<=")(\d+\.\d+\.\d+\.\d+|[0-9a-f]*:[0-9a-f:]+)(?:\/(\d+))?(?=\\?")/g;
 
