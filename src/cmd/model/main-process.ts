@@ -73,6 +73,19 @@ export async function redirectErrorsToLog(dir: DataDir): Promise<void> {
   const log = dir.openLog("kubun.log");
   check(libc().dup2(log, 2), "dup2");
   closeSync(log);
+  // Bun's process.stderr has its own copy of the descriptor, which is still /dev/null.
+  process.stderr.write = (text: string | Uint8Array): boolean => {
+    append(2, text);
+    return true;
+  };
+}
+
+function append(log: number, text: string | Uint8Array): void {
+  try {
+    writeSync(log, Buffer.from(text));
+  } catch {
+    // As on stderr: a full disk loses log lines, and nothing else.
+  }
 }
 
 /** Starts a second process that stays, and shows what it reports until it is ready. */
@@ -176,11 +189,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
 export function runInForeground(main: MainProcess, verbosity: number): Promise<number> {
   const log = main.dir.openLog("kubun.log");
   setLogWriter((line) => {
-    try {
-      writeSync(log, line);
-    } catch {
-      // As on stderr: a full disk loses log lines, and nothing else.
-    }
+    append(log, line);
     if (verbosity > 0) process.stderr.write(line);
   });
   return runUntilSignal(main, new Checklist());
