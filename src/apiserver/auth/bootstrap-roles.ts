@@ -7,6 +7,7 @@ import type * as rbac from "../../api/gen/rbac/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { aggregatedRules } from "../../api/rules/aggregation.ts";
 import { AGENT_GROUP, JOIN_GROUP } from "../../api/rules/node-join.ts";
+import { uncovered } from "./covers.ts";
 import { AUTOUPDATE } from "./reconcile.ts";
 import { CONTROLLER, rulesByVersion, TRUST_BUNDLE_READER } from "./roles/by-version.ts";
 import { components } from "./roles/components.ts";
@@ -167,7 +168,11 @@ const clusterRole = (name: string, rules: readonly rbac.PolicyRule[], labels = l
 const ofControllers: Rules = Object.fromEntries(Object.entries(controllers).map(([name, rules]) => [CONTROLLER + name, rules]));
 
 function clusterRoles(gates: FeatureGates): rbac.ClusterRole[] {
-  const tables = [components, people, ofControllers, rulesByVersion(gates), own];
+  const versioned = rulesByVersion(gates);
+  // The identity that our controllers share needs what a version or a gate gives to any one of them.
+  const added = Object.entries(versioned).flatMap(([name, rules]) => (name.startsWith(CONTROLLER) ? rules : []));
+  const shared: Rules = { "system:kube-controller-manager": added.filter((rule) => uncovered(ourControllers, [rule]).length > 0) };
+  const tables = [components, people, ofControllers, versioned, own, shared];
   const names = new Set(tables.flatMap(Object.keys));
   const roles = [...names].map((name) =>
     clusterRole(
