@@ -8,7 +8,7 @@ import { CONTROLLER } from "./roles/by-version.ts";
 const rolesOf = (version: "1.35" | "1.36" | "1.37" | "1.38"): rbac.ClusterRole[] =>
   bootstrapRbac(new FeatureGates({}, version)).filter(({ kind }) => kind === "ClusterRole") as rbac.ClusterRole[];
 const ofControllers = (roles: rbac.ClusterRole[]): rbac.PolicyRule[] =>
-  roles.flatMap(({ metadata, rules = [] }) => (metadata.name!.startsWith(CONTROLLER) ? rules : []));
+  roles.flatMap(({ metadata, rules }) => (metadata.name!.startsWith(CONTROLLER) ? rules! : []));
 
 test.each(["1.36", "1.37", "1.38"] as const)("the controllers' shared identity has the rights that %s adds to any of them", (version) => {
   const roles = rolesOf(version);
