@@ -8,12 +8,15 @@ import { NftTable } from "../network/table.ts";
 import { networksOf, words } from "./family.ts";
 import { servicePiece } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
+import type { LoadBalancing } from "./settings.ts";
 import type { SharedPorts } from "./shared-ports.ts";
 import { networksPiece, proxyBase, type ServiceNetworks, type TableOptions } from "./table.ts";
 import type { Place } from "./topology.ts";
 
 /** With more Services than this their elements are not looked at: nft works for seconds on a hundred thousand. */
 const MOST_LISTED = 1000;
+/** The same for elements: a Maglev table has up to a thousand. */
+const MAX_LISTED_ELEMENTS = 30_000;
 
 /** Who owns what is no Service's: no key of an object is like that. */
 const NETWORKS = ":networks";
@@ -21,6 +24,7 @@ const NETWORKS = ":networks";
 export interface FamilyTableOptions extends Omit<TableOptions, "family"> {
   name: string;
   maglev: Maglev;
+  loadBalancing: LoadBalancing;
   sharedPorts?: SharedPorts | undefined;
 }
 
@@ -29,6 +33,8 @@ export class FamilyTable {
   #options: FamilyTableOptions;
   readonly #table: NftTable;
   readonly #ports = new Map<string, ServicePort[]>();
+  /** How many elements each Service has. */
+  readonly #elements = new Map<string, number>();
   /** A cluster without IPv6 has no table for it. */
   #needed: boolean;
   /** Services of UDP that have changed since somebody asked. */
@@ -53,7 +59,7 @@ export class FamilyTable {
 
   /** Whether a look at it takes the kernel and nft long. */
   get isLarge(): boolean {
-    return this.#ports.size > MOST_LISTED;
+    return this.#ports.size > MOST_LISTED || this.#elements.values().reduce((sum, n) => sum + n, 0) > MAX_LISTED_ELEMENTS;
   }
   get needed(): boolean {
     return this.#needed;
@@ -81,8 +87,10 @@ export class FamilyTable {
 
   /** The rules of a Service, as it is now, on a node at this place. */
   set(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[], place: Place): void {
-    const { podCidrs, hostCidrs, chainPerService, maglev, sharedPorts } = this.#options;
-    const ports = service ? servicePorts(service, slices, place, this.family).map((p) => sharedPorts?.granted(key, p) ?? p) : [];
+    const { podCidrs, hostCidrs, chainPerService, maglev, loadBalancing, sharedPorts } = this.#options;
+    const ports = service
+      ? servicePorts(service, slices, place, this.family, loadBalancing).map((p) => sharedPorts?.granted(key, p) ?? p)
+      : [];
     const before = this.#ports.get(key) ?? [];
     if (JSON.stringify(before) === JSON.stringify(ports)) return;
     if ([...before, ...ports].some((p) => p.protocol === "udp")) this.#udpChanged.add(key);
@@ -91,7 +99,10 @@ export class FamilyTable {
       this.#needed = true;
     } else this.#ports.delete(key);
     const context = { family: this.family, hasPods: podCidrs.length > 0, hostCidrs, chainPerService, maglev };
-    this.#table.set(key, ports.length > 0 ? servicePiece(ports, context) : undefined);
+    const piece = ports.length > 0 ? servicePiece(ports, context) : undefined;
+    if (piece) this.#elements.set(key, piece.elements!.size);
+    else this.#elements.delete(key);
+    this.#table.set(key, piece);
   }
 
   /** Brings the kernel to what is wanted; returns how much changed. One that fails has the next make all anew. */

@@ -29,6 +29,7 @@ import { words } from "./family.ts";
 import { FamilyTable } from "./family-table.ts";
 import { udpFrontends } from "./frontends.ts";
 import { HealthChecks, healthCheckOf } from "./health-checks.ts";
+import { annotationProblem } from "./load-balancing.ts";
 import { Metrics } from "./metrics.ts";
 import { proxyOptions } from "./settings.ts";
 import { SharedPorts } from "./shared-ports.ts";
@@ -153,6 +154,7 @@ export class KubeProxy implements Component, Status {
       ...(outgoing ? { outgoing } : {}),
       localhostNodePorts: setSysctl !== undefined,
       maglev: new Maglev(),
+      loadBalancing: this.#options.serviceLoadBalancing,
       sharedPorts: this.#sharedPorts,
     };
     this.#tables = [new FamilyTable("IPv4", common), new FamilyTable("IPv6", common)];
@@ -169,8 +171,8 @@ export class KubeProxy implements Component, Status {
     const networksChanged = () => this.#networksChanged();
     this.#undo.push(
       serviceInformer.on({
-        add: (s) => this.#serviceChanged(s),
-        update: (_, s) => this.#serviceChanged(s),
+        add: (s) => this.#serviceWritten(s),
+        update: (before, s) => this.#serviceWritten(s, before),
         delete: (s) => this.#serviceChanged(s),
       }),
       sliceInformer.on({
@@ -242,6 +244,14 @@ export class KubeProxy implements Component, Status {
     for (const table of this.#tables) table.setNetworks({ serviceCidrs: all, routed: this.#routed });
     this.#networksDirty = true;
     if (this.#started) this.#schedule();
+  }
+
+  #serviceWritten(service: coreV1.Service, before?: coreV1.Service): void {
+    this.#serviceChanged(service);
+    const problemOf = (s: coreV1.Service) => annotationProblem(s, this.#options.serviceLoadBalancing);
+    const problem = problemOf(service);
+    if (problem && problem !== (before && problemOf(before)))
+      this.#events.event(referenceTo(service, services), "Warning", "InvalidLoadBalancing", problem);
   }
 
   #serviceChanged(service: coreV1.Service): void {

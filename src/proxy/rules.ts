@@ -5,6 +5,7 @@ import type { Family } from "../api/rules/ip.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";
 import type { NftPiece } from "../network/table.ts";
 import { hostPort, words } from "./family.ts";
+import { type Hash, hashFor, slotCount, slotExpression } from "./load-balancing.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";
 
 interface Piece extends NftPiece {
@@ -42,12 +43,16 @@ export const MOST_SPREAD = 100;
 /** The chain that sends to one of so many endpoints of whatever Service. */
 export const spreadChain = (endpoints: number): string => `to-one-of-${endpoints}`;
 
+/** The chain that hashes into a table of so many slots, for any Service's address of this kind. */
+export const hashChain = (address: "cluster-ip" | "external-ip" | "nodeport", hash: Hash, slots: number): string =>
+  `${address}-${hash}-${slots}`;
+
 /** Key of an element: the map it belongs to, then the key in nft's words. */
 const element = (map: string, ...key: (string | number)[]) => `${map} ${key.join(" . ")}`;
 const setOf = (list: readonly string[]) => `{ ${list.join(", ")} }`;
 
 /** Slots that are next to each other and stand for the same backend become one interval. */
-export function intervals(table: ArrayLike<number>, target: (backend: number) => string): string {
+export function intervals<T>(table: ArrayLike<T>, target: (backend: T) => string): string {
   const parts: string[] = [];
   for (let from = 0; from < table.length; ) {
     let to = from;
@@ -80,48 +85,50 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
   const affinitySet = (e: Endpoint) => `affinity-${hashOf(`${name}__${e.ip}/${e.port}__${p.affinity}`)}-${nameOf(e)}`;
   const outerIPs = [...p.externalIPs, ...p.balancerIPs];
 
-  // Services of the same endpoints send the same client to different ones.
-  const seed = () => `seed 0x${(Number.parseInt(createHash("sha256").update(id).digest("hex").slice(0, 8), 16) || 1).toString(16)}`;
+  const external = p.nodePort > 0 || outerIPs.length > 0;
   const place = (e: Endpoint) => `${e.ip} . ${e.port}`;
+  /** The endpoint of each value of the hash, or of the random number. */
+  const slotsOf = (endpoints: readonly Endpoint[], hash: Hash | undefined): readonly Endpoint[] => {
+    if (hash === undefined || endpoints.length === 1) return endpoints;
+    // Without the port, so that a client reaches the same pod on every port of the Service.
+    const names = endpoints.map((e) => e.ip);
+    return Array.from(maglev.table(names, slotCount(hash, names.length)), (i) => endpoints[i]!);
+  };
+  const chainHash = hashFor(p.loadBalancing, external);
+  /** The choice in one of the Service's own chains. */
+  const pick = (endpoints: readonly Endpoint[], kind: "map" | "vmap", target: (e: Endpoint) => string): string => {
+    const slots = slotsOf(endpoints, chainHash);
+    const slot = chainHash ? slotExpression(proto, chainHash, slots.length) : `numgen random mod ${slots.length}`;
+    return `${slot} ${kind} { ${intervals(slots, target)} }`;
+  };
   /** A rule alone, without a chain for each endpoint: with a hundred thousand of those the kernel would be busy for minutes. */
   const spread = (endpoints: readonly Endpoint[]): string[] => {
     const [first] = endpoints;
     if (endpoints.length === 1) return [`meta l4proto ${p.protocol} dnat to ${hostPort(first!.ip, first!.port)}`];
-    const to = `meta l4proto ${p.protocol} dnat ${proto} addr . port to`;
-    if (outerIPs.length === 0)
-      return [
-        `${to} numgen random mod ${endpoints.length} map { ${intervals(
-          endpoints.map((_, i) => i),
-          (i) => place(endpoints[i]!),
-        )} }`,
-      ];
-    // What comes from outside may change the node on its way, and finds the same endpoint there.
-    const table = maglev.table(endpoints.map((e) => `${e.ip}:${e.port}`));
-    return [`${to} jhash ${proto} saddr . th sport mod ${table.length} ${seed()} map { ${intervals(table, (i) => place(endpoints[i]!))} }`];
+    return [`meta l4proto ${p.protocol} dnat ${proto} addr . port to ${pick(endpoints, "map", place)}`];
   };
   /** A client goes where it went before; after its time, as at first, to any. */
   const stick = (endpoints: readonly Endpoint[]): string[] => {
     const known = endpoints.map((e) => `${proto} saddr @${affinitySet(e)} goto ${endpointChain(e)}`);
     if (endpoints.length === 1) return [...known, `goto ${endpointChain(endpoints[0]!)}`];
-    const map = intervals(
-      endpoints.map((_, i) => i),
-      (i) => `goto ${endpointChain(endpoints[i]!)}`,
-    );
-    return [...known, `numgen random mod ${endpoints.length} vmap { ${map} }`];
+    return [...known, pick(endpoints, "vmap", (e) => `goto ${endpointChain(e)}`)];
   };
   const balance = p.affinity === undefined ? spread : stick;
+  const addSlots = (map: string, key: readonly (string | number)[], slots: readonly Endpoint[]) =>
+    slots.forEach((e, n) => elements.set(element(map, ...key, n), place(e)));
 
-  const external = p.nodePort > 0 || outerIPs.length > 0;
   // With endpoints elsewhere only, packets are dropped rather than refused: the client may come back to another node.
   const none = p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
   const internal = p.internalLocal ? p.local : p.cluster;
   // Most Services are elements of maps alone: nft reads all chains and rules again for each change of one.
-  const isPlain = !chainPerService && p.affinity === undefined && internal.length <= MOST_SPREAD;
-  const usesCluster = external || !(p.internalLocal || isPlain);
+  const fitsMaps = (endpoints: readonly Endpoint[]) => !chainPerService && p.affinity === undefined && endpoints.length <= MOST_SPREAD;
+  const isPlain = fitsMaps(internal);
+  const plainExternalHash = !p.externalLocal && fitsMaps(p.cluster) ? chainHash : undefined;
+  const usesCluster = (external && !plainExternalHash) || !(p.internalLocal || isPlain);
   const usesLocal = (p.internalLocal && !isPlain) || (external && p.externalLocal);
   if (usesCluster && p.cluster.length > 0) chains.set(clusterChain, balance(p.cluster));
   if (usesLocal && p.local.length > 0) chains.set(localChain, balance(p.local));
-  for (const e of new Set([...internal, ...(usesCluster ? p.cluster : []), ...(usesLocal ? p.local : [])])) {
+  for (const e of new Set([...internal, ...(usesCluster || external ? p.cluster : []), ...(usesLocal ? p.local : [])])) {
     elements.set(element("hairpins", e.ip, e.ip), "");
     if (p.affinity === undefined) continue;
     sets.set(affinitySet(e), `{ type ${address}; size 65535; flags dynamic,timeout; timeout ${p.affinity}s; }`);
@@ -137,8 +144,13 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
     if (internal.length === 0) elements.set(element("no-endpoint-services", ...key), none);
     else if (!isPlain) elements.set(element("service-ips", ...key), `goto ${p.internalLocal ? localChain : clusterChain}`);
     else {
-      elements.set(element("service-ips", ...key), `goto ${spreadChain(internal.length)}`);
-      internal.forEach((e, n) => elements.set(element("endpoints", ...key, n), place(e)));
+      const hash = hashFor(p.loadBalancing, false);
+      const slots = slotsOf(internal, hash);
+      elements.set(
+        element("service-ips", ...key),
+        `goto ${hash ? hashChain("cluster-ip", hash, slots.length) : spreadChain(slots.length)}`,
+      );
+      addSlots("endpoints", key, slots);
     }
   }
   if (!external) return;
@@ -149,7 +161,17 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
     chains.set(firewallChain, [`${proto} saddr != ${setOf(p.balancerSources)} drop`]);
     for (const ip of p.balancerIPs) elements.set(element("firewall-ips", ip, p.protocol, p.port), `goto ${firewallChain}`);
   }
-  if (p.cluster.length > 0 || (p.externalLocal && p.local.length > 0)) {
+  if (plainExternalHash && p.cluster.length > 0) {
+    const slots = slotsOf(p.cluster, plainExternalHash);
+    for (const ip of outerIPs) {
+      elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${hashChain("external-ip", plainExternalHash, slots.length)}`);
+      addSlots("endpoints", [ip, p.protocol, p.port], slots);
+    }
+    if (p.nodePort > 0) {
+      elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${hashChain("nodeport", plainExternalHash, slots.length)}`);
+      addSlots("nodeport-endpoints", [p.protocol, p.nodePort], slots);
+    }
+  } else if (p.cluster.length > 0 || (p.externalLocal && p.local.length > 0)) {
     const rules: string[] = [];
     if (!p.externalLocal) rules.push("jump mark-for-masquerade", `goto ${clusterChain}`);
     else {

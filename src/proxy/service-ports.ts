@@ -5,6 +5,8 @@ import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { contains, type Family, formatNetwork, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { clusterIPsOf } from "../api/rules/services.ts";
 import { addressesOf } from "./family.ts";
+import { loadBalancingOf } from "./load-balancing.ts";
+import type { LoadBalancing } from "./settings.ts";
 import { nearest, type Place } from "./topology.ts";
 
 export interface Endpoint {
@@ -31,6 +33,7 @@ export interface ServicePort {
   balancerSources: string[];
   /** Seconds that a client stays with its endpoint; undefined without affinity. */
   affinity: number | undefined;
+  loadBalancing: LoadBalancing;
   internalLocal: boolean;
   externalLocal: boolean;
   /** Endpoints for traffic that may go to any node. */
@@ -105,6 +108,7 @@ export function servicePorts(
   slices: readonly discoveryV1.EndpointSlice[],
   place: Place,
   family: Family,
+  defaultLoadBalancing: LoadBalancing = "auto",
 ): ServicePort[] {
   if (!isProxied(service)) return [];
   const { spec, metadata, status } = service;
@@ -129,6 +133,7 @@ export function servicePorts(
       balancerIPs,
       balancerSources: balancerIPs.length > 0 ? sourcesOf(spec, family, balancerIPs, place) : [],
       affinity: sticky ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800) : undefined,
+      loadBalancing: loadBalancingOf(service, defaultLoadBalancing),
       internalLocal: spec.internalTrafficPolicy === "Local",
       externalLocal: spec.externalTrafficPolicy === "Local",
       cluster: usable(all, (ready) => nearest(ready, place)),

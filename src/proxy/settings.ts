@@ -1,10 +1,21 @@
 // What kube-proxy can be told, by upstream's names and with its defaults.
 import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
-import { duration } from "../api/options/option.ts";
+import { choice, duration } from "../api/options/option.ts";
+
+export const LOAD_BALANCING_ANNOTATION = "kubun.dev/load-balancing";
+export const loadBalancingModes = ["auto", "random", "flow-hash", "client-hash"] as const;
+export type LoadBalancing = (typeof loadBalancingModes)[number];
+
+export const serviceLoadBalancing = choice(
+  loadBalancingModes,
+  "auto",
+  `how a Service without the annotation ${LOAD_BALANCING_ANNOTATION} picks endpoints; auto is random for cluster IPs, and flow-hash for node ports and external addresses`,
+);
 
 export const proxyOptions = {
   kubernetesVersion,
   featureGates: nodeGates,
   nftablesSyncPeriod: duration(30_000, "interval between checks for changes to the nftables table by other programs"),
   nftablesMinSyncPeriod: duration(100, "minimum interval between updates of the nftables table"),
+  serviceLoadBalancing,
 };

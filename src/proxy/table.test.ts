@@ -7,6 +7,7 @@ import { NftTable } from "../network/table.ts";
 import { FakeNft } from "../network/testing.ts";
 import { intervals, servicePiece } from "./rules.ts";
 import { servicePorts } from "./service-ports.ts";
+import { LOAD_BALANCING_ANNOTATION } from "./settings.ts";
 import { needsChainPerService, networksPiece, proxyBase } from "./table.ts";
 import { service, slice } from "./testing.ts";
 
@@ -28,6 +29,7 @@ const change = fc.record({
   externalLocal: fc.boolean(),
   internalLocal: fc.boolean(),
   endpoints: fc.uniqueArray(fc.integer({ min: 1, max: 6 }), { maxLength: 5 }),
+  mode: fc.constantFrom("auto", "flow-hash", "random", "random"),
   remote: fc.integer({ min: 1, max: 6 }),
 });
 
@@ -45,6 +47,7 @@ function piece(c: Change) {
     externalTrafficPolicy: policy(c.externalLocal),
     internalTrafficPolicy: policy(c.internalLocal),
   });
+  s.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: c.mode };
   // All have the same, as balancers may that tell Services apart by their ports.
   if (c.balancer) s.status = { loadBalancer: { ingress: [{ ip: "198.51.100.1" }] } };
   const backends = c.endpoints.map((n) => ({ ip: `10.244.0.${n}`, node: n >= c.remote ? "n2" : "n1" }));
@@ -92,6 +95,7 @@ describe("the table", () => {
       externalLocal: false,
       internalLocal: false,
       endpoints: [1, 2],
+      mode: "auto",
       remote: 9,
     };
     const table = makeTable();

@@ -2,7 +2,8 @@
 import { type Family, formatNetwork, overlaps, parseNetwork } from "../api/rules/ip.ts";
 import type { NftBase, NftPiece } from "../network/table.ts";
 import { words } from "./family.ts";
-import { MOST_SPREAD, spreadChain } from "./rules.ts";
+import { hashes, slotCount, slotExpression } from "./load-balancing.ts";
+import { hashChain, MOST_SPREAD, spreadChain } from "./rules.ts";
 
 /** Networks are all of the family. */
 export interface TableOptions {
@@ -53,12 +54,32 @@ export function networksPiece(family: Family, { serviceCidrs, routed }: ServiceN
   return { elements };
 }
 
+/** The chains that all Services with a Maglev table share. The tables themselves are elements of the endpoint maps. */
+function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
+  return hashes.flatMap((hash) =>
+    [...new Set(Array.from({ length: MOST_SPREAD }, (_, i) => slotCount(hash, i + 1)))].flatMap((slots) => {
+      const key = `meta l4proto . th dport . ${slotExpression(ip, hash, slots)}`;
+      const byAddress = `dnat ${ip} addr . port to ${ip} daddr . ${key} map @endpoints`;
+      const byPort = `dnat ${ip} addr . port to ${key} map @nodeport-endpoints`;
+      return [
+        { name: hashChain("cluster-ip", hash, slots), rules: [byAddress] },
+        { name: hashChain("external-ip", hash, slots), rules: ["jump mark-for-masquerade", byAddress] },
+        { name: hashChain("nodeport", hash, slots), rules: ["jump mark-for-masquerade", byPort] },
+      ];
+    }),
+  );
+}
+
 export function proxyBase({ family, podCidrs, outgoing = podCidrs, localhostNodePorts, chainPerService }: TableOptions): NftBase {
   const { ip, address, loopback, direct, unreachable } = words[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
   const pods = outermost(family, podCidrs);
   const translated = `{ ${outgoing.join(", ")} }`;
   const endpointKey = `${ip} daddr . meta l4proto . th dport . numgen random mod`;
+  const endpointMaps = {
+    endpoints: `{ typeof ${endpointKey} 2 : ${ip} daddr . th dport; }`,
+    "nodeport-endpoints": `{ typeof meta l4proto . th dport . numgen random mod 2 : ${ip} daddr . th dport; }`,
+  };
   const nodePorts = `fib daddr type local ${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
   return {
     sets: {
@@ -71,7 +92,7 @@ export function proxyBase({ family, podCidrs, outgoing = podCidrs, localhostNode
       "routed-networks": `{ type ${address}; flags interval; }`,
     },
     maps: {
-      ...(chainPerService ? {} : { endpoints: `{ typeof ${endpointKey} 2 : ${ip} daddr . th dport; }` }),
+      ...(chainPerService ? {} : endpointMaps),
       "firewall-ips": `{ type ${address} . inet_proto . inet_service : verdict; }`,
       "service-ips": `{ type ${address} . inet_proto . inet_service : verdict; }`,
       "service-nodeports": "{ type inet_proto . inet_service : verdict; }",
@@ -86,6 +107,7 @@ export function proxyBase({ family, podCidrs, outgoing = podCidrs, localhostNode
         name: spreadChain(i + 1),
         rules: [`dnat ${ip} addr . port to ${endpointKey} ${i + 1} map @endpoints`],
       })),
+      ...(chainPerService ? [] : hashChains(ip)),
       { name: "reject-chain", rules: ["meta l4proto tcp reject with tcp reset", "reject"] },
       {
         name: "services",

@@ -15,6 +15,7 @@ export interface ClusterSettings
     | "disable"
     | "kubeletArgs"
     | "proxyArgs"
+    | "serviceLoadBalancing"
   > {
   /** The ID of the data directory in which the cluster was created. */
   clusterId: string;

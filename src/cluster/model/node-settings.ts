@@ -32,6 +32,7 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     disable,
     kubeletArgs,
     proxyArgs,
+    serviceLoadBalancing: cluster.serviceLoadBalancing,
     hostCidr,
     hasNamespaces: nodes > 1 || (cluster.controlPlanes ?? 1) > 1,
   };

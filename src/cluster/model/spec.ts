@@ -7,6 +7,7 @@ import type { Settings } from "../../api/options/settings.ts";
 import type { StorageMediaType } from "../../api/options/storage-media-type.ts";
 import { DEFAULT_VERSION, LATEST_VERSION } from "../../api/version.ts";
 import { gatewayOptions } from "../../gateway/settings.ts";
+import { serviceLoadBalancing } from "../../proxy/settings.ts";
 import { registryOptions } from "../../registry/settings.ts";
 import { backupSettings } from "./backup-settings.ts";
 import { bindAddress } from "./bind-address.ts";
@@ -49,6 +50,7 @@ export const specSettings = {
   ...nodeFlags,
   kubeletConfig: setting("kubelet.config", "restart", configurationOf("KubeletConfiguration")),
   proxyConfig: setting("proxy.config", "restart", configurationOf("KubeProxyConfiguration")),
+  serviceLoadBalancing: setting("proxy.serviceLoadBalancing", "restart", serviceLoadBalancing),
   manifests: setting("addons.manifests", "restart", {
     ...optionalText("DIR", "directory of YAML and JSON manifests that are applied at the start and whenever they change"),
     isPath: true,

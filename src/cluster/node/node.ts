@@ -170,6 +170,7 @@ async function startComponents(
     hostCidrs: host.hostNetworks,
     ...(network.translates ? { outgoing: host.hostNetworks } : {}),
     serviceCidrs: rangesOf(cluster, "serviceCidr"),
+    serviceLoadBalancing: cluster.serviceLoadBalancing,
     portClaims: new PortClaims(host.id),
     routed: claimsWithin(cluster.serviceCidr, host.id),
     setSysctl: host.setSysctl,

@@ -75,7 +75,7 @@ export const nodeRules: readonly Rule<NodeFacts>[] = [
   {
     name: "nftables",
     judge: ({ root, nftablesError, policyRulesError }) => {
-      const advice = "a node needs nft 1.0.2 or later, and a kernel with nftables and its nat, fib, numgen and reject modules";
+      const advice = "a node needs nft 1.0.2 or later, and a kernel with nftables and its nat, fib, numgen, hash and reject modules";
       if (nftablesError) return missing(`the rules for Services are rejected (${nftablesError}): ${advice}`);
       if (policyRulesError)
         return warning(`the rules for NetworkPolicies are rejected (${policyRulesError}), so policies cannot be enforced`);
