@@ -10,16 +10,16 @@ import { enableRuntimeFs } from "../cluster/machine/runtime-fs.ts";
 import type { ClusterSettings } from "../cluster/model/cluster-settings.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { checkNetwork } from "../cluster/model/network-choice.ts";
-import { type NodeFlags, nodeFlags } from "../cluster/model/node-flags.ts";
+import { nodeFlags } from "../cluster/model/node-flags.ts";
 import { isRoot, sudoUser } from "../cluster/model/owner.ts";
 import { checkChanges as checkSettingChanges, givenSettings } from "../cluster/model/setting-changes.ts";
-import { hasNodeArguments } from "../cluster/model/spec.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { type JoinToken, parseToken } from "../cluster/tokens/text.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
 import { preflight } from "./doctor/preflight.ts";
+import { checkArguments, expandArguments } from "./join/node-arguments.ts";
 import { bool, choice, command, type FlagValues, integer, optionalText, UsageError, verbosity } from "./model/flags.ts";
 import { answers, detach, type MainProcess, runAsDetachedChild, runInForeground } from "./model/main-process.ts";
 import { needsRoot } from "./model/sudo.ts";
@@ -42,24 +42,10 @@ const flags = {
 
 type Values = FlagValues<typeof flags>;
 
-/** Checks the arguments, and reads the configuration files that they name: a restart does not need those. */
-async function withArguments(flags: NodeFlags): Promise<NodeFlags> {
-  if (!hasNodeArguments(flags)) return flags;
-  const { configureNode, expandNodeArguments } = await import("../cluster/components/node.ts");
-  const warn = (warning: string) => void process.stderr.write(`${warning}\n`);
-  const expanded = await expandNodeArguments(flags, process.cwd(), warn);
-  await configureNode([expanded], {}, warn);
-  return {
-    ...flags,
-    ...(flags.kubeletArgs && { kubeletArgs: expanded.kubeletArgs }),
-    ...(flags.proxyArgs && { proxyArgs: expanded.proxyArgs }),
-  };
-}
-
 /** Only those that the user set, so that the others stay as they are. */
 async function choicesOf(values: Values, given: ReadonlySet<string>): Promise<WorkerChoices> {
   return {
-    ...(await withArguments(givenSettings(nodeFlags, values, given))),
+    ...(await expandArguments(givenSettings(nodeFlags, values, given))),
     ...(given.has("mtu") ? { mtu: values.mtu } : {}),
     ...(given.has("runtime") ? { runtime: values.runtime } : {}),
   };
@@ -88,6 +74,7 @@ async function checkMachine(dir: DataDir, { ipv6, network }: ClusterSettings, { 
 
 async function joinFirstTime(dir: DataDir, server: string, token: JoinToken, choices: WorkerChoices): Promise<{ isNewNode: boolean }> {
   const found = await discover(server, token);
+  await checkArguments(choices, found.settings);
   const needsRuntimeFs = await checkMachine(dir, found.settings, choices);
   const checklist = new Checklist();
   const enrolled = await checklist
@@ -168,6 +155,7 @@ export default command({
     if (stored) {
       if (!isWorker(stored))
         throw new UsageError(`${dir.path} holds a cluster of its own, which 'kubun up' starts: choose another --data-dir`);
+      await checkArguments(choices, stored.worker.settings);
       checkChanges(dir, stored, choices);
       if (token) checkSameCluster(stored, token);
       if (isRunning(stored) && !isRestarting(stored) && (await answers(stored)))

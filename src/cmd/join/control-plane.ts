@@ -12,6 +12,7 @@ import { Checklist } from "../../cluster/progress/checklist.ts";
 import { takeDown } from "../../cluster/take-down.ts";
 import { caHashOf, type JoinToken } from "../../cluster/tokens/text.ts";
 import { UsageError } from "../model/flags.ts";
+import { checkArguments } from "./node-arguments.ts";
 
 export interface ControlPlaneJoin {
   dir: DataDir;
@@ -59,6 +60,7 @@ export async function joinControlPlane(join: ControlPlaneJoin): Promise<number> 
       "a first join needs a URL and --token: 'kubun token create --control-plane' on a control plane machine prints the line",
     );
   const found = await discover(server, token);
+  await checkArguments(choices, found.settings);
   if (stored?.server) throw new UsageError(`${dir.file(MEMBERSHIP_FILE)} is missing: run 'kubun down --purge', and join again`);
   // An earlier join was killed while it wrote the keys.
   if (stored) await dir.purge();
