@@ -190,6 +190,8 @@ export class App {
     const { aggregation } = this.#options;
     const server = aggregation.serverOf(asked.path);
     if (server) return aggregation.handle(server, { incoming, user, ...asked });
+    const peer = aggregation.peerOf(incoming, asked);
+    if (peer) return aggregation.handleAtPeer(peer, { incoming, user, ...asked });
     if (asked.target) return this.#resource(asked.target, { incoming, user, ...asked });
     // Hono would make a Response without a body, and without what stands beside it, of the answer to HEAD.
     const request = incoming.method === "HEAD" ? { method: "GET", url: incoming.url } : incoming;
@@ -206,6 +208,8 @@ export class App {
     const { target, query } = asked;
     const server = aggregation.serverOf(asked.path);
     if (server) return aggregation.upgrade(server, { incoming, user, ...asked });
+    const peer = aggregation.peerOf(incoming, asked);
+    if (peer) return aggregation.upgradeAtPeer(peer, { incoming, user, ...asked });
     if (asked.path === TUNNEL_PATH) return acceptTunnel(this.#options.api.registry.resources, user);
     if (wantsMessages(incoming, asked)) {
       const reply = await this.#route(incoming, user, asked);

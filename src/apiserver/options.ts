@@ -46,6 +46,14 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   kubeletClient?: TlsClientOptions;
   /** The certificate that API servers behind this one know it by. */
   proxyClient?: ProxyClient;
+  /** With UnknownVersionInteroperabilityProxy: how the API servers of a cluster reach each other. */
+  peers?: {
+    /** PEM; verifies their serving certificates. Without it this server forwards nothing. */
+    ca?: string | undefined;
+    /** Where they reach this one; `advertiseAddress` and the port that it listens on. */
+    ip?: string | undefined;
+    port?: number | undefined;
+  };
   /** How proxies say who asks: those in front of this server, and this one to those behind it. */
   requestHeaders?: RequestHeaders;
   /** Whether a proxy may lead to an address of a pod; to those that are global unicast, as upstream's. */

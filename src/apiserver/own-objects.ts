@@ -6,6 +6,7 @@ import type { KubeObject } from "../api/object.ts";
 import type { Network } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { logger } from "../platform/log.ts";
+import { hostPortOf, type PeerAddress, PeerLease } from "./aggregation/peer-lease.ts";
 import { authenticationConfig } from "./aggregation/trust.ts";
 import { keepSystemObjects, namespaces } from "./bootstrap.ts";
 import { trackingSince } from "./kinds/core/secret-use.ts";
@@ -13,7 +14,7 @@ import type { RequestHeaders } from "./model/request-headers.ts";
 import type { Registry } from "./registry/registry.ts";
 import { ensure, ensureKubernetesService, service } from "./services/kubernetes.ts";
 import { objectKey } from "./storage/keys.ts";
-import { Identity } from "./upkeep/identity.ts";
+import { Identity, identityOf } from "./upkeep/identity.ts";
 import { type Task, Upkeep } from "./upkeep/upkeep.ts";
 
 /** Upstream's intervals. */
@@ -27,19 +28,24 @@ export interface OwnObjectsOptions {
   readonly registry: Registry;
   readonly networks: readonly Network[];
   readonly address: string;
+  /** Where other API servers reach this one, if they forward requests. */
+  readonly peerAddress: PeerAddress | undefined;
   /** Whose certificates the server believes by now. */
   trusted(): readonly [clientCa: string, requestHeaders: RequestHeaders | undefined];
 }
 
 export class OwnObjects {
   readonly #identity: Identity | undefined;
+  readonly #peerLease: PeerLease | undefined;
   readonly #upkeep: Upkeep;
   readonly #authentication: Task;
 
-  constructor({ registry, networks, address, trusted }: OwnObjectsOptions) {
+  constructor({ registry, networks, address, peerAddress, trusted }: OwnObjectsOptions) {
     const { resources, gates } = registry;
     const port = Number(new URL(address).port || 443);
-    if (gates.enabled("APIServerIdentity")) this.#identity = new Identity(registry, nodeNameOf(), address);
+    if (gates.enabled("APIServerIdentity"))
+      this.#identity = new Identity(registry, nodeNameOf(), address, peerAddress && hostPortOf(peerAddress));
+    if (peerAddress) this.#peerLease = new PeerLease(registry, identityOf(nodeNameOf(), address), peerAddress);
     const configMap = (wanted: (stored?: core.ConfigMap) => KubeObject & Record<string, unknown>, fields: string[]): Task => {
       const { name, namespace } = wanted().metadata;
       return {
@@ -66,6 +72,7 @@ export class OwnObjects {
       this.#authentication,
       configMap(() => trackingSince(registry.now()), []),
       ...(this.#identity?.tasks ?? []),
+      ...(this.#peerLease ? [this.#peerLease] : []),
     ]);
   }
 
@@ -82,7 +89,7 @@ export class OwnObjects {
   async stop(): Promise<void> {
     const leave = async () => {
       await this.#upkeep.stop();
-      await this.#identity?.release();
+      await Promise.all([this.#identity?.release(), this.#peerLease?.release()]);
     };
     const left = leave().catch((error: unknown) =>
       log.warn("Failed to release the API server identity lease; it will expire", { err: error as Error }),

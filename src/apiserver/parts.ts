@@ -5,6 +5,7 @@ import type { StoreClient } from "../client/etcd.ts";
 import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { Admission } from "./admission/mod.ts";
 import { AvailabilityController } from "./aggregation/controller.ts";
+import { Peers } from "./aggregation/peers.ts";
 import type { ProxyClient } from "./aggregation/reach.ts";
 import { Authenticator } from "./auth/authenticator.ts";
 import { nodeRules } from "./auth/bootstrap-roles.ts";
@@ -45,6 +46,7 @@ export interface Parts {
   networks: readonly Network[];
   customResources: CustomResources;
   availability: AvailabilityController;
+  peers: Peers;
   sizes: StorageSizes;
   /** Read for each connection, so that a renewed certificate takes effect. */
   clientTls: { kubelet: TlsClientOptions; proxy: ProxyClient };
@@ -112,6 +114,11 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
   };
   const customResources = new CustomResources(registry);
   const availability: AvailabilityController = new AvailabilityController(registry, clientTls.proxy, () => documents.changed());
+  const peers: Peers = new Peers(registry, {
+    client: clientTls.proxy,
+    ca: options.peers?.ca ?? "",
+    changed: () => documents.peersChanged(),
+  });
   const lookup = tokenLookup(resources);
   const joining = options.bootstrapTokens ? [bootstrapTokens((name) => lookup.secret("kube-system", name), now)] : [];
   const sources = () => [...joining, ...(options.authentication?.sources ?? [])];
@@ -132,13 +139,14 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     version: gates.version,
     resources: () => served(resources),
     remote: () => availability.served(),
+    peers: () => peers.groups(),
     serverAddress,
     issuer,
     publicKeysPem,
     signer,
   });
   const sizes = new StorageSizes(storages.all.map(({ client }) => client));
-  return { storages, registry, api, authenticator, documents, services, networks, customResources, availability, sizes, clientTls };
+  return { storages, registry, api, authenticator, documents, services, networks, customResources, availability, peers, sizes, clientTls };
 }
 
 const served = (resources: Resources): Kind[] =>

@@ -1,11 +1,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { withDefaults } from "../api/options/settings.ts";
+import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { ComponentGroup, type Member } from "../platform/component-group.ts";
 import type { KeyPair } from "../platform/crypto/certificate.ts";
 import { PolicyStatus } from "./admission/policies/status.ts";
+import { type PeerAddress, peerLeases } from "./aggregation/peer-lease.ts";
 import { remoteServiceOf } from "./aggregation/reach.ts";
 import { Registration } from "./aggregation/registration.ts";
 import { bootstrap } from "./bootstrap.ts";
@@ -22,6 +24,7 @@ import { Codec } from "./storage/codec.ts";
 import { Compactor } from "./storage/compactor.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
 import { protobufForm } from "./stored-form.ts";
+import { identityOf } from "./upkeep/identity.ts";
 import { DirectTransport } from "./verbs/direct.ts";
 
 const loop = (name: string, part: Pick<Member, "start" | "stop">): Member => ({ name, start: () => part.start(), stop: () => part.stop() });
@@ -44,13 +47,14 @@ export class ApiServer implements Component {
     this.#options = options;
     this.#clientCa = options.tls.clientCa;
     this.#parts = createParts(options, () => this.#reachable);
+    if (this.#hasPeers) peerLeases(this.#parts.registry);
     const health = healthChecks(options, this.#parts.storages, () => this.#problem);
     this.#serving = new Serving(options, this.#parts, health, () => this.transport(loopback));
   }
 
   async start(): Promise<void> {
     const { listen } = this.#options;
-    const { storages, registry, customResources, services, availability } = this.#parts;
+    const { storages, registry, customResources, services, availability, peers } = this.#parts;
     // The sockets' code loads while the cache does.
     const opened = listen.length ? this.#serving.app() : undefined;
     opened?.catch(() => undefined);
@@ -70,6 +74,12 @@ export class ApiServer implements Component {
       loop("APIService registration", new Registration(registry)),
       loop("admission policy status", new PolicyStatus(registry.resources)),
     ]);
+    if (this.#hasPeers && this.#options.peers?.ca)
+      await this.#base.start({
+        name: "peers",
+        start: async () => peers.start(identityOf(nodeNameOf(), this.#url)),
+        stop: async () => peers.stop(),
+      });
     await this.#base.startTogether(this.#storeUpkeep());
     this.#serving.startMeasuring();
     this.#problem = undefined;
@@ -89,7 +99,7 @@ export class ApiServer implements Component {
     const { advertiseAddress, endpointReconciler } = this.#options;
     const address = this.#url;
     const trusted = () => [this.#clientCa, this.#serving.requestHeaders] as const;
-    this.#own = new OwnObjects({ registry, networks, address, trusted });
+    this.#own = new OwnObjects({ registry, networks, address, peerAddress: this.#peerAddress, trusted });
     const own = loop("own objects", this.#own);
     if (!advertiseAddress || endpointReconciler !== "lease") return [own];
     const leases = new EndpointLeases({ registry, address: advertiseAddress });
@@ -137,6 +147,16 @@ export class ApiServer implements Component {
 
   get #url(): string {
     return this.address ?? "https://127.0.0.1:6443";
+  }
+
+  get #hasPeers(): boolean {
+    return this.#parts.registry.gates.enabled("UnknownVersionInteroperabilityProxy");
+  }
+
+  get #peerAddress(): PeerAddress | undefined {
+    const { peers, advertiseAddress } = this.#options;
+    const ip = peers?.ip ?? advertiseAddress;
+    return this.#hasPeers && ip ? { ip, port: peers?.port || Number(new URL(this.#url).port || 443) } : undefined;
   }
 
   get #reachable(): string {

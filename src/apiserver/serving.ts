@@ -78,7 +78,7 @@ export class Serving {
           metrics: { countObjects: this.#options.countPeriod > 0, sizes: this.#parts.sizes },
           stalls: this.#stalls,
           faults: this.#options.testing?.faults,
-          aggregation: new AggregationProxy(this.#parts.api, this.#parts.clientTls.proxy),
+          aggregation: new AggregationProxy(this.#parts.api, this.#parts.clientTls.proxy, this.#parts.peers),
           connect: new Connect(
             this.#parts.api,
             new KubeletClient({ tls: this.#parts.clientTls.kubelet, tunnels: this.#parts.registry.resources.tunnels }),

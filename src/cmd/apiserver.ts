@@ -66,6 +66,12 @@ export default componentCommand({
     "kubelet-client-key": optionalText("FILE", "private key file for --kubelet-client-certificate"),
     "proxy-client-cert-file": optionalText("FILE", "client certificate file for connections to aggregated API servers"),
     "proxy-client-key-file": optionalText("FILE", "private key file for --proxy-client-cert-file"),
+    "peer-ca-file": optionalText(
+      "FILE",
+      "CA file to verify other API servers; requests for resources that only they serve are then forwarded",
+    ),
+    "peer-advertise-ip": optionalText("IP", "IP address at which other API servers reach this one (default: --advertise-address)"),
+    "peer-advertise-port": integer("N", 0, "port at which other API servers reach this one; 0 uses --secure-port", [0, 65_535]),
     ...requestHeaderFlags,
     ...apiServerFlags.flags,
     v: verbosity,
@@ -105,6 +111,13 @@ export default componentCommand({
     if (wrong) throw new UsageError(`--service-cluster-ip-range: ${wrong}`);
     const keyFiles = o["service-account-key-file"];
     const warn = (text: string) => logger("kube-apiserver").warn(text);
+    const gates = gatesOf(settingsOf(apiServerOptions, o));
+    const hasPeers = gates.enabled("UnknownVersionInteroperabilityProxy");
+    for (const flag of given)
+      if (flag.startsWith("peer-") && !hasPeers)
+        warn(`--${flag} has no effect without the feature gate UnknownVersionInteroperabilityProxy`);
+    if (hasPeers && o["peer-ca-file"] && !o["proxy-client-cert-file"])
+      throw new UsageError("--peer-ca-file requires --proxy-client-cert-file");
     const signer = signerSocket ? await openSigner(signerSocket) : undefined;
     const etcdTls = { ca: file("etcd-cafile"), cert: file("etcd-certfile"), key: file("etcd-keyfile") };
     const store = new EtcdClient({ endpoints: o["etcd-servers"], tls: etcdTls });
@@ -135,14 +148,9 @@ export default componentCommand({
         key: file("kubelet-client-key"),
       },
       proxyClient: { cert: file("proxy-client-cert-file"), key: file("proxy-client-key-file") },
+      peers: hasPeers ? { ca: file("peer-ca-file"), ip: o["peer-advertise-ip"] || undefined, port: o["peer-advertise-port"] } : {},
       requestHeaders: requestHeadersOf(o, file("requestheader-client-ca-file")),
-      ...(await openAccessControl(
-        o,
-        settingsOf(apiServerOptions, o).authorizationModes,
-        given,
-        warn,
-        gatesOf(settingsOf(apiServerOptions, o)),
-      )),
+      ...(await openAccessControl(o, settingsOf(apiServerOptions, o).authorizationModes, given, warn, gates)),
       explainers,
       flags,
       console: serveConsole,

@@ -423,6 +423,7 @@ export const askedBy = {
     "StorageVersionMigrator",
     "StrictIPCIDRValidation",
     "TaintTolerationComparisonOperators",
+    "UnknownVersionInteroperabilityProxy",
     "UserNamespacesHostNetworkSupport",
     "WatchListCompression",
   ],

@@ -13,6 +13,7 @@ import { Reply, text } from "../http/reply.ts";
 import type { UserInfo } from "../model/request.ts";
 import type { Api } from "../verbs/api.ts";
 import { type Fields, identityHeaders, passedOn } from "./headers.ts";
+import type { Peers } from "./peers.ts";
 import { type Place, type ProxyClient, placeOf, type RemoteService, remoteServiceOf } from "./reach.ts";
 import { passOn, passUpgrade, replyOf } from "./relay.ts";
 
@@ -20,6 +21,9 @@ const log = logger("kube-apiserver");
 
 /** Milliseconds for a version's list of resources, which clients wait for before all else. */
 const DISCOVERY_TIMEOUT = 5000;
+
+/** Marks a request that a peer has forwarded, so that it is not forwarded again. */
+const PEER_PROXIED = "x-kubernetes-peer-proxied";
 
 const endless = new Set(["attach", "exec", "log", "portforward", "proxy"]);
 
@@ -31,8 +35,15 @@ export interface Forwarded extends Asked {
 export class AggregationProxy {
   readonly #api: Api;
   readonly #client: ProxyClient;
+  readonly #peers: Peers;
+  readonly #metrics = new MetricSet();
+  readonly #rerouted = this.#metrics.counter(
+    "apiserver_rerouted_request_total",
+    "Requests that were forwarded to a peer API server, by code, group, version and resource.",
+  );
 
-  constructor(api: Api, client: ProxyClient) {
+  constructor(api: Api, client: ProxyClient, peers: Peers) {
+    this.#peers = peers;
     this.#api = api;
     this.#client = client;
   }
@@ -42,6 +53,31 @@ export class AggregationProxy {
     const [, group, version] = /^(?:\/openapi\/v3)?\/apis\/([^/]+)\/([^/]+)/.exec(path) ?? [];
     if (!group || !version) return undefined;
     return remoteServiceOf(this.#api.registry.resources, group, version);
+  }
+
+  /** A peer that serves a resource which this server lacks. */
+  peerOf(incoming: Incoming, { target }: Asked): Place | undefined {
+    if (!target || this.#api.kind(target) || incoming.header(PEER_PROXIED) === "true") return undefined;
+    return this.#peers.placeOf(target);
+  }
+
+  async handleAtPeer(peer: Place, request: Forwarded): Promise<Response> {
+    await this.#authorize(request);
+    const reply = await this.#pass(request, peer, [[PEER_PROXIED, "true"]], { peer: peer.origin });
+    const { group, version, resource } = request.target!;
+    this.#rerouted.inc(1, { code: String(reply.code), group, version, resource });
+    return reply;
+  }
+
+  /** A watch over a WebSocket. */
+  async upgradeAtPeer(peer: Place, request: Forwarded): Promise<Reply> {
+    await this.#authorize(request);
+    return passUpgrade(request.incoming, {
+      ...peer,
+      method: "GET",
+      path: pathOf(request),
+      headers: [...headersOf(request), [PEER_PROXIED, "true"]],
+    });
   }
 
   /** Whether a request may take as long as it likes, as upstream has it by the subresource's name. */
@@ -55,16 +91,21 @@ export class AggregationProxy {
     const unavailable = set.gauge("aggregator_unavailable_apiservice", "Whether an APIService is unavailable, by name.");
     for (const { key, object } of this.#api.registry.resources.need("apiregistration.k8s.io", "v1", "apiservices").bucket.all())
       unavailable.set(condition(object as APIService, "Available")?.status === "True" ? 0 : 1, { name: key });
-    return set.text();
+    return set.text() + (this.#api.registry.gates.enabled("UnknownVersionInteroperabilityProxy") ? this.#metrics.text() : "");
   }
 
   async handle(service: RemoteService, request: Forwarded): Promise<Response> {
-    const { incoming, target, path } = request;
     await this.#authorize(request);
     const place = await this.#placeOf(service);
     if (!place) return text(503, "service unavailable\n");
+    return this.#pass(request, place, [], { apiService: service.metadata.name });
+  }
+
+  /** @param about names the other server in the log */
+  async #pass(request: Forwarded, place: Place, more: Fields, about: Record<string, string | undefined>): Promise<Reply> {
+    const { incoming, target, path } = request;
     const isDiscovery = !target && path.split("/").filter(Boolean).length === 3;
-    const to = { ...place, path: pathOf(request), headers: headersOf(request) };
+    const to = { ...place, path: pathOf(request), headers: [...headersOf(request), ...more] };
     try {
       const answer = await passOn(
         incoming,
@@ -82,7 +123,7 @@ export class AggregationProxy {
       return new Reply(reply.code, fields, await new Response(answer.body).bytes());
     } catch (error) {
       if (incoming.signal.aborted) throw error;
-      log.error("Error while proxying request", error, { apiService: service.metadata.name });
+      log.error("Error while proxying request", error, about);
       return text(503, `error trying to reach service: ${(error as Error).message}\n`);
     }
   }

@@ -4,6 +4,7 @@
 import { createHash, createPublicKey } from "node:crypto";
 import { mediaTypes, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
+import { type GroupDiscovery, mergeDiscovery } from "../../api/discovery/peer-discovery.ts";
 import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind } from "../../api/object.ts";
@@ -24,6 +25,8 @@ export interface DocumentsOptions {
   resources(): Iterable<Kind>;
   /** What other API servers serve behind this one. */
   remote?(): Iterable<RemoteVersion>;
+  /** What the cluster's other API servers serve. */
+  peers?(): readonly GroupDiscovery[];
   /** "host:port" as clients reach it. */
   serverAddress(): string;
   issuer: string;
@@ -45,6 +48,11 @@ export class Documents {
   changed(): void {
     this.#discovery = undefined;
     this.#api = undefined;
+    this.#made.clear();
+  }
+
+  /** Forgets what depends on the resources of peers. */
+  peersChanged(): void {
     this.#made.clear();
   }
 
@@ -117,13 +125,14 @@ export class Documents {
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { as, format } = negotiated;
     const type = as ? `${mediaTypes[format]};g=${as.group};v=${as.version};as=${as.kind}` : mediaTypes[format];
+    const peers = as && which === "apis" && negotiated.profile !== "nopeer" ? (this.#options.peers?.() ?? []) : [];
     const document = () =>
       as
-        ? this.discovery.aggregated(which, as.version)
+        ? withPeers(this.discovery.aggregated(which, as.version), peers)
         : which === "api"
           ? this.discovery.versions(this.#options.serverAddress())
           : this.discovery.groups();
-    return this.#document(`${which} ${type}`, type, incoming, (await encoderOf(format)).object, document);
+    return this.#document(`${which} ${type} ${peers.length > 0}`, type, incoming, (await encoderOf(format)).object, document);
   }
 
   /** /apis/GROUP */
@@ -181,6 +190,11 @@ export class Documents {
     });
   }
 }
+
+const withPeers = (list: object, peers: readonly GroupDiscovery[]): object => ({
+  ...list,
+  items: mergeDiscovery((list as { items: GroupDiscovery[] }).items, peers),
+});
 
 const curveAlgorithms: Readonly<Record<string, string>> = { "P-384": "ES384", "P-521": "ES512" };
 

@@ -20,7 +20,7 @@ export type Writer = Pick<RequestContext, "user" | "fieldManager">;
  * Heartbeats and Events have no history: they would crowd out everything else.
  * @param path a collection, or a key below the storage prefix
  */
-export const hasHistory = (path: string): boolean => !/^(leases|leasecandidates|masterleases|events)(\/|$)/.test(path);
+export const hasHistory = (path: string): boolean => !/^(leases|leasecandidates|masterleases|peerserverleases|events)(\/|$)/.test(path);
 
 export function authorOp(key: Uint8Array, { user, fieldManager }: Writer = { user: loopback }): Op {
   const author: Author = { time: Date.now(), user: user.name, impersonator: impersonators.get(user), manager: fieldManager };

@@ -44,8 +44,11 @@ export class Identity {
   readonly #hostname: string;
   readonly #name: string;
   readonly #holder: string;
+  readonly #annotations: Record<string, string> | undefined;
 
-  constructor(registry: Registry, hostname: string, address: string) {
+  /** @param peerAddress HOST:PORT at which other API servers reach this one */
+  constructor(registry: Registry, hostname: string, address: string, peerAddress?: string) {
+    this.#annotations = peerAddress ? { "kubernetes.io/peer-advertise-address": peerAddress } : undefined;
     this.#registry = registry;
     this.#leases = registry.resources.need("coordination.k8s.io", "v1", "leases");
     this.#hostname = hostnameLabel(hostname);
@@ -62,11 +65,12 @@ export class Identity {
 
   async #renew(): Promise<void> {
     const { spec, labels } = this.#wanted();
+    const annotated = (stored?: object) => this.#annotations && { annotations: { ...stored, ...this.#annotations } };
     const renewed = (current: unknown) => {
       const lease = structuredClone(current) as Fresh & coordination.Lease;
       return {
         ...lease,
-        metadata: { ...lease.metadata, labels: { ...lease.metadata.labels, ...labels } },
+        metadata: { ...lease.metadata, labels: { ...lease.metadata.labels, ...labels }, ...annotated(lease.metadata.annotations) },
         spec: { ...lease.spec, ...spec },
       };
     };
@@ -74,7 +78,7 @@ export class Identity {
       await update(this.#registry, this.#leases, context, NAMESPACE, this.#name, renewed);
     } catch (error) {
       if (!isNotFound(error)) throw error;
-      const metadata = { name: this.#name, namespace: NAMESPACE, labels };
+      const metadata = { name: this.#name, namespace: NAMESPACE, labels, ...annotated() };
       const lease = { apiVersion: "coordination.k8s.io/v1", kind: "Lease", metadata, spec };
       await create(this.#registry, this.#leases, context, NAMESPACE, lease as Fresh);
     }

@@ -78,7 +78,7 @@ export const isForeign = (path: string): boolean => /^node\d*\/(volumes|runtime\
 /** Below the prefix: what says which control planes run, and would lead clients of a copy to the original. */
 export const isOfControlPlanes = (path: string): boolean =>
   path === AUTHOR_KEY ||
-  /^(masterleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(
+  /^(masterleases\/|peerserverleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(
     path,
   );
 

@@ -94,6 +94,7 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
     tls: { cert: "", key: "", ...serving?.current, clientCa: pki.ca.cert },
     kubeletClient: kubeletClient && { ...kubeletClient.current, ca: pki.ca.cert },
     proxyClient: frontProxy?.client.current,
+    peers: frontProxy && { ca: pki.ca.cert },
     requestHeaders: frontProxy && { ...proxiedHeaders, clientCa: frontProxy.ca, allowedNames: [PROXY_NAME] },
     serviceAccount: {
       issuer: place.issuer ?? `https://kubernetes.default.svc.${spec.clusterDomain}`,

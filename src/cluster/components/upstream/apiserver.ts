@@ -2,7 +2,7 @@
 import { each, refuses, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 import { common, serving, versioned } from "./common.ts";
 
-const NO_PEERS = "requests are not proxied between API servers";
+const PEERS = "the API servers of a cluster find each other at their own addresses";
 const AUDIT_WEBHOOK = "batches are sent to the webhook one at a time";
 const AUDIT_FILE = "each event is written immediately and in full";
 const WATCH_CACHE = "the watch cache is always enabled for every resource";
@@ -14,7 +14,7 @@ export const unusedApiserverFlags: UnusedFlags = {
   ...serving,
   "aggregator-reject-forwarding-redirect": toggles("redirects from aggregated API servers are never forwarded", "true"),
   "enable-aggregator-routing": toggles("aggregated API servers are always reached at their endpoints", "true", "false"),
-  ...each("peer-ca-file peer-advertise-ip peer-advertise-port", tunes(NO_PEERS)),
+  ...each("peer-ca-file peer-advertise-ip peer-advertise-port", tunes(PEERS)),
   "admission-control": refuses("use --enable-admission-plugins"),
   "apiserver-count": tunes("--endpoint-reconciler-type=lease counts the running API servers"),
   "audit-log-batch-throttle-enable": toggles(AUDIT_FILE, "false"),

@@ -1,0 +1,41 @@
+// Aggregated discovery with the resources of a cluster's other API servers (KEP-4020).
+import { compareVersions } from "./discovery.ts";
+
+/** An item of an APIGroupDiscoveryList, as far as merging looks at it. */
+export interface GroupDiscovery {
+  readonly metadata?: { readonly name?: string };
+  readonly versions?: readonly VersionDiscovery[];
+}
+
+interface VersionDiscovery {
+  readonly version: string;
+  readonly resources?: readonly { readonly resource: string }[];
+}
+
+export const groupNameOf = (group: GroupDiscovery): string => group.metadata?.name ?? "";
+
+/** `own` in its order, each item merged with its counterpart, and then what only `others` has. */
+function union<T>(own: readonly T[] = [], others: readonly T[] = [], keyOf: (item: T) => string, merge = (a: T, _: T): T => a): T[] {
+  const items = new Map(own.map((item) => [keyOf(item), item]));
+  for (const other of others) {
+    const known = items.get(keyOf(other));
+    items.set(keyOf(other), known ? merge(known, other) : other);
+  }
+  return [...items.values()];
+}
+
+const mergeVersion = (own: VersionDiscovery, other: VersionDiscovery): VersionDiscovery => ({
+  ...own,
+  resources: union(own.resources, other.resources, ({ resource }) => resource).sort((a, b) => (a.resource < b.resource ? -1 : 1)),
+});
+
+function mergeGroup(own: GroupDiscovery, other: GroupDiscovery): GroupDiscovery {
+  const versions = union(own.versions, other.versions, ({ version }) => version, mergeVersion);
+  // The first version is the preferred one.
+  if (versions.length !== own.versions?.length) versions.sort((a, b) => compareVersions(a.version, b.version));
+  return { ...own, versions };
+}
+
+/** Where both have a resource, this server's description wins. */
+export const mergeDiscovery = (own: readonly GroupDiscovery[], others: readonly GroupDiscovery[]): GroupDiscovery[] =>
+  union(own, others, groupNameOf, mergeGroup);

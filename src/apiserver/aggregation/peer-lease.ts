@@ -1,0 +1,56 @@
+// Where each API server can be reached by its peers (k8s.io/apiserver/pkg/reconcilers).
+import type * as core from "../../api/gen/core/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import type { Registry } from "../registry/registry.ts";
+import type { Bucket } from "../storage/bucket.ts";
+import type { Task } from "../upkeep/upkeep.ts";
+
+/** Seconds that a lease lasts, and milliseconds between two renewals (upstream's). */
+const TTL = 15;
+const INTERVAL = 10_000;
+
+export interface PeerAddress {
+  readonly ip: string;
+  readonly port: number;
+}
+
+/** The leases, by the identity of their servers. The first call must come before the cache is loaded. */
+export const peerLeases = ({ storage }: Registry): Bucket => storage.addBucket("peerserverleases");
+
+export const hostPortOf = ({ ip, port }: PeerAddress): string => `${ip.includes(":") ? `[${ip}]` : ip}:${port}`;
+
+export function originOf(lease: KubeObject): string | undefined {
+  const { addresses, ports } = (lease as core.Endpoints).subsets?.[0] ?? {};
+  const [ip, port] = [addresses?.[0]?.ip, ports?.[0]?.port];
+  return ip && port ? `https://${hostPortOf({ ip, port })}` : undefined;
+}
+
+export class PeerLease implements Task {
+  readonly name = "peer endpoint lease";
+  readonly every: number = INTERVAL;
+  readonly #registry: Registry;
+  readonly #identity: string;
+  readonly #address: PeerAddress;
+
+  constructor(registry: Registry, identity: string, address: PeerAddress) {
+    this.#registry = registry;
+    this.#identity = identity;
+    this.#address = address;
+  }
+
+  async run(): Promise<void> {
+    const { ip, port } = this.#address;
+    const labels = { apiserverIdentity: this.#identity };
+    const subsets = [{ addresses: [{ ip }], ports: [{ name: "https", port, protocol: "TCP" }] }];
+    await this.#registry.storage.update(peerLeases(this.#registry), this.#identity, (current) => {
+      const generation = (current?.object.metadata.generation ?? 0) + 1;
+      return { put: { kind: "Endpoints", apiVersion: "v1", metadata: { generation, labels }, subsets } as KubeObject, ttl: TTL };
+    });
+  }
+
+  async release(): Promise<void> {
+    await this.#registry.storage.update(peerLeases(this.#registry), this.#identity, (current) =>
+      current ? { delete: true } : { keep: true },
+    );
+  }
+}
