@@ -1,8 +1,9 @@
+import { isUtf8 } from "node:buffer";
 import { ConfigError } from "./config-error.ts";
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Bytes as the text that they are. Throws a ConfigError where they are none: variables and calls of drivers hold text alone. */
+/** Bytes as the text that they are. Throws a ConfigError where they are none: env files and calls of drivers hold text alone. */
 export function utf8(bytes: Uint8Array, what: string): string {
   try {
     return decoder.decode(bytes);
@@ -10,3 +11,13 @@ export function utf8(bytes: Uint8Array, what: string): string {
     throw new ConfigError(`${what} is not valid UTF-8: mount it as a volume instead`, { cause: error });
   }
 }
+
+/** Bytes from 0x80 up that are not UTF-8 are kept in a string as the lone surrogates U+DC80 to U+DCFF, as in PEP 383. */
+const ESCAPE = 0xdc00;
+
+/** Any bytes as a string from which `unescapedBytes` restores them, also after it was joined with text. */
+export const escapedText = (bytes: Buffer): string =>
+  isUtf8(bytes) ? decoder.decode(bytes) : Array.from(bytes, (byte) => String.fromCharCode(byte < 0x80 ? byte : ESCAPE + byte)).join("");
+
+export const unescapedBytes = (text: string): Uint8Array =>
+  Buffer.concat(text.split(/([\udc80-\udcff])/u).map((part, i) => (i % 2 ? Buffer.of(part.charCodeAt(0) - ESCAPE) : Buffer.from(part))));

@@ -13,6 +13,7 @@ import { memoryControls, type NodeMemory } from "../model/memory.ts";
 import type { NodePaths } from "../model/node-paths.ts";
 import { containerResources, cpuQuota, cpuShares, DEFAULT_CPU_PERIOD } from "../model/resources.ts";
 import type { ContainerConfig, ImageUser, MountConfig, SandboxConfig } from "../model/runtime-config.ts";
+import { unescapedBytes } from "../model/utf8.ts";
 import type { DeviceGrant } from "../plugins/devices.ts";
 import { type DnsConfig, kernelHostname } from "./dns.ts";
 import { containerSecurity, sandboxSecurity } from "./security.ts";
@@ -123,7 +124,6 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
   const lookup = (name: string) => parts.env.get(name);
   const budget = new TextBudget();
   for (const [name, value] of parts.env) budget.spend(name.length + value.length);
-  const encoder = new TextEncoder();
   const asked = node.gates.enabled("ContainerStopSignals") ? container.lifecycle?.stopSignal : undefined;
   const signal = asked?.replace("+", "PLUS").replace(/MAX-/, "MAXMINUS");
   const given = parts.devices?.given ?? [];
@@ -138,7 +138,7 @@ export function containerConfig(pod: coreV1.Pod, container: coreV1.Container, pa
     workingDir: container.workingDir ?? "",
     envs: [...given.flatMap((g) => Object.entries(g.envs ?? {})), ...parts.env].map(([key, value]) => ({
       key,
-      value: encoder.encode(value),
+      value: unescapedBytes(value),
     })),
     mounts: [
       ...seenBy(users, parts.mounts),

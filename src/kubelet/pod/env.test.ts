@@ -3,6 +3,7 @@ import fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { notFound } from "../../api/status.ts";
 import { expand } from "../model/expand.ts";
+import { unescapedBytes } from "../model/utf8.ts";
 import { makePod } from "../testing/pods.ts";
 import { type EnvSources, environment } from "./env.ts";
 import { serviceEnv } from "./service-env.ts";
@@ -24,15 +25,15 @@ async function env(container: Partial<coreV1.Container>, services?: Record<strin
   return Object.fromEntries(await environment(makePod({ containers: [c] }), c, sources(services)));
 }
 
-test("a Secret that is no text is refused, not damaged", async () => {
+test("a Secret that is not UTF-8 keeps its bytes, also where it is expanded", async () => {
   const secret = async (name: string) => ({ metadata: { namespace: "ns", name }, data: { k: Buffer.of(0x61, 0xff).toString("base64") } });
   for (const container of [
     { envFrom: [{ secretRef: { name: "bin" } }] },
-    { env: [{ name: "K", valueFrom: { secretKeyRef: { name: "bin", key: "k" } } }] },
+    { env: [{ name: "k", valueFrom: { secretKeyRef: { name: "bin", key: "k" } } }] },
   ]) {
-    const c = { name: "a", ...container };
-    const made = environment(makePod({ containers: [c] }), c, { ...sources(), secret });
-    await expect(made).rejects.toThrow("key k of Secret ns/bin is not valid UTF-8: mount it as a volume instead");
+    const c = { name: "a", ...container, env: [...(container.env ?? []), { name: "COPY", value: "💀$(k)" }] };
+    const made = await environment(makePod({ containers: [c] }), c, { ...sources(), secret });
+    expect(Array.from(made.values(), (value) => unescapedBytes(value).toHex())).toEqual(["61ff", "f09f928061ff"]);
   }
 });
 

@@ -5,7 +5,7 @@ import { isNotFound } from "../../api/status.ts";
 import { ConfigError } from "../model/config-error.ts";
 import { expand, TextBudget } from "../model/expand.ts";
 import { type Allocatable, fieldValue, type PodAddresses, resourceValue } from "../model/field-path.ts";
-import { utf8 } from "../model/utf8.ts";
+import { escapedText } from "../model/utf8.ts";
 import { envFileValue } from "./env-file.ts";
 
 export interface EnvSources {
@@ -33,11 +33,9 @@ function configMapEntries(map: coreV1.ConfigMap): [string, string][] {
   return Object.entries(map.data ?? {});
 }
 
-const secretText = ({ metadata }: coreV1.Secret, key: string, value: string): string =>
-  utf8(decodeBase64(value), `key ${key} of Secret ${metadata.namespace}/${metadata.name}`);
+const secretText = (value: string): string => escapedText(decodeBase64(value));
 
-const secretEntries = (secret: coreV1.Secret): [string, string][] =>
-  Object.entries(secret.data ?? {}).map(([k, v]) => [k, secretText(secret, k, v)]);
+const secretEntries = (secret: coreV1.Secret): [string, string][] => Object.entries(secret.data ?? {}).map(([k, v]) => [k, secretText(v)]);
 
 async function refValue(
   pod: coreV1.Pod,
@@ -59,7 +57,7 @@ async function refValue(
     const secret = await found(sources.secret(name), optional);
     const value = secret?.data?.[key];
     if (value === undefined && !optional) throw new ConfigError(`couldn't find key ${key} in Secret ${pod.metadata.namespace}/${name}`);
-    return value === undefined ? undefined : secretText(secret!, key, value);
+    return value === undefined ? undefined : secretText(value);
   }
   if (from.fileKeyRef) {
     const { volumeName, path, key, optional } = from.fileKeyRef;
@@ -77,7 +75,7 @@ async function refValue(
   throw new ConfigError("environment variable has an unsupported source");
 }
 
-/** The variables in the order in which they are defined. Throws ConfigError. */
+/** The variables in the order in which they are defined; `unescapedBytes` encodes their values. Throws ConfigError. */
 export async function environment(pod: coreV1.Pod, container: coreV1.Container, sources: EnvSources): Promise<Map<string, string>> {
   const env = new Map<string, string>();
   const budget = new TextBudget();
