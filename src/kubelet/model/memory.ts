@@ -26,7 +26,8 @@ export function swapLimit(pod: coreV1.Pod, { resources }: coreV1.Container, node
   return request === limit || request > node.memory ? 0 : Math.floor((request / node.memory) * node.swap);
 }
 
-const PAGE = 4096;
+/** The kernel rounds memory limits down to whole pages. */
+export const PAGE = 4096;
 
 /** Bytes above which the kernel throttles a container; undefined for none. */
 function memoryHigh({ resources }: coreV1.Container, limit: number, { memoryThrottling }: NodeMemory): number | undefined {

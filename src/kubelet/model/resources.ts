@@ -4,7 +4,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes, toMilli } from "../../api/quantity.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
-import { podQos } from "../../api/rules/qos.ts";
+import { podQos, qosClass } from "../../api/rules/qos.ts";
 import { amount, podLimits, podRequests } from "../../api/rules/resources.ts";
 import { SYSTEM_NODE_CRITICAL } from "../../api/rules/well-known.ts";
 
@@ -93,7 +93,8 @@ export function podTotals(spec: coreV1.PodSpec): PodTotals {
     return isLimited(spec) || all.every(isLimited) ? limits.get(name) : undefined;
   };
   return {
-    cpuRequest: requests.get("cpu") ?? 0,
+    // A BestEffort pod has the least weight, whatever its overhead is.
+    cpuRequest: qosClass(spec) === "BestEffort" ? 0 : (requests.get("cpu") ?? 0),
     cpuLimit: limit("cpu"),
     memoryRequest: requests.get("memory") ?? 0,
     memoryLimit: limit("memory"),

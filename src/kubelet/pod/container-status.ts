@@ -22,8 +22,14 @@ export interface ContainerView {
   ready(containerId: string): boolean;
   /** What a container has by now; undefined where nobody knows better than the pod. */
   resources?(container: RuntimeContainer): coreV1.ResourceRequirements | undefined;
+  /** Whether the pod's runtime handler supports it; decides for containers that do not exist yet. */
+  supportsRecursiveReadOnly?: boolean | undefined;
+  /** The names of containers that are being stopped so that new ones can take their place, whatever their restart policy is. */
+  replacing?: readonly string[];
   deviceHealth?(container: coreV1.Container): coreV1.ResourceStatus[];
 }
+
+export const asksRecursiveReadOnly = ({ recursiveReadOnly = "Disabled" }: coreV1.VolumeMount): boolean => recursiveReadOnly !== "Disabled";
 
 const notLocated = {
   reason: "ContainerStatusUnknown",
@@ -123,9 +129,11 @@ function one(
     }
   }
 
-  const reason = view.reasons.get(c.name) ?? (isRestarting ? waitDefault : undefined);
+  // The API server would never let it run again once it was reported as terminated.
+  const isReplaced = current?.state === "exited" && view.replacing?.includes(c.name) && !restartsAfter(c, pod.spec, current.exitCode);
+  const reason = view.reasons.get(c.name) ?? (isRestarting || isReplaced ? waitDefault : undefined);
   const dead = !current || current.state === "exited" || current.state === "created";
-  if (reason && dead && !over && (!current || newest?.state === "created" || restartsAfter(c, pod.spec, current.exitCode))) {
+  if (reason && dead && !over && (!current || isReplaced || newest?.state === "created" || restartsAfter(c, pod.spec, current.exitCode))) {
     if (status.state?.terminated) status.lastState = { terminated: status.state.terminated };
     status.state = { waiting: clean(reason) };
   }
@@ -139,10 +147,12 @@ function one(
     status.ready = status.state?.terminated?.exitCode === 0;
   } else if (current?.state === "running") status.ready = false;
   const recursive = (current?.recursiveReadOnly ?? []).map((path) => resolve("/", path));
+  const isRecursive = (m: coreV1.VolumeMount) =>
+    current ? recursive.includes(resolve("/", m.mountPath)) : asksRecursiveReadOnly(m) && view.supportsRecursiveReadOnly;
   const mounts = (c.volumeMounts ?? []).map((m) => ({
     name: m.name,
     mountPath: m.mountPath,
-    ...(m.readOnly ? { readOnly: true, recursiveReadOnly: recursive.includes(resolve("/", m.mountPath)) ? "Enabled" : "Disabled" } : {}),
+    ...(m.readOnly ? { readOnly: true, recursiveReadOnly: isRecursive(m) ? "Enabled" : "Disabled" } : {}),
   }));
   if (mounts.length > 0) status.volumeMounts = mounts;
   if (current) {

@@ -2,6 +2,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { fromMilli, fromValue } from "../../api/quantity.ts";
 import { type Amounts, podLimits, podRequests } from "../../api/rules/resources.ts";
+import { PAGE } from "../model/memory.ts";
 import { podTotals } from "../model/resources.ts";
 
 /** Up to these milli-CPUs the kernel has its minimum, which says nothing of the pod. */
@@ -26,7 +27,7 @@ function enforced(spec: coreV1.PodSpec): Required<Pick<coreV1.ResourceRequiremen
     limits: {
       ...spec.resources?.limits,
       ...(cpuLimit > MIN_LIMIT ? { cpu: quantity("cpu", cpuLimit) } : {}),
-      ...(memoryLimit ? { memory: quantity("memory", memoryLimit) } : {}),
+      ...(memoryLimit ? { memory: quantity("memory", memoryLimit - (memoryLimit % PAGE)) } : {}),
     },
   };
 }

@@ -42,6 +42,11 @@ export async function runtimeHandler(ctx: PodContext, pod: coreV1.Pod): Promise<
   return (await ctx.runtimeClass(pod.spec.runtimeClassName)).handler;
 }
 
+export async function supportsRecursiveReadOnly(ctx: PodContext, pod: coreV1.Pod): Promise<boolean> {
+  const [{ runtimeHandlers }, name] = await Promise.all([ctx.cri.runtime.status({}), runtimeHandler(ctx, pod)]);
+  return runtimeHandlers.find((h) => h.name === name)?.features?.recursiveReadOnlyMounts ?? false;
+}
+
 /** What a pod's sandbox is made from. Throws, with the event written, where its spec has something that no sandbox could. */
 export function makeSandboxConfig(ctx: PodContext, pod: coreV1.Pod, attempt: number): SandboxConfig {
   try {
@@ -135,16 +140,12 @@ async function mountedImages(ctx: PodContext, { pod, container, sandbox, signal 
   const mounted = new Set(container.volumeMounts?.map((m) => m.name));
   const wanted = (pod.spec.volumes ?? []).filter((v) => v.image && mounted.has(v.name));
   if (wanted.length === 0) return undefined;
-  const handler = await runtimeHandler(ctx, pod);
   const found = await Promise.all(
     wanted.map(async ({ name, image }) => {
       const { reference = "", pullPolicy } = image!;
       const asked = { ...container, image: reference, imagePullPolicy: pullPolicy ?? "IfNotPresent" };
       const { ref } = await ensureImage(ctx, pod, asked, sandbox.config, signal);
-      return [
-        name,
-        { image: ref, userSpecifiedImage: reference, runtimeHandler: handler, annotations: sandbox.config.annotations },
-      ] as const;
+      return [name, { image: ref, userSpecifiedImage: reference, annotations: sandbox.config.annotations }] as const;
     }),
   );
   return new Map(found);
@@ -289,10 +290,7 @@ async function buildConfig(ctx: PodContext, input: ConfigInput, image: ImageFoun
     podDir: ctx.volumes.podDir(pod.metadata.uid!),
     hostsFile: hostsPath(ctx, pod),
     paths: ctx.node.paths,
-    async recursiveReadOnly() {
-      const [{ runtimeHandlers }, name] = await Promise.all([ctx.cri.runtime.status({}), runtimeHandler(ctx, pod)]);
-      return runtimeHandlers.find((h) => h.name === name)?.features?.recursiveReadOnlyMounts ?? false;
-    },
+    recursiveReadOnly: () => supportsRecursiveReadOnly(ctx, pod),
   }).catch((error: unknown) => {
     throw error instanceof ConfigError ? error : new ConfigError(error instanceof Error ? error.message : String(error), { cause: error });
   });

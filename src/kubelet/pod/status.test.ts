@@ -5,6 +5,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
 import type { WaitReason } from "./container-status.ts";
+import { podResourcesStatus } from "./pod-resources-status.ts";
 import { podStatus, type StatusInput } from "./status.ts";
 
 const now = Date.UTC(2026, 0, 2);
@@ -231,6 +232,20 @@ test("a mount that is to be recursively read-only if possible says whether it is
   expect(containerStatuses![0]!.volumeMounts!.map((m) => m.recursiveReadOnly)).toEqual(["Enabled", "Disabled"]);
 });
 
+test("a waiting container's mount is recursively read-only if the runtime supports that", () => {
+  const volumeMounts = [{ name: "v", mountPath: "/v", readOnly: true, recursiveReadOnly: "IfPossible" }];
+  const pod = makePod({ containers: [{ name: "a", volumeMounts }] });
+  const mode = (supportsRecursiveReadOnly: boolean) =>
+    podStatus(pod, runtimePod(up, []), input({ supportsRecursiveReadOnly })).containerStatuses![0]!.volumeMounts![0]!.recursiveReadOnly;
+  expect([mode(true), mode(false)]).toEqual(["Enabled", "Disabled"]);
+});
+
+test("a running pod's resources are its cgroup's: whole pages, and no CPU for a BestEffort pod's overhead", () => {
+  const running = (spec: coreV1.PodSpec) => podResourcesStatus(spec, spec).resources;
+  expect(running({ containers: [{ name: "a", resources: { limits: { memory: "12345678" } } }] })?.limits).toEqual({ memory: "12056Ki" });
+  expect(running({ containers: [{ name: "a" }], overhead: { cpu: "4m", memory: "8Mi" } })).toEqual({ requests: { memory: "8Mi" } });
+});
+
 test("the status of a status is itself, whatever the runtime holds", () => {
   const state = fc.constantFrom("created", "running", "exited", "unknown") as fc.Arbitrary<"created" | "running" | "exited" | "unknown">;
   const anyContainer = fc.record({ name: fc.constantFrom("a", "b", "i"), state, exitCode: fc.constantFrom(0, 1), restartCount: fc.nat(3) });
@@ -289,8 +304,8 @@ describe("the last status of a pod", () => {
 
 test("a pod that never restarts does not fail while its container is replaced for a new image", () => {
   const pod = { ...makePod({ restartPolicy: "Never" }), status: { phase: "Running" as const } };
-  const phaseIf = (replacing: boolean) => podStatus(pod, runtimePod(up, [exited("a", 143)]), input({ replacing })).phase;
-  expect([phaseIf(true), phaseIf(false)]).toEqual(["Running", "Failed"]);
+  const phaseIf = (replacing: string[]) => podStatus(pod, runtimePod(up, [exited("a", 143)]), input({ replacing })).phase;
+  expect([phaseIf(["a"]), phaseIf([])]).toEqual(["Running", "Failed"]);
 });
 
 test("a pod that has ended keeps its status when its containers are removed", () => {
@@ -304,4 +319,16 @@ test("a recursive read-only mount with a relative path is reported as enabled", 
   const pod = makePod({ containers: [{ name: "a", image: "img:1", volumeMounts: [{ name: "v", mountPath: "data/", readOnly: true }] }] });
   const status = podStatus(pod, runtimePod(up, [container("a", { recursiveReadOnly: ["/data"] })]), input());
   expect(status.containerStatuses?.[0]?.volumeMounts?.[0]?.recursiveReadOnly).toBe("Enabled");
+});
+
+test("a container that never restarts is waiting, not terminated, while it is replaced", () => {
+  const { containerStatuses } = podStatus(
+    makePod({ ...two, restartPolicy: "Never" }),
+    runtimePod(up, [exited("a", 143), exited("b", 1)]),
+    input({ replacing: ["a"] }),
+  );
+  expect(containerStatuses).toMatchObject([
+    { state: { waiting: { reason: "ContainerCreating" } }, lastState: { terminated: { exitCode: 143 } } },
+    { state: { terminated: { exitCode: 1 } } },
+  ]);
 });

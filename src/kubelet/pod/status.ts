@@ -36,8 +36,6 @@ export interface StatusInput extends ContainerView {
   ended?: Ended;
   /** The kubelet ends the pod: nothing of it waits to be started again. */
   ending?: boolean;
-  /** A container is being stopped so that a new one can take its place, whatever its restart policy is. */
-  replacing?: boolean;
 }
 
 const runsAgain = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
@@ -213,7 +211,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   let phase = podPhase(pod, statuses.init, statuses.regular, input.terminal, initialized);
   const isRestarting = !over && containersToRemove(pod, rt).length > 0;
   // Containers that are killed in order to start again look as if they had ended for good.
-  if ((isRestarting || input.replacing) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
+  if ((isRestarting || input.replacing?.length) && isTerminalPhase(phase)) phase = old.phase ?? "Pending";
   // A pod that has ended stays ended.
   if (isTerminalPhase(old.phase)) phase = old.phase;
   if (input.ended) phase = "Failed";

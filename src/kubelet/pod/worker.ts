@@ -13,12 +13,14 @@ import { computePodActions, type Kill, type PodActions } from "./actions.ts";
 import type { PendingResize } from "./allocations.ts";
 import { Attempts } from "./attempts.ts";
 import { collect } from "./collect.ts";
+import { asksRecursiveReadOnly } from "./container-status.ts";
 import { type PodContext, podTitle, recorder } from "./context.ts";
 import { Grace } from "./grace.ts";
 import { gracePeriod, killContainer, killPod, resetContainers } from "./killer.ts";
 import { type Effect, type Ended, type Stage, type Step, step, timeLeft } from "./lifecycle.ts";
 import { cleanUp, deleteObject, removeRemains } from "./removal.ts";
 import { Resizes } from "./resizes.ts";
+import { supportsRecursiveReadOnly } from "./starter.ts";
 import { Starts } from "./starts.ts";
 import { isOwn, podStatus } from "./status.ts";
 import { PodVolumes } from "./volumes.ts";
@@ -72,7 +74,8 @@ export class PodWorker {
   #syncType: "create" | "update" | "sync" = "create";
   #isReplacing = false;
   /** Unlike #isReplacing, until the sync that starts the successors is over, however long that takes. */
-  #awaitsSuccessors = false;
+  #awaitsSuccessors: readonly string[] = [];
+  #supportsRecursiveReadOnly: boolean | undefined;
   #lastReset = Number.NEGATIVE_INFINITY;
   #replacingTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -222,6 +225,7 @@ export class PodWorker {
       ready: (id) => probes.ready(id),
       resources: (container) => this.#resizes.has(container),
       deviceHealth: (container) => this.#ctx.deviceHealth(pod, container),
+      supportsRecursiveReadOnly: this.#supportsRecursiveReadOnly,
       podResources: this.#resizes.ofPod,
       gates: this.#ctx.node.gates,
       verdicts: probes,
@@ -326,11 +330,14 @@ export class PodWorker {
         if (this.#abort.signal.aborted) this.#abort = new AbortController();
         try {
           await ctx.cgroups.account(pod);
+          // Starting the pod runs into the same error, and reports it.
+          if ([...(pod.spec.initContainers ?? []), ...pod.spec.containers].some((c) => c.volumeMounts?.some(asksRecursiveReadOnly)))
+            this.#supportsRecursiveReadOnly ??= await supportsRecursiveReadOnly(ctx, pod).catch(() => undefined);
           const labels = { operation_type: this.#syncType };
           this.#syncType = "sync";
           return await metrics.podWorker.time(labels, () => this.#execute(this.#actions()));
         } finally {
-          this.#awaitsSuccessors = false;
+          this.#awaitsSuccessors = [];
           if (this.#isReplacing) this.#replaced();
         }
       case "end containers":
@@ -390,7 +397,9 @@ export class PodWorker {
       }
     } else if (actions.kill.length > 0) {
       this.#isReplacing = true;
-      this.#awaitsSuccessors = actions.containers.length > 0;
+      this.#awaitsSuccessors = actions.containers
+        .map(({ name }) => name)
+        .filter((name) => actions.kill.some((k) => k.container.name === name));
       await Promise.all(actions.kill.map((k) => this.#killOne(pod, k)));
       rt = await ctx.pleg.refresh(this.uid);
       acted = true;

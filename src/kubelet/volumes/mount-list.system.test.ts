@@ -26,6 +26,7 @@ function pod(volumeMounts: coreV1.VolumeMount[], possible = true, spec: Partial<
     { name: "key", secret: { secretName: "key" } },
     { name: "info", downwardAPI: {} },
     { name: "all", projected: { sources: [] } },
+    { name: "image", image: { reference: "i" } },
   ];
   for (const { name } of volumes) mkdirSync(join(place, name), { recursive: true });
   const container = { name: "c", image: "i", volumeMounts };
@@ -35,6 +36,7 @@ function pod(volumeMounts: coreV1.VolumeMount[], possible = true, spec: Partial<
       container,
       env: new Map([["NAME", "../up"]]),
       volume: (name) => ({ path: join(place, name), live: name !== "data", readOnly: name !== "data", block: false }),
+      images: new Map([["image", { image: "i" }]]),
       podDir: join(place, "pod"),
       hostsFile: join(place, "etc-hosts"),
       recursiveReadOnly: async () => possible,
@@ -69,6 +71,7 @@ test("recursively read-only is what can be, or refused", async () => {
   expect(await result(mount("IfPossible"))).toBe(true);
   expect(await result(mount("IfPossible"), false)).toBe(false);
   expect(await result(mount("Enabled"))).toBe(true);
+  expect(await result(mount("Enabled", { name: "image" }))).toBe(true);
   expect(await result(mount("Disabled"))).toBe(false);
   expect(result(mount("Enabled"), false)).rejects.toThrow(
     'failed to resolve recursive read-only mode: volume "data" requested recursive read-only mode, but it is not supported by the runtime',

@@ -135,19 +135,22 @@ export async function containerMounts(input: MountInput): Promise<ContainerMount
           return value;
         })
       : (m.subPath ?? "");
+    const common = {
+      containerPath: absolute(m.mountPath),
+      propagation: propagation[m.mountPropagation ?? "None"] ?? MountPropagation.PROPAGATION_PRIVATE,
+      recursiveReadOnly: await isRecursiveReadOnly(input, m),
+    };
     const image = input.images?.get(m.name);
     if (image) {
       checkSubPath(subPath);
-      mounts.push({ hostPath: "", containerPath: absolute(m.mountPath), readonly: true, image, imageSubPath: subPath });
+      mounts.push({ ...common, hostPath: "", readonly: true, image, imageSubPath: subPath });
       continue;
     }
     const { path, named, live, readOnly } = input.volume(m.name);
     const mount: ContainerMount = {
+      ...common,
       hostPath: subPath ? await subPathMount(input, m.name, subPath, index) : path,
-      containerPath: absolute(m.mountPath),
       readonly: readOnly || (m.readOnly ?? false),
-      propagation: propagation[m.mountPropagation ?? "None"] ?? MountPropagation.PROPAGATION_PRIVATE,
-      recursiveReadOnly: await isRecursiveReadOnly(input, m),
     };
     mounts.push(mount);
     if (live) closed.push(mount);
