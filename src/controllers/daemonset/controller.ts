@@ -78,6 +78,8 @@ class DaemonSetController implements Controller {
       this.#control.forget(key);
       return;
     }
+    // Its pods and revisions are the garbage collector's now, and its status stays as it was.
+    if (set.metadata.deletionTimestamp) return;
     const history = syncHistory({
       of: daemonSets,
       owner: set,
@@ -87,7 +89,7 @@ class DaemonSetController implements Controller {
       collisions: set.status?.collisionCount,
       revisions: await this.#revisions.claim(set),
     });
-    if (!set.metadata.deletionTimestamp && (await this.#revisions.commit(set, history)) === "collision") {
+    if ((await this.#revisions.commit(set, history)) === "collision") {
       const status = { ...set.status!, collisionCount: (set.status?.collisionCount ?? 0) + 1 };
       await execute(this.#ctx.transport, this.#events, updateStatus(daemonSets, { ...set, status }));
       return;

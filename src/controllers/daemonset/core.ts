@@ -62,7 +62,6 @@ export function reconcileDaemonSet(input: DaemonInput): DaemonPlan {
     isAvailable: (pod) => isAvailable(pod, set.spec.minReadySeconds ?? 0, now),
   };
   const plan: DaemonPlan = { create: [], remove: [], ended: [], status: statusOf(set, places, rollout) };
-  if (set.metadata.deletionTimestamp) return plan;
   const create = (name: string) => plan.create.push(newPod(set, name, input.hash));
   for (const place of places) tend(place, rollout, plan, () => create(place.name), input.mayReplace(place.name));
   // An update waits until each node has what it should have.
