@@ -48,7 +48,8 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
   const report = join(root, logFile.replace(/log$/, "xml"));
   mkdirSync(join(root, ".cache/test-logs"), { recursive: true });
   rmSync(report, { force: true });
-  const timeout = timeouts[job.tier];
+  // The differential tests take as long as their number of cases asks for.
+  const timeout = timeouts[job.files[0]!.startsWith("test/differential/") ? "machine" : job.tier];
   const command = [
     ...[process.execPath, "test", `--timeout=${timeout.test * 1000}`, "--reporter=junit", `--reporter-outfile=${report}`],
     ...args,

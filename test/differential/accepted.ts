@@ -151,6 +151,17 @@ const kubelet: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream's scheduler reserves the port, but its kubelet does not pass it to the runtime.",
   },
   {
+    matches: /\.currentResources: "3072,(300000,[\d,]+)" \| "2,\1"$|Statuses\[\w+\]\.resources\.requests\.cpu: 3000000000 \| undefined$/,
+    difference:
+      "After a resize of the pod's CPU limit, the CPU weight of a container without a CPU request or limit follows the new limit.",
+    reason: "Upstream does that when it creates the container, but resets the weight to the minimum when it resizes it.",
+  },
+  {
+    matches: /\.subPathWithoutImage: undefined/,
+    difference: "Only mounts of image volumes have an `imageSubPath`.",
+    reason: "Upstream sets it on every mount with a `subPath` if the pod has an image volume. Runtimes ignore it there.",
+  },
+  {
     matches: /\.hugepageLimits\[\w+\]\.pageSize: undefined/,
     difference: "Containers get no limit of zero for huge page sizes of which the node has no pages.",
     reason: "The limit has no effect, and OCI runtimes refuse it on kernels without the hugetlb controller.",

@@ -2,13 +2,14 @@
 import { minorOf } from "../../../src/api/version.ts";
 import { seeded } from "../../../src/testing/seed.ts";
 import { isAccepted } from "../accepted.ts";
+import { type Difference, Findings } from "../findings.ts";
 import type { Versions } from "../setup.ts";
 import { devices } from "./devices.ts";
 import { Pair } from "./pair.ts";
 import { placementScenarios } from "./placement.ts";
 import { Dice, type Scenario } from "./scenario.ts";
 import type { Side } from "./side.ts";
-import { type Difference, differences } from "./snapshot.ts";
+import { differences } from "./snapshot.ts";
 import { workloadScenarios } from "./workloads.ts";
 
 /**
@@ -26,9 +27,7 @@ const SCENARIOS_AT_ONCE = 80;
 /** Nothing is cleaned up, so clusters are replaced after this many. */
 const SCENARIOS_PER_PAIR = 250;
 
-export interface Failure {
-  /** `generate` turns it into the scenario. */
-  seed: number;
+interface Failure {
   /** The steps up to the difference. */
   scenario: Scenario;
   differences: Difference[];
@@ -44,6 +43,7 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
   const isNew = ({ path }: Difference): boolean =>
     !(["Controllers", "Scheduler"] as const).some((area) => isAccepted(area, path, versions.upstream));
   let found: Difference[] | undefined;
+  let isResynced = false;
   // Counted in turns, so that the time in which this process gets no CPU is not taken for quiet.
   for (let quiet = 0, waited = 0; waited < SETTLES_WITHIN; quiet += TURN, waited += TURN) {
     const before = sides[0].changes + sides[1].changes;
@@ -52,6 +52,11 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
     if (quiet < settledAfter(scenario)) continue;
     found ??= [...differences(sides[0].snapshot(), sides[1].snapshot())].filter(isNew);
     if (found.length === 0 || quiet > DIFFERENT_AFTER) return found;
+    // Upstream may leave the status stale after a change of a node. Its cache has the node by now.
+    if (!isResynced && found.every(({ path }) => path.startsWith("DaemonSet.status."))) {
+      isResynced = true;
+      await sides[1].resyncDaemonSets();
+    }
   }
   return [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
 }
@@ -73,35 +78,30 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
     for (let left = step.times; left > 0 && found.length === 0 && (await onBoth((side) => side.runKubelets())).includes(true); left--)
       found = await settle(sides, scenario, versions);
   }
-  return found.length > 0 ? { seed, scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;
+  return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;
 }
 
 export interface Outcome {
-  failures: Failure[];
-  /** Attempts that differed, of scenarios that were equal in a later attempt. */
-  races: Failure[];
+  failures: Findings;
+  /** The first attempts of scenarios that were equal in a later one. */
+  races: Findings;
 }
 
-export async function playAll(seeds: readonly number[], versions: Versions, attempts = ATTEMPTS): Promise<Outcome> {
-  const outcome: Outcome = { failures: [], races: [] };
+export async function playAll(seeds: readonly number[], versions: Versions): Promise<Outcome> {
+  const outcome: Outcome = { failures: new Findings(), races: new Findings() };
   for (let first = 0; first < seeds.length; first += SCENARIOS_PER_PAIR) {
     await using pair = await Pair.start(versions);
     const queue = seeds.slice(first, first + SCENARIOS_PER_PAIR).values();
     const work = async (): Promise<void> => {
       for (const seed of queue) {
-        const failed: Failure[] = [];
-        while (failed.length < attempts) {
-          const failure = await play(pair, seed, versions);
-          if (!failure) break;
-          console.log(`Scenario ${seed} (${failure.scenario.family}) differs in ${failure.differences[0]!.path}`);
-          failed.push(failure);
-        }
-        if (failed.length === attempts) outcome.failures.push(failed[0]!);
-        else outcome.races.push(...failed);
+        const failure = await play(pair, seed, versions);
+        let stays = failure !== undefined;
+        for (let attempt = 1; stays && attempt < ATTEMPTS; attempt++) stays = (await play(pair, seed, versions)) !== undefined;
+        outcome.failures.add(`scenario ${seed}`, failure?.scenario, stays ? failure!.differences : []);
+        if (failure && !stays) outcome.races.add(`the first attempt of scenario ${seed}`, failure.scenario, failure.differences);
       }
     };
     await Promise.all(Array.from({ length: SCENARIOS_AT_ONCE }, work));
-    console.log(`Played ${Math.min(seeds.length, first + SCENARIOS_PER_PAIR)} scenarios; ${outcome.failures.length} differ`);
   }
   return outcome;
 }

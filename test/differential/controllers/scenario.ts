@@ -12,8 +12,6 @@ export type Step =
   | { do: "delete"; kind: Kind; name: string; propagation?: "Orphan" | "Background" | "Foreground" }
   /** `nth` counts the pods in an order that is the same in both clusters, and wraps around. */
   | { do: "deletePod" | "evictPod" | "failPod" | "unreadyPod" | "relabelPod"; nth: number }
-  /** Without a comparison in between. */
-  | { do: "all"; steps: readonly Step[] }
   /** Upstream retries pending pods in an order that depends on timing, so scenarios keep at most one. */
   | { do: "deletePendingPods" }
   /** The kubelets act this many times at most, and the clusters are compared after each. */

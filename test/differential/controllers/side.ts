@@ -7,7 +7,7 @@ import { builtin } from "../../../src/client/resources.ts";
 import type { ApiTransport, Target } from "../../../src/client/transport.ts";
 import { exited, nextMove, running } from "./kubelet.ts";
 import { type Kind, SCOPE, type Step } from "./scenario.ts";
-import { Describer } from "./snapshot.ts";
+import { Describer, RESYNC } from "./snapshot.ts";
 
 type SingleStep = Exclude<Step, { do: "runKubelets" }>;
 
@@ -65,6 +65,13 @@ export class Side {
     this.#touch();
   }
 
+  /** Has the controller look at the DaemonSets again, by a change that is not compared. */
+  async resyncDaemonSets(): Promise<void> {
+    const patch = { metadata: { annotations: { [RESYNC]: String(this.changes) } } };
+    for (const { kind, metadata } of [...this.#objects.values()])
+      if (kind === "DaemonSet") await this.#api.patch(this.#target("apps/v1/DaemonSet", metadata.name!), "merge", patch).catch(ignoreGone);
+  }
+
   /** Makes one move for each pod. Returns whether there was any. */
   async runKubelets(): Promise<boolean> {
     const moves = this.#pods().map((pod) => ({ pod, move: nextMove(pod, ++this.#started) }));
@@ -93,9 +100,6 @@ export class Side {
         return api.patch({ ...this.#target(step.kind, step.name), subresource: step.subresource }, "merge", step.patch);
       case "delete":
         return api.delete(this.#target(step.kind, step.name), { propagationPolicy: step.propagation });
-      case "all":
-        for (const part of step.steps) await this.#take(part as SingleStep);
-        return undefined;
       case "deletePendingPods":
         return Promise.all(this.#pods().map((pod) => pod.spec.nodeName || api.delete(this.#podTarget(pod))));
     }

@@ -3,12 +3,16 @@
 import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../../src/api/object.ts";
+import type { Difference } from "../findings.ts";
 import { SCOPE } from "./scenario.ts";
 
 type Json = unknown;
 
+export const RESYNC = "example.com/resync";
+
 /** Keys whose values depend on timing or chance. */
 const dropped = new Set([
+  RESYNC,
   "managedFields",
   "resourceVersion",
   "generation",
@@ -111,13 +115,7 @@ function sorted<T>(items: readonly T[], textOf: (item: T) => string = JSON.strin
   return keyed.sort((a, b) => Number(a.text > b.text) - Number(a.text < b.text)).map(({ item }) => item);
 }
 
-export interface Difference {
-  /** Such as "StatefulSet.status.replicas", without list indexes. */
-  path: string;
-  ours: Json;
-  upstream: Json;
-}
-
+/** Their paths are such as "StatefulSet.status.replicas", without list indexes. */
 export function* differences(ours: Json, upstream: Json, path = ""): Generator<Difference> {
   const isTree = (value: Json): value is Record<string, Json> => typeof value === "object" && value !== null;
   const haveOneShape = isTree(ours) && isTree(upstream) && (!Array.isArray(ours) || ours.length === upstream.length);

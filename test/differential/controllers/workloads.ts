@@ -140,14 +140,7 @@ const daemonSet: Workload = {
       { do: "patch", kind: "v1/Node", name: nodeName(node), patch: relabel },
       setTaints(node, randomTaints(dice)),
     );
-    // Upstream updates the status after a change of a node only if a pod has to be created or deleted.
-    const resync: Step = {
-      do: "patch",
-      kind: this.kind,
-      name: NAME,
-      patch: { metadata: { labels: { resync: String(dice.int(0, 1e9)) } } },
-    };
-    return dice.pick<Step>(rollOut(this.kind, dice), { do: "all", steps: [ofNode, resync] });
+    return dice.pick<Step>(rollOut(this.kind, dice), ofNode);
   },
 };
 

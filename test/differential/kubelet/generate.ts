@@ -13,7 +13,7 @@ export interface Case {
   readonly change: Change | undefined;
 }
 
-/** The name of a ConfigMap, a Secret and a Service in each side's namespace. Both objects have these keys. */
+/** The name of a ConfigMap, a Secret and a Service in each side's namespace. Both objects have these keys, and the Secret also BINARY. */
 export const OBJECT = "settings";
 export const objectData = { A: "from-object", "b.key": "two words", EMPTY: "" };
 /** Keeps a deleted pod, so that its last status can be read. */
@@ -99,7 +99,11 @@ class Generator {
         },
       },
       { name: "MAP", valueFrom: { configMapKeyRef: this.#chance(0.7) ? key() : absent() } },
-      { name: "SECRET", valueFrom: { secretKeyRef: this.#chance(0.7) ? key() : absent() } },
+      {
+        name: "SECRET",
+        valueFrom: { secretKeyRef: this.#pick<core.SecretKeySelector>(key(), key(), { name: OBJECT, key: "BINARY" }, absent()) },
+      },
+      { name: "COPY", value: "☃$(SECRET)" },
     );
   }
 

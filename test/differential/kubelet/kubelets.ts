@@ -81,6 +81,8 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
     kubeAPIBurst: 1000,
     registryPullQPS: 0,
     eventRecordQPS: 1,
+    // A watch that takes more than a second to start fails the container.
+    configMapAndSecretChangeDetectionStrategy: "Cache",
     // Some changes show in the status only with the next periodic sync.
     syncFrequency: "5s",
   };

@@ -5,6 +5,7 @@ import type * as core from "../../../src/api/gen/core/v1.ts";
 import { parseQuantity } from "../../../src/api/quantity.ts";
 import { isTerminalPhase } from "../../../src/api/rules/pods.ts";
 import * as pb from "../../../src/rpc/gen/cri/runtime_pb.ts";
+import type { Difference } from "../findings.ts";
 import type { Side } from "./kubelets.ts";
 import type { Container, Sandbox } from "./recording-runtime.ts";
 
@@ -57,7 +58,11 @@ function containerRecord({ config, status, stopTimeout }: Container): Json {
   const { cpuShares, cpuQuota, cpuPeriod, memoryLimitInBytes } = status.resources?.linux ?? {};
   return {
     ...(toJson(pb.ContainerConfigSchema, config) as Json),
-    envs: config.envs.map(({ key, value }) => ({ key, value: Buffer.from(value).toString() })),
+    envs: config.envs.map(({ key, value }) => ({ key, value: Buffer.from(value).toString("latin1") })),
+    mounts: config.mounts.map((mount) => {
+      const { imageSubPath, ...rest } = toJson(pb.MountSchema, mount) as Json;
+      return { ...rest, [mount.image ? "imageSubPath" : "subPathWithoutImage"]: imageSubPath };
+    }),
     currentResources: [cpuShares, cpuQuota, cpuPeriod, memoryLimitInBytes].join(),
     // Upstream subtracts the whole seconds that the kill has taken so far.
     stopTimeout: stopTimeout === undefined || stopTimeout <= 2 ? stopTimeout : Math.ceil(stopTimeout / 30) * 30,
@@ -69,6 +74,7 @@ export function observe({ name: side, runtime }: Side, pod: core.Pod): Observati
   const values = new Map<string, string>();
   const containers = Map.groupBy(runtime.containersOf(uid), ({ config }) => config.metadata!.name);
   const ids = new Map<string, string>();
+  values.set("runs[sandbox]", String(runtime.sandboxesOf(uid).length));
   runtime.sandboxesOf(uid).forEach((sandbox, i) => flatten(sandboxRecord(sandbox, pod), `sandbox[${i}]`, "", values));
   for (const [name, runs] of containers) {
     values.set(`runs[${name}]`, String(runs.length));
@@ -88,12 +94,6 @@ export function observe({ name: side, runtime }: Side, pod: core.Pod): Observati
       .replace(/c{32}[0-9a-f]{32}/g, (id) => ids.get(id) ?? id)
       .replace(/(\/containers\/[^/]+\/)[0-9a-f]{8}/, "$1<random>");
   return new Map(Array.from(values, ([path, value]) => [path, normalized(value)]));
-}
-
-export interface Difference {
-  path: string;
-  ours: string | undefined;
-  upstream: string | undefined;
 }
 
 export function differences(ours: Observation, upstream: Observation): Difference[] {

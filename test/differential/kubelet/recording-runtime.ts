@@ -20,7 +20,6 @@ export interface Sandbox {
   readonly runtimeHandler: string;
   readonly createdAt: bigint;
   state: pb.PodSandboxState;
-  isRemoved: boolean;
 }
 
 export interface Container {
@@ -50,13 +49,23 @@ export class RecordingRuntime {
   readonly #sandboxes = new Map<string, Sandbox>();
   readonly #containers = new Map<string, Container>();
   #count = 0;
-  /** Calls that changed something. */
-  changes = 0;
+  /** The number of changes, by pod UID. */
+  readonly #changes = new Map<string, number>();
+  #listed = Promise.withResolvers<void>();
 
   /** @param directory stands for the file system of images */
   async listen(socket: string, directory: string): Promise<AsyncDisposable> {
     const listener = await createRpcServer({ services: [this.#runtimeService(), imageService(directory)] }).listen({ unix: socket });
     return { [Symbol.asyncDispose]: () => listener.close() };
+  }
+
+  /** Resolves when the kubelet next polls for all containers. */
+  listed(): Promise<void> {
+    return this.#listed.promise;
+  }
+
+  changesOf(podUid: string): number {
+    return this.#changes.get(podUid) ?? 0;
   }
 
   /** In the order of their creation, removed ones too. */
@@ -73,35 +82,36 @@ export class RecordingRuntime {
     for (const container of this.containersOf(podUid)) if (container.config.metadata?.name === name) this.#exit(container, code);
   }
 
-  /** As when the sandbox's process dies. */
-  stopSandboxes(podUid: string): void {
-    for (const sandbox of this.sandboxesOf(podUid)) this.#stopSandbox(sandbox);
+  /** Drops the records of a pod that is gone, which would make every list longer. */
+  forget(podUid: string): void {
+    for (const { status } of this.containersOf(podUid)) this.#containers.delete(status.id);
+    for (const { id } of this.sandboxesOf(podUid)) this.#sandboxes.delete(id);
   }
 
-  /** Drops the records of what has been removed. */
-  prune(): void {
-    for (const records of [this.#sandboxes, this.#containers]) for (const [id, { isRemoved }] of records) if (isRemoved) records.delete(id);
+  #changed({ config }: Sandbox): void {
+    const { uid } = config.metadata!;
+    this.#changes.set(uid, this.changesOf(uid) + 1);
   }
 
-  #exit({ status }: Container, exitCode: number): void {
+  #exit({ sandbox, status }: Container, exitCode: number): void {
     if (status.state !== CONTAINER_RUNNING) return;
     Object.assign(status, { state: CONTAINER_EXITED, exitCode, finishedAt: now(), reason: exitCode === 0 ? "Completed" : "Error" });
-    this.changes++;
+    this.#changed(sandbox);
   }
 
   #stopSandbox(sandbox: Sandbox): void {
     for (const container of this.#containers.values()) if (container.sandbox === sandbox) this.#exit(container, 137);
     sandbox.state = pb.PodSandboxState.SANDBOX_NOTREADY;
+    this.#changed(sandbox);
   }
 
   #newId(): string {
-    this.changes++;
     return (++this.#count).toString(16).padStart(64, "c");
   }
 
-  #find<T extends { isRemoved: boolean }>(records: ReadonlyMap<string, T>, id: string): T {
+  #find<T extends Sandbox | Container>(records: ReadonlyMap<string, T>, id: string): T {
     const found = records.get(id);
-    if (!found || found.isRemoved) throw notFound(id);
+    if (!found || ("isRemoved" in found && found.isRemoved)) throw notFound(id);
     return found;
   }
 
@@ -109,7 +119,7 @@ export class RecordingRuntime {
     const { sandbox, config, status } = container;
     const { name } = config.metadata!;
     Object.assign(status, { state: CONTAINER_RUNNING, startedAt: now() });
-    this.changes++;
+    this.#changed(sandbox);
     const run = this.containersOf(sandbox.config.metadata!.uid).filter((c) => c.config.metadata?.name === name).length - 1;
     const code = (JSON.parse(sandbox.config.annotations[EXIT_CODES] ?? "{}") as Record<string, number[]>)[name]?.[run];
     if (code !== undefined) this.#exit(container, code);
@@ -132,7 +142,8 @@ export class RecordingRuntime {
       runPodSandbox: ({ config, runtimeHandler }) => {
         const id = this.#newId();
         const state = pb.PodSandboxState.SANDBOX_READY;
-        this.#sandboxes.set(id, { id, config: config!, runtimeHandler, createdAt: now(), state, isRemoved: false });
+        this.#sandboxes.set(id, { id, config: config!, runtimeHandler, createdAt: now(), state });
+        this.#changed(this.#sandboxes.get(id)!);
         return { podSandboxId: id };
       },
       stopPodSandbox: ({ podSandboxId }) => {
@@ -140,11 +151,8 @@ export class RecordingRuntime {
         if (sandbox) this.#stopSandbox(sandbox);
         return {};
       },
-      removePodSandbox: ({ podSandboxId }) => {
-        const sandbox = this.#sandboxes.get(podSandboxId);
-        if (sandbox) sandbox.isRemoved = true;
-        return {};
-      },
+      // Upstream collects sandboxes once a minute, and a last status that it writes afterwards would lack the pod's IP.
+      removePodSandbox: () => ({}),
       podSandboxStatus: ({ podSandboxId }) => {
         const sandbox = this.#find(this.#sandboxes, podSandboxId);
         const options = sandbox.config.linux?.securityContext?.namespaceOptions;
@@ -153,7 +161,7 @@ export class RecordingRuntime {
       },
       listPodSandbox: ({ filter }) => ({
         items: [...this.#sandboxes.values()]
-          .filter((s) => !s.isRemoved && (filter?.id || s.id) === s.id && (filter?.state?.state ?? s.state) === s.state)
+          .filter((s) => (filter?.id || s.id) === s.id && (filter?.state?.state ?? s.state) === s.state)
           .filter((s) => has(s.config.labels, filter?.labelSelector))
           .map(describe),
       }),
@@ -174,6 +182,7 @@ export class RecordingRuntime {
           },
         });
         this.#containers.set(id, { sandbox, config: config!, status, isRemoved: false });
+        this.#changed(sandbox);
         return { containerId: id };
       },
       startContainer: ({ containerId }) => {
@@ -189,24 +198,31 @@ export class RecordingRuntime {
       removeContainer: ({ containerId }) => {
         const container = this.#containers.get(containerId);
         if (container) container.isRemoved = true;
-        this.changes++;
         return {};
       },
-      listContainers: ({ filter }) => ({
-        containers: [...this.#containers.values()]
-          .filter(
-            ({ isRemoved, status, sandbox }) =>
-              !isRemoved && (filter?.id || status.id) === status.id && (filter?.podSandboxId || sandbox.id) === sandbox.id,
-          )
-          .filter(({ status }) => (filter?.state?.state ?? status.state) === status.state && has(status.labels, filter?.labelSelector))
-          .map(({ sandbox, status: { id, metadata, image, imageRef, imageId, state, createdAt, labels, annotations } }) => ({
-            ...{ id, metadata, image, imageRef, imageId, state, createdAt, labels, annotations, podSandboxId: sandbox.id },
-          })),
-      }),
+      listContainers: ({ filter }) => {
+        // Upstream's housekeeping asks for running containers only, and its sync of a pod for those of that pod.
+        if (!filter?.state && !filter?.podSandboxId && Object.keys(filter?.labelSelector ?? {}).length === 0) {
+          this.#listed.resolve();
+          this.#listed = Promise.withResolvers();
+        }
+        return {
+          containers: [...this.#containers.values()]
+            .filter(
+              ({ isRemoved, status, sandbox }) =>
+                !isRemoved && (filter?.id || status.id) === status.id && (filter?.podSandboxId || sandbox.id) === sandbox.id,
+            )
+            .filter(({ status }) => (filter?.state?.state ?? status.state) === status.state && has(status.labels, filter?.labelSelector))
+            .map(({ sandbox, status: { id, metadata, image, imageRef, imageId, state, createdAt, labels, annotations } }) => ({
+              ...{ id, metadata, image, imageRef, imageId, state, createdAt, labels, annotations, podSandboxId: sandbox.id },
+            })),
+        };
+      },
       containerStatus: ({ containerId }) => ({ status: this.#find(this.#containers, containerId).status }),
       updateContainerResources: ({ containerId, linux }) => {
-        this.#find(this.#containers, containerId).status.resources = create(pb.ContainerResourcesSchema, { linux });
-        this.changes++;
+        const { sandbox, status } = this.#find(this.#containers, containerId);
+        status.resources = create(pb.ContainerResourcesSchema, { linux });
+        this.#changed(sandbox);
         return {};
       },
       execSync: ({ cmd }) => ({ exitCode: cmd[0] === FAILING_COMMAND ? 1 : 0 }),
