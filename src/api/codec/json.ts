@@ -158,7 +158,15 @@ const stringList: Decode = (d, v, f) => {
 };
 
 const schemaProps = messageSchema("k8s.io.apiextensions_apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
-const jsonSchema = (d: Decoder, v: unknown) => decodeMessage(d, v, planOf(schemaProps), "v1.JSONSchemaProps");
+
+/** Upstream decodes these unions with a decoder of their own, which does not report unknown fields. */
+function jsonSchema(d: Decoder, v: unknown): Json {
+  const reported = d.unknown.length;
+  const schema = decodeMessage(d, v, planOf(schemaProps), "v1.JSONSchemaProps");
+  d.unknown.length = reported;
+  return schema;
+}
+
 const schemaOrArray: Decode = (d, v) => (Array.isArray(v) ? v.map((s) => jsonSchema(d, s ?? {})) : jsonSchema(d, v));
 const schemaOrBool: Decode = (d, v) => (typeof v === "boolean" ? v : jsonSchema(d, v));
 const schemaOrStrings: Decode = (d, v, f) => (Array.isArray(v) ? stringList(d, v, f) : jsonSchema(d, v));

@@ -36,8 +36,7 @@ function consumers(status: resource.ResourceClaimStatus, errors: Errors): void {
 function device({ driver, pool, device: name }: Named, at: string, errors: Errors): void {
   driverName(driver ?? "", `${at}.driver`, errors);
   poolName(pool ?? "", `${at}.pool`, errors);
-  if (!name) errors.required(`${at}.device`);
-  else errors.names(`${at}.device`, name, dns1123Label(name));
+  errors.names(`${at}.device`, name, dns1123Label(name));
 }
 
 function allocation({ devices, nodeSelector: selector }: resource.AllocationResult, claim: resource.ResourceClaim, errors: Errors): void {

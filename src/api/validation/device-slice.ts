@@ -39,8 +39,10 @@ export function poolName(name: string, field: string, errors: Errors): void {
 }
 
 /** "size", or "example.com/size". */
-function property(name: string, field: string, errors: Errors): void {
+export function property(name: string, field: string, errors: Errors): void {
   const at = name.indexOf("/");
+  // Upstream accepts a name with several slashes.
+  if (at !== name.lastIndexOf("/")) return;
   const id = name.slice(at + 1);
   if (at === 0) errors.invalid(field, "", "the domain must not be empty");
   else if (at > 0) driverName(name.slice(0, at), field, errors);
@@ -151,8 +153,7 @@ function conditions(device: resource.Device, field: string, errors: Errors): voi
 }
 
 function device(d: resource.Device, field: string, errors: Errors, placedAlone: boolean): void {
-  if (!d.name) errors.required(`${field}.name`);
-  else errors.names(`${field}.name`, d.name, dns1123Label(d.name));
+  errors.names(`${field}.name`, d.name, dns1123Label(d.name));
   const { attributes = {}, capacity = {} } = d;
   const properties = Object.keys(attributes).length + Object.keys(capacity).length;
   if (properties > MOST_PROPERTIES)
@@ -184,9 +185,9 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
       counters(used, `${at}.counters`, errors);
     },
   );
-  const found = places(d, field, errors);
+  const found = placedAlone ? places(d, field, errors) : [];
   const one = `exactly one of ${quoted(["nodeName", "nodeSelector"])}, or \`allNodes\` is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
-  if (!placedAlone && found.length)
+  if (!placedAlone && (d.nodeName ?? d.nodeSelector ?? d.allNodes) !== undefined)
     errors.invalid(
       field,
       undefined,

@@ -2,13 +2,13 @@
 // whoever allocates devices to compile.
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
+import { property } from "./device-slice.ts";
 import type { Errors } from "./errors.ts";
 
 const MOST = 32;
 const LONGEST_EXPRESSION = 10 * 1024;
 const LONGEST_PARAMETERS = 10 * 1024;
 const LONGEST_DOMAIN = 63;
-const IDENTIFIER = /^[A-Za-z_][A-Za-z0-9_]*$/;
 
 type Request = resource.ExactDeviceRequest | resource.DeviceSubRequest;
 
@@ -66,14 +66,20 @@ function toleration({ key, operator = "Equal", value = "", effect }: resource.De
   if (effect && !effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
 }
 
-function attribute(name: string | undefined, field: string, errors: Errors): void {
-  if (!name) return errors.required(field);
-  const parts = name.split("/");
-  if (parts.length === 1) errors.invalid(field, name, "a fully qualified name must be a domain and a name separated by a slash");
-  // Upstream takes those with more parts as they are.
-  if (parts.length !== 2) return;
-  errors.names(field, parts[0]!, dns1123Subdomain(parts[0]!));
-  if (!IDENTIFIER.test(parts[1]!)) errors.invalid(field, parts[1], "must be a valid C identifier");
+function attribute(name: string, field: string, errors: Errors): void {
+  property(name, field, errors);
+  if (!name.includes("/")) errors.invalid(field, name, "a fully qualified name must be a domain and a name separated by a slash");
+}
+
+function constraint({ matchAttribute, distinctAttribute }: resource.DeviceConstraint, field: string, errors: Errors): void {
+  if (matchAttribute !== undefined) attribute(matchAttribute, `${field}.matchAttribute`, errors);
+  // From 1.37 on, declarative validation checks this one even beside the other.
+  if (distinctAttribute !== undefined && (matchAttribute === undefined || errors.gates.atLeast("1.37")))
+    attribute(distinctAttribute, `${field}.distinctAttribute`, errors);
+  if (matchAttribute !== undefined || distinctAttribute !== undefined) return;
+  if (errors.gates.allEnabled("DRAConsumableCapacity"))
+    errors.required(field, 'exactly one of "matchAttribute" or "distinctAttribute" is required');
+  else errors.required(`${field}.matchAttribute`);
 }
 
 /** Of requests, and "request/choice". */
@@ -123,8 +129,7 @@ export function deviceClaim(claim: resource.DeviceClaim | undefined, field: stri
     });
   constraints.forEach((c, i) => {
     refer(c.requests, `${field}.constraints[${i}]`);
-    const key = c.matchAttribute === undefined && c.distinctAttribute !== undefined ? "distinctAttribute" : "matchAttribute";
-    attribute(c[key], `${field}.constraints[${i}].${key}`, errors);
+    constraint(c, `${field}.constraints[${i}]`, errors);
   });
   config.forEach((c, i) => {
     refer(c.requests, `${field}.config[${i}]`);

@@ -1,6 +1,7 @@
 // Closed string types, checked by the schema table instead of by hand: a field
 // whose type lists all its values takes no other.
-import type { MessageSchema } from "../schema.ts";
+import type { MessageSchema, StringType } from "../schema.ts";
+import { existsIn, type KubernetesVersion } from "../version.ts";
 import type { Errors } from "./errors.ts";
 
 interface Place {
@@ -10,7 +11,7 @@ interface Place {
   /** Go tells an empty value from none here. */
   pointer: boolean;
   /** The allowed values, or where to look further down. */
-  values?: readonly string[];
+  values?: StringType;
   below?: readonly Place[];
 }
 
@@ -28,6 +29,7 @@ const toldElsewhere = new Set([
   "ResourceQuotaSpec.scopes",
   "ScopedResourceSelectorRequirement.operator",
   "ScopedResourceSelectorRequirement.scopeName",
+  "StatefulSetSpec.podManagementPolicy",
   "Taint.effect",
   "VolumeMount.mountPropagation",
 ]);
@@ -69,7 +71,7 @@ function places(schema: MessageSchema): readonly Place[] {
         values: undefined,
         below: undefined,
       };
-      if (f.values?.closed) found.push({ ...place, values: f.values.values });
+      if (f.values?.closed) found.push({ ...place, values: f.values });
       else if (f.message && places(f.message).length > 0) found.push({ ...place, below: places(f.message) });
     }
   }
@@ -79,11 +81,11 @@ function places(schema: MessageSchema): readonly Place[] {
 
 type Json = Record<string, unknown>;
 
-/** A value that its type does not list. */
+/** A value that its type does not list, or not in every Kubernetes version. */
 interface Unlisted {
   path: string;
   readonly value: unknown;
-  readonly supported: readonly string[];
+  readonly type: StringType;
 }
 
 /** Paths are put together on the way back, since hardly ever one is needed. */
@@ -93,7 +95,7 @@ function prefix(found: Unlisted[], from: number, step: string): void {
 
 function inValue({ values, below }: Place, value: unknown, found: Unlisted[], old?: unknown): void {
   if (below) inMessage(below, value, found, old);
-  else if (!values!.includes(value as string)) found.push({ path: "", value, supported: values! });
+  else if (!values!.values.includes(value as string) || values!.since?.[value as string]) found.push({ path: "", value, type: values! });
 }
 
 function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], old: unknown): void {
@@ -124,5 +126,12 @@ function inMessage(all: readonly Place[], object: unknown, found: Unlisted[], ol
 export function enums(schema: MessageSchema, object: object, errors: Errors, old?: object): void {
   const found: Unlisted[] = [];
   inMessage(places(schema), object, found, old);
-  for (const { path, value, supported } of found) errors.notSupported(path.slice(1), value, supported);
+  for (const { path, value, type } of found) {
+    const supported = valuesIn(errors.gates.version, type);
+    if (value === "" && type.name.endsWith(".PreemptionPolicy")) errors.required(path.slice(1));
+    else if (!supported.includes(value as string)) errors.notSupported(path.slice(1), value, supported);
+  }
 }
+
+const valuesIn = (version: KubernetesVersion, { values, since }: StringType): string[] =>
+  values.filter((value) => existsIn(version, { since: since?.[value] }));

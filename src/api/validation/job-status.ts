@@ -48,12 +48,25 @@ function times(job: batch.Job, old: batch.Job, errors: Errors): void {
   if (completionTime && before.completionTime && completionTime !== before.completionTime) errors.invalid(at, completionTime, IMMUTABLE);
   const resumes = says(old, "Suspended") && condition(job, "Suspended")?.status === "False";
   if (before.startTime && startTime !== before.startTime && !job.spec.suspend && !resumes)
-    errors.required("status.startTime", "startTime cannot be removed for unsuspended job");
+    if (errors.gates.atLeast("1.36")) errors.invalid("status.startTime", startTime, "field is immutable for unsuspended job once set");
+    else errors.required("status.startTime", "startTime cannot be removed for unsuspended job");
+}
+
+function uncountedPods({ uncountedTerminatedPods: uncounted }: batch.JobStatus, errors: Errors): void {
+  const seen = new Set<string>();
+  for (const list of ["succeeded", "failed"] as const)
+    uncounted?.[list]?.forEach((uid, i) => {
+      const at = `status.uncountedTerminatedPods.${list}[${i}]`;
+      if (!uid) errors.invalid(at, uid, "must not be empty");
+      else if (seen.has(uid)) errors.duplicate(at, uid);
+      seen.add(uid);
+    });
 }
 
 function counters({ spec, status = {} }: batch.Job, { status: before = {} }: batch.Job, errors: Errors): void {
   for (const name of ["active", "succeeded", "failed", "ready", "terminating"] as const) errors.nonNegative(`status.${name}`, status[name]);
   if ((status.ready ?? 0) > (status.active ?? 0)) errors.invalid("status.ready", status.ready, "cannot set more ready pods than active");
+  uncountedPods(status, errors);
   // One that is scaled down forgets the indexes that it has no more.
   const isElastic = spec.completionMode === "Indexed" && spec.completions === spec.parallelism;
   for (const name of isElastic ? (["failed"] as const) : (["failed", "succeeded"] as const))

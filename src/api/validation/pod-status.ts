@@ -1,6 +1,6 @@
 // What the status of a pod may say, and how it may change.
 import type * as core from "../gen/core/v1.ts";
-import { dns1123Subdomain, qualifiedName } from "../names.ts";
+import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import { revived, statusLists } from "../rules/restarts.ts";
 import { address } from "./addresses.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
@@ -36,6 +36,83 @@ function claims({ spec, status }: core.Pod, errors: Errors): void {
   });
 }
 
+function extendedResourceClaim({ spec, status }: core.Pod, errors: Errors): void {
+  if (!status?.extendedResourceClaimStatus) return;
+  const field = "status.extendedResourceClaimStatus";
+  const { requestMappings, resourceClaimName: claim } = status.extendedResourceClaimStatus;
+  if (!requestMappings?.length) errors.required(`${field}.requestMappings`, "at least one request mapping is required");
+  const containers = [...(spec.containers ?? []), ...(spec.initContainers ?? [])];
+  const seen = new Set<string>();
+  requestMappings?.forEach(({ containerName, resourceName, requestName }, i) => {
+    const at = `${field}.requestMappings[${i}]`;
+    const container = containers.find(({ name }) => name === containerName);
+    if (!container)
+      errors.invalid(
+        `${at}.containerName`,
+        containerName,
+        "must match the name of an entry in spec.initContainers.name or spec.containers.name",
+      );
+    else if (!Object.hasOwn(container.resources?.requests ?? {}, resourceName))
+      errors.invalid(
+        `${at}.resourceName`,
+        resourceName,
+        "must match the extended resource name of an entry in spec.initContainers.resources.requests or spec.containers.resources.requests",
+      );
+    errors.names(`${field}.requestName`, requestName, dns1123Label(requestName));
+    const key = JSON.stringify([containerName, resourceName, requestName]);
+    if (seen.has(key))
+      for (const [name, value] of Object.entries({ containerName, resourceName, requestName })) errors.duplicate(`${at}.${name}`, value);
+    seen.add(key);
+  });
+  if (claim) errors.names(`${field}.resourceClaimName`, claim, dns1123Subdomain(claim));
+  else errors.required(`${field}.resourceClaimName`);
+}
+
+const healths: readonly string[] = ["Healthy", "Unhealthy", "Unknown"];
+const MAX_HEALTH_MESSAGE = 1024;
+
+function deviceHealth(devices: readonly core.ResourceHealth[] | undefined, field: string, errors: Errors): void {
+  const seen = new Set<string>();
+  devices?.forEach(({ resourceID, health = "", message }, i) => {
+    if (!healths.includes(health)) errors.notSupported(`${field}[${i}].health`, health, healths);
+    if (message === "") errors.required(`${field}[${i}].message`, "must be non-empty if specified");
+    if (message && Buffer.byteLength(message) > MAX_HEALTH_MESSAGE) errors.tooLong(`${field}[${i}].message`, MAX_HEALTH_MESSAGE);
+    if (seen.has(resourceID)) errors.duplicate(`${field}[${i}].resourceID`, resourceID);
+    seen.add(resourceID);
+  });
+}
+
+/** The names under which a container's devices are reported. */
+function deviceResources({ name, resources }: core.Container, { extendedResourceClaimStatus: extended }: core.PodStatus): string[] {
+  const mappings = extended?.requestMappings?.filter(({ containerName }) => containerName === name) ?? [];
+  return [
+    ...Object.keys(resources?.requests ?? {}),
+    ...(resources?.claims ?? []).map(({ name, request }) => (request ? `claim:${name}/${request}` : `claim:${name}`)),
+    ...mappings.map(({ requestName }) => `claim:${extended!.resourceClaimName}/${requestName}`),
+  ];
+}
+
+function allocatedResources({ spec, status = {} }: core.Pod, errors: Errors): void {
+  for (const [list, containers] of [
+    ["containerStatuses", spec.containers],
+    ["initContainerStatuses", spec.initContainers],
+  ] as const)
+    status[list]?.forEach(({ name, allocatedResourcesStatus }, i) => {
+      allocatedResourcesStatus?.forEach(({ name: resource, resources }, j) => {
+        const at = `status.${list}[${i}].allocatedResourcesStatus[${j}]`;
+        const container = containers?.find((one) => one.name === name);
+        const kinds = resource.startsWith("claim:") ? "claims" : "requests";
+        if (container && !deviceResources(container, status).includes(resource))
+          errors.invalid(`${at}.name`, resource, `must match one of the container's resource ${kinds}`);
+        deviceHealth(resources, `${at}.resources`, errors);
+      });
+    });
+  status.ephemeralContainerStatuses?.forEach(({ allocatedResourcesStatus }, i) => {
+    if (allocatedResourcesStatus?.length)
+      errors.forbidden(`status.ephemeralContainerStatuses[${i}].allocatedResourcesStatus`, "must not be specified in container status");
+  });
+}
+
 function users({ spec, status = {} }: core.Pod, errors: Errors): void {
   for (const list of statusLists)
     status[list]?.forEach(({ user }, i) => {
@@ -60,7 +137,9 @@ export function podStatusUpdate(pod: core.Pod, old: core.Pod, errors: Errors): v
     for (const ended of before[list] ? revived(old.spec, list, before, status) : [])
       errors.forbidden(`status.${list}[${before[list]!.indexOf(ended)}].state`, "may not be transitioned to non-terminated state");
   claims(pod, errors);
+  extendedResourceClaim(pod, errors);
   users(pod, errors);
+  allocatedResources(pod, errors);
   addresses(status.podIPs ?? (status.podIP ? [{ ip: status.podIP }] : undefined), "status.podIPs", errors);
   const [first] = status.hostIPs ?? [];
   if (first && first.ip !== status.hostIP) errors.invalid("status.hostIPs[0].ip", first.ip, "must be equal to `hostIP`");

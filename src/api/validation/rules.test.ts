@@ -191,3 +191,25 @@ test("an Ingress path needs a type, and a load balancer may report any protocol"
   const status = { loadBalancer: { ingress: [{ ports: [{ port: 443, protocol: "QUIC" }] }] } };
   expect(rejected("Ingress", { status }, { from: {}, subresource: "status" })).toEqual([]);
 });
+
+const inTemplate = (spec: object): object => ({ template: { spec: { containers: [{ name: "c", image: "i" }], ...spec } } });
+const constrained = (constraint: object): object => ({ spec: { devices: { constraints: [constraint] } } });
+const bothAttributes = constrained({ matchAttribute: "example.com/a", distinctAttribute: "a" });
+const withoutReference = inTemplate({ volumes: [{ name: "v", image: {} }] });
+const SECCOMP_TYPE = "template.spec.securityContext.seccompProfile.type";
+
+test.each<[kind: string, field: string, version: Options["version"], isRejected: boolean, patch: object]>([
+  ["PodTemplate", SECCOMP_TYPE, "1.37", true, inTemplate({ securityContext: { seccompProfile: { type: "OCI" } } })],
+  ["PodTemplate", SECCOMP_TYPE, "1.38", false, inTemplate({ securityContext: { seccompProfile: { type: "OCI" } } })],
+  ["PodTemplate", "template.spec.volumes[0].image.reference", "1.36", false, withoutReference],
+  ["PodTemplate", "template.spec.volumes[0].image.reference", "1.37", true, withoutReference],
+  ["PodTemplate", "metadata.finalizers[0]", "1.35", true, { metadata: { finalizers: ["a"] } }],
+  ["Lease", "metadata.finalizers[0]", "1.35", false, { metadata: { finalizers: ["a"] } }],
+  ["PriorityClass", "preemptionPolicy", "1.35", true, { preemptionPolicy: "" }],
+  ["StatefulSet", "spec.podManagementPolicy", "1.35", true, { spec: { podManagementPolicy: "a" } }],
+  ["ResourceClaim", "spec.devices.constraints[0].distinctAttribute", "1.36", false, bothAttributes],
+  ["ResourceClaim", "spec.devices.constraints[0].distinctAttribute", "1.37", true, bothAttributes],
+  ["ResourceSlice", "spec.devices[0]", "1.37", true, { spec: { devices: [{ name: "d", allNodes: false }] } }],
+])("%s: %s in %s is rejected: %p", (kind, field, version, isRejected, patch) => {
+  expect(rejected(kind, patch, { version }).includes(field)).toBe(isRejected);
+});

@@ -87,3 +87,24 @@ test.each(ofPods)("a pod's status can't get %j", (status, finding) => {
 test("a phase can be anything, as tests of controllers have it", () => {
   expect(refused("v1/Pod", {}, { phase: "Tested", podIPs: [{ ip: "192.0.2.1" }, { ip: "2001:db8::1" }] }, spec)).toEqual([]);
 });
+
+test("a pod's status names only containers, resources and devices that it has", () => {
+  const spec = { containers: [{ name: "c", resources: { requests: { "example.com/a": "1" } } }] };
+  const fields = (status: object): string[] => refused("v1/Pod", {}, status, spec).map((error) => error.split(": ")[0]!);
+  const mapped = (resourceName: string): object => ({
+    extendedResourceClaimStatus: { resourceClaimName: "a", requestMappings: [{ containerName: "c", resourceName, requestName: "r" }] },
+  });
+  const allocated = (name: string, health: string): object => ({
+    containerStatuses: [{ name: "c", allocatedResourcesStatus: [{ name, resources: [{ resourceID: "d", health }] }] }],
+  });
+  const at = "status.containerStatuses[0].allocatedResourcesStatus[0]";
+  expect(fields({ ...mapped("example.com/a"), ...allocated("claim:a/r", "Healthy") })).toEqual([]);
+  expect(fields(mapped("example.com/b"))).toEqual(["status.extendedResourceClaimStatus.requestMappings[0].resourceName"]);
+  expect(fields(allocated("claim:a/r", "Well"))).toEqual([`${at}.name`, `${at}.resources[0].health`]);
+});
+
+test("a Job counts each terminated pod once", () => {
+  expect(refused("batch/v1/Job", {}, { uncountedTerminatedPods: { succeeded: ["a"], failed: ["a"] } })).toEqual([
+    'status.uncountedTerminatedPods.failed[0]: Duplicate value: "a"',
+  ]);
+});

@@ -150,6 +150,10 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
     if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
   },
   hostPath: noBacksteps,
+  image({ reference }, field, errors) {
+    // Before 1.37, only pods need one, and not their templates.
+    if (!reference && errors.gates.atLeast("1.37")) errors.required(`${field}.reference`);
+  },
   iscsi(s, field, errors, isPersistent) {
     if (isPersistent) secretRef(s, field, errors, false);
     if (s.iqn) scsiName(s.iqn, `${field}.iqn`, errors);
@@ -179,12 +183,19 @@ function source(volume: object, types: readonly string[], field: string, errors:
     .filter((key) => types.includes(key))
     .sort((a, b) => types.indexOf(a) - types.indexOf(b));
   if (!type) return errors.required(field, "must specify a volume type");
+  typeFields(volume, type, types, field, errors);
+  // Upstream lacks this one check.
+  for (const other of others)
+    if (other === "flexVolume" && types === persistentTypes) typeFields(volume, other, types, field, errors);
+    else errors.forbidden(`${field}.${namesAsSecond[other] ?? other}`, "may not specify more than 1 volume type");
+}
+
+function typeFields(volume: object, type: string, types: readonly string[], field: string, errors: Errors): void {
   const given = (volume as Record<string, Record<string, unknown>>)[type]!;
   const at = `${field}.${namesAsFirst[type] ?? type}`;
   for (const key of requiredFields[type] ?? [])
     if (!(given[key] as string | unknown[] | null | undefined)?.length) errors.required(`${at}.${key}`);
   rules[type as keyof Sources]?.(given as never, at, errors, types === persistentTypes);
-  for (const other of others) errors.forbidden(`${field}.${namesAsSecond[other] ?? other}`, "may not specify more than 1 volume type");
 }
 
 const MAX_ISCSI_INTERFACE = 64;

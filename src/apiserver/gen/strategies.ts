@@ -10,6 +10,7 @@ import { mutatingAdmissionPolicyBinding as admissionregistrationMutatingAdmissio
 import { mutatingAdmissionPolicyV1beta1 as admissionregistrationMutatingAdmissionPolicyV1beta1 } from "../kinds/admissionregistration/mutating-admission-policy-v1beta1.ts";
 import { mutatingAdmissionPolicyBindingV1beta1 as admissionregistrationMutatingAdmissionPolicyBindingV1beta1 } from "../kinds/admissionregistration/mutating-admission-policy-binding-v1beta1.ts";
 import { customResourceDefinition as apiextensionsCustomResourceDefinition } from "../kinds/apiextensions/custom-resource-definition.ts";
+import { apiService as apiregistrationApiService } from "../kinds/apiregistration/api-service.ts";
 import { daemonSet as appsDaemonSet } from "../kinds/apps/daemon-set.ts";
 import { horizontalPodAutoscalerV1 as autoscalingHorizontalPodAutoscalerV1 } from "../kinds/autoscaling/horizontal-pod-autoscaler-v1.ts";
 import { job as batchJob } from "../kinds/batch/job.ts";
@@ -44,6 +45,7 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicy": admissionregistrationMutatingAdmissionPolicyV1beta1,
   "admissionregistration.k8s.io/v1beta1/MutatingAdmissionPolicyBinding": admissionregistrationMutatingAdmissionPolicyBindingV1beta1,
   "apiextensions.k8s.io/v1/CustomResourceDefinition": apiextensionsCustomResourceDefinition,
+  "apiregistration.k8s.io/v1/APIService": apiregistrationApiService,
   "apps/v1/DaemonSet": appsDaemonSet,
   "autoscaling/v1/HorizontalPodAutoscaler": autoscalingHorizontalPodAutoscalerV1,
   "batch/v1/Job": batchJob,

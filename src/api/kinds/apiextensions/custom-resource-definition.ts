@@ -48,6 +48,8 @@ export const customResourceDefinition: Rules<apiextensions.CustomResourceDefinit
     names.singular ||= names.kind.toLowerCase();
     if (names.kind) names.listKind ||= `${names.kind}List`;
     definition.spec.conversion ??= { strategy: "None" };
+    const { webhook } = definition.spec.conversion;
+    if (webhook && !webhook.clientConfig && !webhook.conversionReviewVersions?.length) delete definition.spec.conversion.webhook;
     const { service } = definition.spec.conversion.webhook?.clientConfig ?? {};
     if (service) service.port ??= 443;
     const stored = definition.spec.versions.find((v) => v.storage);

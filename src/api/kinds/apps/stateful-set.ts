@@ -101,6 +101,9 @@ export const statefulSet: Rules<apps.StatefulSet> = {
       collisions(s, old, errors);
       return;
     }
+    const { podManagementPolicy = "OrderedReady" } = s.spec;
+    if (!["OrderedReady", "Parallel"].includes(podManagementPolicy))
+      errors.invalid("spec.podManagementPolicy", podManagementPolicy, "must be 'OrderedReady' or 'Parallel'");
     shared("StatefulSet", { spec: { ...s.spec, template: withClaims(s.spec) } }, undefined, errors);
     const { partition, maxUnavailable } = s.spec.updateStrategy?.rollingUpdate ?? {};
     const at = "spec.updateStrategy.rollingUpdate";

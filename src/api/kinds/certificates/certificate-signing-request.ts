@@ -80,9 +80,9 @@ function update(
 }
 
 function requestCondition(c: certificates.CertificateSigningRequest): string {
-  const words = (c.status?.conditions ?? []).map((x) => x.type);
-  if (words.length === 0) return "Pending";
-  return c.status?.certificate ? `${words.join(",")},Issued` : words.join(",");
+  const has = (type: string): boolean => c.status?.conditions?.some((one) => one.type === type) ?? false;
+  const decision = ["Denied", "Approved"].find(has) ?? "Pending";
+  return [decision, has("Failed") && "Failed", c.status?.certificate && "Issued"].filter(Boolean).join();
 }
 
 export const certificateSigningRequest: Rules<certificates.CertificateSigningRequest> = {

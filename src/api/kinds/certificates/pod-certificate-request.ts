@@ -1,5 +1,5 @@
 import type * as certificates from "../../gen/certificates/v1.ts";
-import { name, nameColumn, text, wide } from "../../printers/column.ts";
+import { name, nameColumn, text } from "../../printers/column.ts";
 import { outcomeOf, requestSpec, requestStatus } from "../../validation/pod-certificate-request.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -25,8 +25,7 @@ export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = 
   table: {
     columns: [
       nameColumn,
-      ...["PodName", "ServiceAccountName", "NodeName", "SignerName", "State"].map((column) => text(column)),
-      wide("UnverifiedUserAnnotations"),
+      ...["PodName", "ServiceAccountName", "NodeName", "SignerName", "State", "UnverifiedUserAnnotations"].map((column) => text(column)),
     ],
     cells: (r) => [
       name(r),

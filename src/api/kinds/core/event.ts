@@ -87,7 +87,7 @@ export const event: Rules<core.Event> = {
         source(e),
         (e.message ?? "").trim(),
         since(first),
-        e.series?.count ?? (e.count || 1),
+        e.series ? (e.series.count ?? 0) : e.count || 1,
         name(e),
       ];
     },

@@ -107,7 +107,7 @@ export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {
       name(c),
       c.metadata.deletionTimestamp ? "Terminating" : (c.status?.phase ?? ""),
       c.spec.volumeName ?? "",
-      c.spec.volumeName ? (c.status?.capacity?.storage ?? "") : "",
+      c.spec.volumeName ? (c.status?.capacity?.storage ?? "0") : "",
       c.spec.volumeName ? accessModes(c.status?.accessModes) : "",
       storageClassOf(c),
       c.spec.volumeAttributesClassName ?? "<unset>",

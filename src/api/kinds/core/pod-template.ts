@@ -8,7 +8,6 @@ import type { Rules } from "../model/kind.ts";
 
 export const podTemplate: Rules<core.PodTemplate> = {
   nameErrors: pathSegment,
-  anyFinalizer: true,
   returnsDeleted: true,
   generation: ["template"],
   podTemplate: (t) => t.template,

@@ -17,7 +17,7 @@ import type { Rules } from "../model/kind.ts";
 /** Not for templates: there a blank stands for an image that another program fills in. */
 function images(spec: core.PodSpec, errors: Errors): void {
   (spec.volumes ?? []).forEach((v, i) => {
-    if (v.image && !v.image.reference) errors.required(`spec.volumes[${i}].image.reference`);
+    if (v.image && !v.image.reference && !errors.gates.atLeast("1.37")) errors.required(`spec.volumes[${i}].image.reference`);
   });
   for (const key of ["containers", "initContainers"] as const)
     (spec[key] ?? []).forEach(({ image = "" }, i) => {

@@ -71,7 +71,7 @@ export const csiDriver: Rules<storage.CSIDriver> = {
       d.spec.attachRequired ?? true,
       d.spec.podInfoOnMount ?? false,
       d.spec.storageCapacity ?? false,
-      d.spec.tokenRequests?.map((t) => t.audience).join(",") || "<unset>",
+      d.spec.tokenRequests?.map((t) => t.audience).join(",") ?? "<unset>",
       d.spec.requiresRepublish ?? false,
       joined(d.spec.volumeLifecycleModes),
       age(d),

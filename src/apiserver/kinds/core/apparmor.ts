@@ -10,10 +10,11 @@ export function takeAppArmorAnnotations({ metadata: { annotations }, spec }: cor
     spec[list]?.forEach((container, i) => {
       const key = APP_ARMOR_ANNOTATION + container.name;
       const appArmorProfile = profileOf(annotations[key] ?? "");
-      if (!appArmorProfile || container.securityContext?.appArmorProfile) return;
-      if (deepEqual(appArmorProfile, spec.securityContext?.appArmorProfile)) return;
+      if (annotations[key] === undefined || container.securityContext?.appArmorProfile) return;
+      if (appArmorProfile && deepEqual(appArmorProfile, spec.securityContext?.appArmorProfile)) return;
+      warn?.(`metadata.annotations[${key}]: ${APP_ARMOR_DEPRECATION}`);
+      if (!appArmorProfile) return;
       // Containers that many pods have alike are shared.
       spec[list] = spec[list]!.with(i, { ...container, securityContext: { ...container.securityContext, appArmorProfile } });
-      warn?.(`metadata.annotations[${key}]: ${APP_ARMOR_DEPRECATION}`);
     });
 }

@@ -15,7 +15,8 @@ import { mergeLabelKeys } from "./label-keys.ts";
 type Containers = core.Container[];
 
 /** The containers as they are, but for their resources. What adds, moves or renames some goes on as it is, for validation to refuse. */
-function resized(before: Containers = [], next: Containers = []): Containers {
+function resized(before: Containers = [], given?: Containers | null): Containers {
+  const next = given ?? [];
   if (before.length !== next.length || before.some((c, i) => c.name !== next[i]!.name)) return next;
   return before.map((c, i) => ({ ...c, resources: next[i]!.resources, resizePolicy: next[i]!.resizePolicy }));
 }
