@@ -10,8 +10,8 @@ export interface AcceptedDifference {
   /** For users, in Markdown: what kubun does differently. */
   difference: string;
   reason: string;
-  /** Accepted only against this version of upstream, which kubun cannot run as. Such rows are not in the docs. */
-  onlyAgainst?: "1.34";
+  /** Accepted only against this version of upstream, which kubun cannot run as, or with `--emulated-version`. Such rows are not in the docs. */
+  onlyAgainst?: "1.34" | "emulation";
 }
 
 const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
@@ -49,8 +49,10 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
   },
   {
-    matches: /^ResourceSlice object \.metadata\.generation; .*spec\.(perDevice|sharedCounters|skipNodeOperations|devices)[^;]*$/,
-    difference: "A write to a ResourceSlice that sets only fields of disabled features does not increase its generation.",
+    matches:
+      /^(ResourceSlice|EndpointSlice) object \.metadata\.generation; .*(spec\.(perDevice|sharedCounters|skipNodeOperations|partitionTypeAttribute|devices)|deprecatedTopology)[^;]*$/,
+    difference:
+      "A write to a ResourceSlice or EndpointSlice that sets only fields of disabled or removed features does not increase its generation.",
     reason: "Nothing changed. Upstream compares before it drops those fields.",
   },
   {
@@ -59,12 +61,13 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream creates the Service, without allocating its IP address.",
   },
   {
-    matches: /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*[=:]\[\][^;]*$/,
-    difference: "An empty list always means the same as no list.",
+    matches: /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$/,
+    difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
   {
-    matches: /^\w+ (object \.metadata\.managedFields|watch |status (200\/409|409\/200) ).*steps: .*\/scale/,
+    matches:
+      /^\w+ (object \.metadata\.managedFields|watch |(additional )?cause \.spec\.replicas: FieldManagerConflict|status (200\/409|409\/200) ).*steps: .*\/scale/,
     difference: "A write to `/scale` records its time in `managedFields`, and changes no owner if it leaves the replicas as they are.",
     reason: "Upstream loses both when it converts the entries to those of the Scale and back.",
   },
@@ -77,6 +80,86 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     difference:
       "Deleting a pod without a grace period or finalizers causes one watch event, `DELETED`, and the pod in it has no new `deletionTimestamp`.",
     reason: "It is one write. Upstream marks the pod as deleted and removes it in a second write.",
+  },
+  {
+    difference: "An update of a new PVC or Job that changes nothing causes no watch event.",
+    reason: "Upstream stores some of their defaults only then.",
+  },
+  {
+    matches: /^TokenReview object \.status.*spec\.token=" [^;]*$/,
+    difference: "A TokenReview of a token that starts with a space is not authenticated.",
+    reason: "Upstream reads it as no token, and reports the user `system:anonymous`.",
+  },
+  {
+    matches: /^\w+ cause metadata\.ownerReferences/,
+    difference: "Errors in owner references name the list, not the element.",
+    reason: "1.37 changed them without a feature gate.",
+    onlyAgainst: "emulation",
+  },
+  {
+    matches:
+      /^(LimitRange|StorageClass|NetworkPolicy) (status 200\/422 parameters|object \.metadata\.(generation|managedFields)).*steps: .*(matchLabels|parameters|max|min|default|defaultRequest|Ratio)"?[=:]\{\}[^;]*$|^CertificateSigningRequest watch .*status\.certificate=""/,
+    difference: "An empty map in a LimitRange, StorageClass or NetworkPolicy, or an empty `status.certificate`, is the same as none.",
+    reason: "Upstream returns both alike, but counts the write as a change.",
+  },
+  {
+    matches: /^TokenReview object \.status.*steps: .* status\.[^;]*$/,
+    difference: "The `status` in a request for a TokenReview is ignored.",
+    reason: "Upstream returns parts of it if the token is invalid.",
+  },
+  {
+    matches: /^ServiceCIDR object \.(status|metadata\.managedFields).*steps: .*create [^;]*status\.[^;]*$/,
+    difference: "A new ServiceCIDR has no status, whatever the request says.",
+    reason: "So it is for other kinds. Upstream 1.35 stores it.",
+  },
+  {
+    matches: /^Node status 200\/422 status\.declaredFeatures.*\/status[^;]*$/,
+    difference: "While `NodeDeclaredFeatures` is off, a write to a Node's status loses `declaredFeatures`.",
+    reason: "Upstream drops the field only in writes to the Node itself.",
+  },
+  {
+    matches: /^\w+ status 422\/200 metadata\..*\/scale[^;]*$|^CronJob status 422\/200 metadata\.finalizers.*\/status[^;]*$/,
+    difference: "Invalid metadata is also rejected in a write to `/scale` or to a CronJob's status.",
+    reason: "Upstream ignores the first and stores the second.",
+  },
+  {
+    matches: /^Service status 200\/422 metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; /,
+    difference: "A Service that got an invalid annotation through its status can still be updated.",
+    reason: "kubun rejects only errors that the stored object does not have.",
+  },
+  {
+    matches: /^Service status 422\/20[01] spec\.ports\[\]\.nodePort.*not in the valid range.*dry run[^;]*$/,
+    difference: "A dry run also rejects a node port that is outside the range.",
+    reason: "The real request would fail. Upstream checks it only then.",
+  },
+  {
+    matches: /^Service object \.spec\.internalTrafficPolicy; ours: undefined; .*\/status[^;]*$/,
+    difference: "An ExternalName Service never has an `internalTrafficPolicy`.",
+    reason: "Upstream stores it, and hides it in every response but that of `/status`.",
+  },
+  {
+    matches:
+      /^\w+ warning unknown field [^;]*; ours: \["unknown.*; upstream: \["unknown.*strategic [^;]*(counters|capacity|attributes)[^;]*$/,
+    difference: "After a strategic merge patch, the path of an unknown field in a map's value includes the map's key.",
+    reason: "Upstream includes it for other writes, and omits it here.",
+  },
+  {
+    matches:
+      /^StatefulSet cause spec[.:].*updates to statefulset spec for fields|^\w*SubjectAccessReview cause spec[.:]|^CSINode object \.status; ours: undefined; upstream: \{\}|^Pod warning unknown field .*nodeAllocatableResourceClaimStatuses|^\w+ status 20[01]\/422 [^;]*(distinctAttribute|\.image\.reference):/,
+    difference: "The validation and types of 1.37.",
+    reason: "1.37 changed them without a feature gate.",
+    onlyAgainst: "emulation",
+  },
+  {
+    matches: /^ReplicationController warning spec\.template\..*steps: .*; /,
+    difference: "An update of a ReplicationController warns about its new pod template.",
+    reason: "Upstream warns about the old one: it swaps two arguments.",
+  },
+  {
+    matches:
+      /^\w+ status 20[01]\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][.\w]*: field not declared in schema"/,
+    difference: "In a server-side apply, an unknown field inside an atomic list is handled as in other writes, by `fieldValidation`.",
+    reason: "Upstream fails with 500.",
   },
   {
     difference: "Descriptions of table columns are worded differently.",
@@ -193,7 +276,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
   ...kubelet.map((row) => ({ area: "Kubelet" as const, ...row })),
 ];
 
-/** @param upstreamVersion such as "1.35" */
+/** @param upstreamVersion such as "1.35", or "emulation" */
 export const isAccepted = (area: Area, name: string, upstreamVersion: string): boolean =>
   acceptedDifferences.some(
     (row) => row.area === area && (row.onlyAgainst ?? upstreamVersion) === upstreamVersion && row.matches?.test(name),

@@ -1,12 +1,13 @@
 // Plays the same random requests to kubun's API server and to upstream's, and compares the responses and watch events.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
+import { parseKubernetesVersion } from "../../../src/api/version.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { isAccepted } from "../accepted.ts";
 import { cases, upstreamProgram } from "../setup.ts";
 import { creatableKinds } from "./discovery.ts";
 import { Random } from "./edits.ts";
-import { type Finding, Player } from "./player.ts";
+import { type Finding, Player, signatureOf } from "./player.ts";
 import { samples } from "./samples.ts";
 import { describeScript, randomScript } from "./script.ts";
 import { type Servers, startServers } from "./servers.ts";
@@ -20,7 +21,7 @@ const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Bin
 
 const report = ({ script, difference }: Finding): string =>
   [
-    `KUBUN_SEED=${seed}: ${difference.name}`,
+    `KUBUN_SEED=${seed}: ${script.kind}, sample ${script.sample}: ${difference.name}`,
     ...describeScript(script).map((step) => `  ${step}`),
     `kubun:    ${JSON.stringify(difference.ours)}`,
     `upstream: ${JSON.stringify(difference.upstream)}`,
@@ -32,15 +33,19 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
   let ours: string[];
   let theirs: string[];
   let compared = 0;
+  /** How many scripts showed each difference, by its signature. */
+  const found = new Map<string, number>();
 
   beforeAll(async () => {
     servers = await startServers();
-    player = new Player(servers, (name) => isAccepted("API server", name, servers.versions.upstream));
+    const { flags, upstream } = servers.versions;
+    player = new Player(servers, (name) => isAccepted("API server", name, flags.length > 0 ? "emulation" : upstream));
     [ours, theirs] = await Promise.all([creatableKinds(servers.both[0]), creatableKinds(servers.both[1])]);
   }, 300_000);
 
   afterAll(async () => {
-    console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}.`);
+    console.log(`Compared ${compared} requests with ${servers.versions.upstream}, seed ${seed}: ${found.size} distinct differences.`);
+    for (const [signature, count] of found) console.log(`${count} x ${signature}`);
     await servers[Symbol.asyncDispose]();
   });
 
@@ -55,12 +60,22 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
       async () => {
         if (!theirs.includes(kind)) return;
         const random = new Random(seeded(seed + Bun.hash.crc32(`${kind} ${sample}`)));
+        // A server that emulates an older version still knows the fields of its own.
+        const emulated = servers.versions.flags.length > 0 ? parseKubernetesVersion(servers.versions.kubun) : undefined;
+        const reports: string[] = [];
         for (let requests = 0; requests < requestsPerSample; ) {
-          const { steps, finding } = await player.play(randomScript(kind, sample, random));
+          const { steps, finding } = await player.play(randomScript(kind, sample, random, emulated));
           requests += steps;
           compared += steps;
-          if (finding) throw new Error(report(await player.shrink(finding)));
+          if (!finding) continue;
+          const signature = signatureOf(finding);
+          found.set(signature, (found.get(signature) ?? 0) + 1);
+          if (found.get(signature)! > 1) continue;
+          reports.push(signature);
+          // A long run shows each difference as soon as it has found it.
+          console.log(report(await player.shrink(finding)));
         }
+        expect(reports).toEqual([]);
       },
       300_000 + 1_000 * requestsPerSample,
     );

@@ -49,17 +49,22 @@ export function eventsOf(text: string): JsonObject[] {
   const metadataOf = ({ object }: JsonObject): JsonObject => (object as JsonObject).metadata as JsonObject;
   const isMarked = (event: JsonObject): boolean =>
     (event.object as JsonObject).kind === "Pod" && metadataOf(event).deletionGracePeriodSeconds === 0 && !metadataOf(event).finalizers;
-  return events.flatMap((event) => {
+  // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if it changes nothing.
+  const storesDefaults = (event: JsonObject, i: number): boolean =>
+    ["PersistentVolumeClaim", "Job"].includes((event.object as JsonObject).kind as string) &&
+    Bun.deepEquals({ ...event, type: "ADDED" }, events[i - 1]);
+  return events.flatMap((event, i) => {
     if (event.type === "DELETED" && (event.object as JsonObject).kind === "Pod") return [{ type: "DELETED" }];
-    return isMarked(event) ? [] : [event];
+    return isMarked(event) || storesDefaults(event, i) ? [] : [event];
   });
 }
 
 export function* between(ours: Json | undefined, upstream: Json | undefined, name: string): Generator<Difference> {
-  if (typeof ours !== "object" || typeof upstream !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream)) {
-    if (ours !== upstream) yield { name, ours, upstream };
-    return;
-  }
+  if (Bun.deepEquals(ours, upstream)) return;
+  if (typeof ours !== "object" || typeof upstream !== "object" || !ours || !upstream || Array.isArray(ours) !== Array.isArray(upstream))
+    return yield { name, ours, upstream };
+  // Upstream discards all entries where kubun records an element by its index, so they cannot be paired.
+  if (name.endsWith(".managedFields") && /"i:\d+"/.test(JSON.stringify(ours))) return yield { name, ours, upstream };
   if (Array.isArray(ours) && ours.length !== (upstream as Json[]).length) return yield { name, ours, upstream };
   // Differences in managedFields often follow from those in the fields.
   const keys = [...new Set([...Object.keys(ours), ...Object.keys(upstream)])].sort((a, b) => +(a === "metadata") - +(b === "metadata"));

@@ -9,6 +9,7 @@ import type { Servers } from "./servers.ts";
 import { subresources, targetOf } from "./targets.ts";
 
 const WATCH_TIMEOUT_SECONDS = 20;
+const MAX_SHRINK_ATTEMPTS = 8;
 
 /** One script's object on one server. */
 class Run {
@@ -81,6 +82,12 @@ export interface Finding {
   difference: Difference;
 }
 
+/** The same for the findings of one cause. Where a status has no causes, the start of its message tells them apart. */
+export function signatureOf({ script, difference: { name, ours, upstream } }: Finding): string {
+  const words = name.endsWith(" ") ? [ours, upstream].map((message) => `${message}`.replace(/"[^"]*"|\d+/g, "").slice(0, 60)) : [];
+  return [script.kind, name, ...words].join(" ");
+}
+
 export class Player {
   readonly #servers: Servers;
   readonly #isAccepted: (name: string) => boolean;
@@ -122,11 +129,12 @@ export class Player {
     return { steps: script.steps.length, finding: difference && { script, difference } };
   }
 
-  /** The smallest script that still shows the same difference. */
-  async shrink(finding: Finding): Promise<Finding> {
+  /** A smaller script that still shows the same difference. */
+  async shrink(finding: Finding, attempts = MAX_SHRINK_ATTEMPTS): Promise<Finding> {
     for (const smaller of smallerScripts(finding.script)) {
+      if (attempts-- === 0) break;
       const { finding: found } = await this.play(smaller);
-      if (found?.difference.name === finding.difference.name) return this.shrink(found);
+      if (found?.difference.name === finding.difference.name) return this.shrink(found, attempts);
     }
     return finding;
   }

@@ -1,6 +1,8 @@
 // A script is a sequence of requests for one object. This generates scripts, and turns their steps into requests.
 import { kindNamed } from "../../../src/api/kinds/mod.ts";
 import { applyMergePatch } from "../../../src/api/patch/merge.ts";
+import { schemaIn } from "../../../src/api/schema.ts";
+import type { KubernetesVersion } from "../../../src/api/version.ts";
 import { type RawRequest, types } from "../../../src/apiserver/testing/raw-requests.ts";
 import { type Edit, edited, type Json, type JsonObject, type Random, randomEdit } from "./edits.ts";
 import { subresources, targetOf } from "./targets.ts";
@@ -37,12 +39,14 @@ function sampleOf(script: Pick<Script, "kind" | "sample">, subresource: string, 
   return { apiVersion: kind.slice(0, at), kind: kind.slice(at + 1), ...fields, metadata: { name, ...(fields.metadata as JsonObject) } };
 }
 
-export function randomScript(kind: string, sample: number, random: Random): Script {
+/** @param version leaves out the fields and values that this version lacks */
+export function randomScript(kind: string, sample: number, random: Random, version?: KubernetesVersion): Script {
   const target = targetOf(kind);
   const usable = target.hasStatusController ? [] : target.subresources.filter((name) => name in subresources);
   const step = (verb: Step["verb"], subresource = ""): Step => {
     const { body, edits, isCreated } = subresources[subresource]!;
-    const schema = body ? kindNamed(body[0] as never).schema : target.schema;
+    const whole = body ? kindNamed(body[0] as never).schema : target.schema;
+    const schema = version ? schemaIn(version, whole) : whole;
     const base = sampleOf({ kind, sample }, subresource, "a");
     const count = (others as readonly string[]).includes(verb) ? 0 : random.pick([0, 1, 1, 1, 1, 2, 2]);
     const startsAt = (field: string): boolean => edits(field) || random.chance(0.05);
@@ -125,7 +129,10 @@ export function requestOf(script: Script, step: Step, name: string, current: Jso
 /** Scripts that are smaller by one step, one option, one edit, or one member of an edit's value. */
 export function* smallerScripts(script: Script): Generator<Script> {
   const { steps } = script;
-  for (const i of [...steps.keys()].reverse()) yield { ...script, steps: steps.toSpliced(i, 1) };
+  // Most differences need only the last step, on a plain object.
+  if (steps.length > 2) yield { ...script, steps: [{ verb: "create", edits: [] }, steps.at(-1)!] };
+  if (steps.length > 3) yield { ...script, steps: [...steps.slice(0, 2), steps.at(-1)!] };
+  for (const i of [...steps.keys()].slice(0, script.watch ? undefined : -1).reverse()) yield { ...script, steps: steps.toSpliced(i, 1) };
   for (const [i, step] of steps.entries()) {
     const changed = (change: Partial<Step>): Script => ({ ...script, steps: steps.with(i, { ...step, ...change }) });
     if (step.manager) yield changed({ manager: undefined });

@@ -55,6 +55,8 @@ export async function startServers(): Promise<Servers> {
     "disable-admission-plugins": disabledAdmission.join(),
     // Its controller would write the status of FlowSchemas between a script's steps.
     "enable-priority-and-fairness": false,
+    "watch-cache": false,
+    "etcd-count-metric-poll-period": "0",
   };
   const command = [upstream("kube-apiserver"), ...versions.flags, ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)];
   const child = Bun.spawn(command, { stdout: "ignore", stderr: Bun.file(pki("upstream.log")), env: { GOGC: "400" } });
