@@ -1,6 +1,6 @@
 // Which cluster a command means. A core: what the machine has comes in.
 import { UsageError } from "../../api/options/usage-error.ts";
-import { shellWord } from "../kubeconfig/hint.ts";
+import { shellWord } from "../../platform/shell-word.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { CurrentContext } from "../kubeconfig/user-config.ts";
 import type { KnownCluster } from "./catalog.ts";

@@ -1,9 +1,7 @@
 // What `up` tells people to type, so that their clients find the cluster.
 import { rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-
-/** A word that a POSIX shell reads back as this text. */
-export const shellWord = (text: string): string => (/^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
+import { shellWord } from "../../platform/shell-word.ts";
 
 /**
  * The line that sets KUBECONFIG. Clients split the variable at colons, so for a

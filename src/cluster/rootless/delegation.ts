@@ -8,7 +8,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { cgroupDir, cgroupDirs, cgroups, createCgroup, killCgroup, removeCgroup } from "../../platform/linux/cgroup.ts";
-import { shellWord } from "../kubeconfig/hint.ts";
+import { shellWord } from "../../platform/shell-word.ts";
 
 export const HOST_GROUP = "host";
 export const NODE_GROUP = "node";

@@ -8,7 +8,7 @@ import { readText } from "../../platform/files.ts";
 import { cgroupPids, cgroups, createCgroup } from "../../platform/linux/cgroup.ts";
 import { alive, identify, run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { shellWord } from "../kubeconfig/hint.ts";
+import { shellWord } from "../../platform/shell-word.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { ROOTLESS_VARIABLE } from "../model/owner.ts";

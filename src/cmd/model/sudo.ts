@@ -1,8 +1,9 @@
 // How a command that needs root tells the user to run it again.
-import { shellWord } from "../../cluster/kubeconfig/hint.ts";
+
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { isMachineRoot, isRoot } from "../../cluster/model/owner.ts";
 import { isExecutable, sourceFile } from "../../platform/program.ts";
+import { shellWord } from "../../platform/shell-word.ts";
 import { UsageError } from "./flags.ts";
 
 /** With the program's full path, because sudo resets PATH. */

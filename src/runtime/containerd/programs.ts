@@ -6,7 +6,7 @@ import { join } from "node:path";
 import type { CniCall, CniPrograms } from "../../network/cni.ts";
 import { writeAtomic } from "../../platform/files.ts";
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
-import { shellQuote } from "../model/shell-quote.ts";
+import { shellWord } from "../../platform/shell-word.ts";
 
 export interface ProgramsOptions {
   /** A folder of their own, below which a socket fits. */
@@ -28,7 +28,7 @@ export function servePrograms({ dir, programs, command }: ProgramsOptions, binDi
   mkdirSync(bin, { recursive: true, mode: 0o700 });
   for (const name of programs.keys()) {
     const file = join(bin, name);
-    writeAtomic(file, `#!/bin/sh\nexec ${command(unix).map(shellQuote).join(" ")}\n`);
+    writeAtomic(file, `#!/bin/sh\nexec ${command(unix).map(shellWord).join(" ")}\n`);
     chmodSync(file, 0o700);
   }
   for (const from of binDirs.filter((d) => d !== bin && existsSync(d)))
