@@ -45,6 +45,7 @@ const signatures = {
   writev: { args: [T.i32, T.ptr, T.i32], returns: T.i32 },
   eventfd: { args: [T.u32, T.i32], returns: T.i32 },
   poll: { args: [T.ptr, T.u64, T.i32], returns: T.i32 },
+  sched_yield: { args: [], returns: T.i32 },
   usleep: { args: [T.u32], returns: T.i32 },
   clock_gettime: { args: [T.i32, T.ptr], returns: T.i32 },
   prctl: { args: [T.i32, T.u64, T.u64, T.u64, T.u64], returns: T.i32 },

@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { hosts, lacks } from "../../testing/needs.ts";
+import { until } from "../../testing/until.ts";
 import { connect, dualStack, type TestHost, TestNetwork } from "../testing.ts";
 import { type Offload, Udp } from "./udp.ts";
 
@@ -39,6 +40,25 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     expect(await reached()).toEqual(Array(12).fill(true));
     expect(await apply()).toEqual([[], [], []]);
   });
+
+  test("the workers use no CPU once a burst of packets has ended", async () => {
+    await udp();
+    await hosts[0]!.pod("busybox", "ping", "-A", "-q", "-c", "200", "10.244.2.10");
+    const read = (thread: string, file: string) => readFileSync(`/proc/self/task/${thread}/${file}`, "utf8");
+    await until("all three workers to stay asleep", async () => {
+      const workers = readdirSync("/proc/self/task").filter((thread) => read(thread, "comm") === "flannel-udp\n");
+      // A thread that polls is runnable, and one that wakes on a timer counts a context switch.
+      const states = () =>
+        workers.map((thread) =>
+          read(thread, "status")
+            .match(/^(State|\w+_ctxt_switches):.*/gm)!
+            .join(),
+        );
+      const before = states();
+      await Bun.sleep(100);
+      return workers.length >= 3 && states().every((state, i) => state.includes("sleeping") && state === before[i]);
+    });
+  }, 40_000);
 
   test("what somebody removed or changed comes back", async () => {
     const { apply } = await udp();

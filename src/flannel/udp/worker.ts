@@ -4,6 +4,7 @@
 // direction brought no more on two processors, and took longer for every answer.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { Errno, errno, libc } from "../../platform/ffi.ts";
+import { BusyPoll } from "./busy-poll.ts";
 import { loadKernel } from "./kernel.ts";
 
 export interface WorkerTask {
@@ -30,7 +31,7 @@ const PAUSE = 50;
 
 /** Carries packets until it is told to end, or the device is gone. */
 function carry({ memory, tun, socket, wake }: WorkerTask): void {
-  const { read, writev, sendmmsg, recvmmsg, poll, usleep } = libc();
+  const { read, writev, sendmmsg, recvmmsg, poll, usleep, sched_yield } = libc();
   const kernel = loadKernel(memory);
   const origin = Number(new DataView(memory.buffer).getBigUint64(L.ORIGIN, true));
   const words = new Int32Array(memory.buffer);
@@ -100,6 +101,15 @@ function carry({ memory, tun, socket, wake }: WorkerTask): void {
   words.set([tun, POLLIN, socket, POLLIN, wake, POLLIN], L.POLLS / 4);
   /** What poll(2) last said of a descriptor. */
   const events = (i: number) => words[L.POLLS / 4 + 2 * i + 1]! >> 16;
+  /** Bytes in both directions, modulo 2^32. */
+  const forwarded = () => words[(L.COUNTERS + 8 * L.BYTES) / 4]! + words[(L.COUNTERS + L.COUNTERS_BYTES + 8 * L.BYTES) / 4]!;
+  let forwardedAtWait = forwarded();
+  const busyPoll = new BusyPoll({
+    now: () => performance.now(),
+    ready: () => poll(address(L.POLLS), 3, 0) > 0,
+    sleep: () => void poll(address(L.POLLS), 3, -1),
+    yield: () => void sched_yield(),
+  });
   let arrived = true;
   while (Atomics.load(words, L.STOP / 4) === 0 && (events(0) & POLL_GONE) === 0) {
     const moreIn = arrived && take();
@@ -114,7 +124,8 @@ function carry({ memory, tun, socket, wake }: WorkerTask): void {
       usleep(PAUSE);
       continue;
     }
-    poll(address(L.POLLS), 3, -1);
+    busyPoll.wait((forwarded() - forwardedAtWait) >>> 0);
+    forwardedAtWait = forwarded();
     arrived = events(1) !== 0;
   }
 }

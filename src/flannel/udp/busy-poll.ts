@@ -1,0 +1,64 @@
+// Adaptive busy polling. Waking a sleeping thread costs more than forwarding a
+// packet, so the worker stays awake for a moment while packets follow each other
+// closely. It sleeps when they are rare, during bulk transfers, and when other
+// threads need its CPU.
+
+/** How long to poll before sleeping, in ms. Covers a round trip on a LAN. */
+const WINDOW = 0.2;
+/** Polling starts after this many waits in a row that ended within the window. An occasional request causes only one or two. */
+const MIN_STREAK = 3;
+/** More bytes than this between two waits are a bulk transfer, which polling does not speed up. */
+const BULK = 16_384;
+/** A yield that takes this many ms gave the CPU to a thread that uses up its time slice. */
+const CONTENDED = 0.5;
+/** The share of time that may be lost in such yields, and how many ms at once. */
+const LOSS_RATE = 0.02;
+const LOSS_BURST = 10;
+
+export interface Poller {
+  /** Monotonic time in ms. */
+  now(): number;
+  /** Whether a descriptor is ready. Does not block. */
+  ready(): boolean;
+  /** Blocks until a descriptor is ready. */
+  sleep(): void;
+  /** Lets other runnable threads use this CPU first. */
+  yield(): void;
+}
+
+export class BusyPoll {
+  readonly #poller: Poller;
+  #streak = 0;
+  /** When the time lost so far is paid off at LOSS_RATE. */
+  #paidOffAt = 0;
+
+  constructor(poller: Poller) {
+    this.#poller = poller;
+  }
+
+  /**
+   * Returns when a descriptor is ready.
+   * @param bytes forwarded since the last call
+   */
+  wait(bytes: number): void {
+    if (bytes > BULK) this.#streak = 0;
+    const start = this.#poller.now();
+    const polls = this.#streak >= MIN_STREAK && (this.#paidOffAt - start) * LOSS_RATE < LOSS_BURST;
+    if (!polls || !this.#poll(start)) this.#poller.sleep();
+    this.#streak = this.#poller.now() - start <= WINDOW ? Math.min(this.#streak + 1, MIN_STREAK) : 0;
+  }
+
+  /** Returns whether a descriptor became ready within the window. */
+  #poll(start: number): boolean {
+    for (let before = start; before - start < WINDOW; ) {
+      // The pod that received the last packet is often queued on this CPU.
+      this.#poller.yield();
+      const after = this.#poller.now();
+      // A packet lets a sleeping thread preempt a busy one, but not a thread that has yielded.
+      if (after - before > CONTENDED) this.#paidOffAt = Math.max(this.#paidOffAt, after) + Math.min(after - before, LOSS_BURST) / LOSS_RATE;
+      if (this.#poller.ready()) return true;
+      before = after;
+    }
+    return false;
+  }
+}
