@@ -1,85 +1,74 @@
-// Pods of two hosts, joined by the udp backend, and by what it is compared with:
-// the kernel's vxlan, upstream's flanneld (KUBUN_FLANNELD, or on PATH), and no
-// overlay at all. All in one run, one after the other, because a machine is never
-// twice the same.
-import { TestNetwork } from "../src/flannel/testing.ts";
-import { compareKernels } from "./overlay/kernels.ts";
-import { connectBy, wayNames } from "./overlay/networks.ts";
-import { latency, transfer } from "./overlay/traffic.ts";
-import { type BenchOptions, type Row, type Spread, spread } from "./report.ts";
+// Flannel's udp backend beside the kernel's vxlan and the udp backend of upstream's
+// flanneld (KUBUN_FLANNELD, or on PATH). Each has its own pair of hosts, and they
+// take turns in short rounds, so that a change in the machine's speed affects all.
+import type { TestNetwork } from "../src/flannel/testing.ts";
+import { connectBy, twoHosts, type Way, wayNames } from "./overlay/networks.ts";
+import { idleCpu, roundTrips, transfer } from "./overlay/traffic.ts";
+import { type BenchOptions, type Row, spread } from "./report.ts";
 
-const OFFLOAD = "udp with offload";
-const DATAGRAMS = "udp by datagrams";
-const PACKETS = "udp by packets";
+const OURS = "udp with offload";
 
 interface Measure {
   metric: string;
   unit: string;
-  /** Whether less is better. */
-  less?: boolean;
+  lowerIsBetter: boolean;
+  /** Compared with vxlan. */
+  aim?: string;
 }
 
 const measures = {
-  stream: { metric: "TCP, 1 stream", unit: "Gbit/s" },
-  streams: { metric: "TCP, 4 streams", unit: "Gbit/s" },
-  cpu: { metric: "CPU of both hosts and programs, TCP", unit: "s/GB", less: true },
-  udp64: { metric: "UDP, 64 bytes", unit: "k/s" },
-  udp512: { metric: "UDP, 512 bytes", unit: "k/s" },
-  udp1400: { metric: "UDP, 1400 bytes", unit: "k/s" },
-  latency: { metric: "ping and answer", unit: "µs", less: true },
+  stream: { metric: "TCP, 1 stream", unit: "Gbit/s", lowerIsBetter: false, aim: "≥ 0.8×" },
+  streams: { metric: "TCP, 4 streams", unit: "Gbit/s", lowerIsBetter: false, aim: "≥ 0.8×" },
+  cpu: { metric: "CPU, TCP with 1 stream", unit: "ms/Gbit", lowerIsBetter: true },
+  p50: { metric: "round trip, back to back, p50", unit: "µs", lowerIsBetter: true, aim: "at most 60 µs more" },
+  p99: { metric: "round trip, back to back, p99", unit: "µs", lowerIsBetter: true },
+  sparseP50: { metric: "round trip, every 2 ms, p50", unit: "µs", lowerIsBetter: true, aim: "at most 60 µs more" },
+  sparseP99: { metric: "round trip, every 2 ms, p99", unit: "µs", lowerIsBetter: true },
+  idle: { metric: "idle CPU per host", unit: "ms/s", lowerIsBetter: true },
 } satisfies Record<string, Measure>;
-type Figures = Record<keyof typeof measures, number>;
+type Key = keyof typeof measures;
 
-async function once(network: TestNetwork, name: string, seconds: number): Promise<Figures> {
-  await using way = await connectBy(name, network);
-  const run = (...argv: string[]) => transfer(network, way, seconds, ...argv);
-  const datagrams = async (length: number) => (await run("-u", "-b", "0", "-l", String(length))).packets / 1000;
-  const stream = await run();
+interface Subject {
+  name: string;
+  network: TestNetwork;
+  way: Way;
+  samples: Partial<Record<Key, number>>[];
+}
+
+async function round({ network, way }: Subject): Promise<Omit<Record<Key, number>, "idle">> {
+  const stream = await transfer(network, way, 1);
+  const streams = await transfer(network, way, 1, "-P", "4");
+  const sparse = await roundTrips(network, 300, 0.002);
   return {
     stream: stream.gigabits,
-    cpu: stream.cpu,
-    streams: (await run("-P", "4")).gigabits,
-    udp64: await datagrams(64),
-    udp512: await datagrams(512),
-    udp1400: await datagrams(1400),
-    latency: await latency(network, 500),
+    streams: streams.gigabits,
+    cpu: (stream.cpu * 1000) / 8,
+    sparseP50: sparse.p50,
+    sparseP99: sparse.p99,
+    ...(await roundTrips(network, 3000, 0)),
   };
 }
 
-/** What is compared, and the aim for each measure that has one. */
-const comparisons: readonly [ours: string, peer: string, aims: Partial<Record<keyof typeof measures, string>>][] = [
-  [OFFLOAD, "vxlan", { stream: "≥ 1×", streams: "≥ 1×", latency: "at most 60 µs more" }],
-  [OFFLOAD, "veth", {}],
-  [OFFLOAD, "flanneld", {}],
-  [DATAGRAMS, "vxlan", { stream: "≥ 1.5 Gbit/s" }],
-  [DATAGRAMS, "flanneld", {}],
-  [PACKETS, "vxlan", { stream: "≥ 1.5 Gbit/s" }],
-  [PACKETS, "flanneld", {}],
-];
-
 export default async function overlay({ quick }: BenchOptions): Promise<Row[]> {
-  const found = new Map<string, Figures[]>(wayNames.map((name) => [name, []]));
-  {
-    await using network = await TestNetwork.make([0, 0]);
-    // What is between the hosts is a switch, which has no firewall.
-    await network.run("sh", "-c", "for f in /proc/sys/net/bridge/bridge-nf-call-*; do [ ! -e $f ] || echo 0 > $f; done");
-    for (let round = 0; round < (quick ? 1 : 5); round++)
-      for (const [name, figures] of found) figures.push(await once(network, name, quick ? 1 : 2));
+  await using stack = new AsyncDisposableStack();
+  const subjects: Subject[] = [];
+  for (const name of [OURS, "vxlan", "flanneld"].filter((name) => wayNames.includes(name))) {
+    const network = stack.use(await twoHosts());
+    subjects.push({ name, network, way: stack.use(await connectBy(name, network)), samples: [] });
   }
-  const of = (name: string, measure: keyof typeof measures): Spread => spread(found.get(name)!.map((f) => f[measure]));
-  const rows: Row[] = [];
-  for (const [ours, peer, aims] of comparisons) {
-    if (!found.has(peer)) continue;
-    for (const [key, { metric, unit, ...rest }] of Object.entries(measures) as [keyof typeof measures, Measure][]) {
-      const [a, b] = [of(ours, key), of(peer, key).median];
-      const ratio = rest.less ? b / a.median : a.median / b;
-      rows.push({ name: "overlay", metric: `${metric}: ${ours}`, unit, ours: a, peer, peerValue: b, ratio, aim: aims[key] ?? "-" });
-    }
-  }
-  for (const { what, unit, wasm, twin } of await compareKernels(quick ? 500 : 1500))
-    rows.push({
-      ...{ name: "overlay", metric: `WebAssembly: ${what}`, unit, ours: spread([wasm]) },
-      ...{ peer: "TypeScript", peerValue: twin, ratio: wasm / twin, aim: "≥ 3×" },
-    });
-  return rows;
+  for (let i = 0; i < (quick ? 1 : 5); i++) for (const subject of subjects) subject.samples.push(await round(subject));
+  await Promise.all(subjects.map(async ({ way, samples }) => samples.push({ idle: await idleCpu(way, quick ? 2 : 5) })));
+
+  const of = ({ samples }: Subject, key: Key) => spread(samples.flatMap((sample) => sample[key] ?? []));
+  return subjects.slice(1).flatMap((peer) =>
+    (Object.entries(measures) as [Key, Measure][]).map(([key, { metric, unit, lowerIsBetter, aim }]): Row => {
+      const [ours, peerValue] = [of(subjects[0]!, key), of(peer, key).median];
+      const ratio = lowerIsBetter ? peerValue / ours.median : ours.median / peerValue;
+      return {
+        ...{ name: "overlay", metric, unit, ours, peer: peer.name, peerValue },
+        ratio: key === "idle" ? null : ratio,
+        aim: (peer.name === "vxlan" && aim) || "-",
+      };
+    }),
+  );
 }

@@ -1,8 +1,8 @@
 // The ways between two hosts that are compared.
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect, dualStack, type TestNetwork } from "../../src/flannel/testing.ts";
+import { connect, dualStack, TestNetwork } from "../../src/flannel/testing.ts";
 import { startBackend } from "../../src/flannel/udp/testing/process.ts";
 import type { Offload } from "../../src/flannel/udp/udp.ts";
 import { Vxlan } from "../../src/flannel/vxlan/vxlan.ts";
@@ -82,15 +82,18 @@ async function flanneld({ hosts }: TestNetwork, path: string): Promise<Way> {
   for (const { n, address } of hosts) await put(`subnets/10.244.${n}.0-24`, { PublicIP: address, PublicIPv6: null, BackendType: "udp" });
   const files = hosts.map(({ n }) => join(dir, `${n}.env`));
   const daemons = files.map((file, i) => inHost(i, path, `--etcd-endpoints=${url}`, "--iface=eth0", `--subnet-file=${file}`));
-  for (const file of files) while (!(await Bun.file(file).exists())) await Bun.sleep(20);
-  return {
-    mtu: 1472,
-    pids: daemons.map((p) => p.pid),
-    async [Symbol.asyncDispose]() {
-      await end([...daemons, etcd]);
-      rmSync(dir, { recursive: true, force: true });
-    },
+  const stop = async () => {
+    await end([...daemons, etcd]);
+    rmSync(dir, { recursive: true, force: true });
   };
+  while (!files.every((file) => existsSync(file))) {
+    if (daemons.some((p) => p.exitCode !== null)) {
+      await stop();
+      throw new Error(`${path} exited before it was ready; its udp backend needs an amd64 build with CGO_ENABLED=1`);
+    }
+    await Bun.sleep(20);
+  }
+  return { mtu: 1472, pids: daemons.map((p) => p.pid), [Symbol.asyncDispose]: stop };
 }
 
 const ways: Readonly<Record<string, (network: TestNetwork) => Promise<Way>>> = {
@@ -102,6 +105,13 @@ const ways: Readonly<Record<string, (network: TestNetwork) => Promise<Way>>> = {
   ...(flanneldPath ? { flanneld: (network: TestNetwork) => flanneld(network, flanneldPath) } : {}),
 };
 export const wayNames: readonly string[] = Object.keys(ways);
+
+/** Two hosts on a switch, which has no firewall. */
+export async function twoHosts(): Promise<TestNetwork> {
+  const network = await TestNetwork.make([0, 0]);
+  await network.run("sh", "-c", "for f in /proc/sys/net/bridge/bridge-nf-call-*; do [ ! -e $f ] || echo 0 > $f; done");
+  return network;
+}
 
 /** Joins the hosts' pods one way until it is disposed of. */
 export async function connectBy(name: string, network: TestNetwork): Promise<Way> {

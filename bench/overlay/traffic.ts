@@ -1,5 +1,5 @@
 // What is measured between the pods of two hosts.
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { TestNetwork } from "../../src/flannel/testing.ts";
 import type { Way } from "./networks.ts";
 
@@ -71,11 +71,37 @@ export async function transfer({ hosts }: TestNetwork, way: Way, seconds: number
   };
 }
 
-/** Microseconds from a packet to its answer, the median of `count`. */
-export async function latency({ hosts }: TestNetwork, count: number): Promise<number> {
-  const [a] = hosts;
-  const text = await a!.pod("ping", "-i", "0.002", "-c", String(count), POD);
+/**
+ * Round-trip times of ICMP echo requests, in microseconds.
+ * @param interval seconds between requests; with 0, each follows the previous reply
+ */
+export async function roundTrips({ hosts }: TestNetwork, count: number, interval: number): Promise<{ p50: number; p99: number }> {
+  // A pipe would wake its reader for every reply, so the output goes through a file.
+  const script = 'out=$(mktemp); ping "$@" > "$out"; cat "$out"; rm "$out"';
+  const text = await hosts[0]!.pod("sh", "-c", script, "sh", "-U", "-i", String(interval), "-c", String(count), "-w", "10", POD);
   const times = [...text.matchAll(/time=([\d.]+) ms/g)].map(([, ms]) => Number(ms) * 1000).sort((x, y) => x - y);
   if (times.length === 0) throw new Error(`no answer from ${POD}:\n${text}`);
-  return times[times.length >> 1]!;
+  return { p50: times[times.length >> 1]!, p99: times[Math.floor(times.length * 0.99)]! };
+}
+
+/** Milliseconds of CPU per second that one host's process uses without traffic. */
+export async function idleCpu({ pids }: Way, seconds: number): Promise<number> {
+  const before = threadTimes(pids);
+  await Bun.sleep(seconds * 1000);
+  const used = [...threadTimes(pids)].reduce((sum, [thread, ns]) => sum + ns - (before.get(thread) ?? 0), 0);
+  return used / 1e6 / seconds / Math.max(pids.length, 1);
+}
+
+/** Nanoseconds of CPU by thread. The ticks of `cpuOf` are too coarse for an idle process. */
+function threadTimes(pids: readonly number[]): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const pid of pids)
+    for (const thread of readdirSync(`/proc/${pid}/task`)) {
+      try {
+        times.set(thread, Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, "utf8"), 10));
+      } catch (error) {
+        if (existsSync(`/proc/${pid}/task/${thread}`)) throw error;
+      }
+    }
+  return times;
 }
