@@ -96,7 +96,12 @@ const term: fc.Arbitrary<Term> = fc.record(
     topologyKey: fc.constantFrom("kubernetes.io/hostname", "zone"),
     labelSelector: fc.constantFrom({ matchLabels: { app: "web" } }, { matchLabels: { app: "db" } }, {}),
     namespaces: fc.constantFrom(["other"], ["default", "other"]),
-    namespaceSelector: fc.constantFrom({ matchLabels: { team: "a" } }, {}),
+    namespaceSelector: fc.constantFrom(
+      { matchLabels: { team: "a" } },
+      { matchExpressions: [{ key: "team", operator: "NotIn", values: ["a"] }] },
+      { matchExpressions: [{ key: "team", operator: "DoesNotExist" }] },
+      {},
+    ),
   },
   { requiredKeys: ["topologyKey"] },
 );

@@ -305,17 +305,19 @@ export class Scheduler implements Component {
     const { info } = queued;
     const began = performance.now();
     const attempt = newAttempt(info);
+    // While others are asked, it may be deleted, replaced under its name, or bound by somebody else.
+    const isObsolete = () => this.#queue.get(info.key) !== queued || this.#stopped;
     this.#asking = true;
     try {
       const opinion = await this.#search.ask(info, attempt);
-      // It may be gone by now, or be bound by somebody else.
-      if (this.#queue.get(info.key) !== queued || this.#stopped) return;
+      if (isObsolete()) return;
       const outcome = this.#search.look(info, { attempt, opinion });
       if ("row" in outcome) return this.#outcomes.place(queued, outcome, began, attempt);
       await this.#search.postFilter(info, { attempt, opinion }, outcome);
       if (outcome.found) outcome.found = await this.#search.agreed(info, outcome.found);
-      this.#outcomes.refuse(queued, outcome, began);
+      if (!isObsolete()) this.#outcomes.refuse(queued, outcome, began);
     } catch (error) {
+      if (isObsolete()) return;
       if (error instanceof Rejected) this.#outcomes.reject(queued, began, error);
       else this.#outcomes.failed(queued, began, error instanceof Error ? error.message : String(error));
     } finally {

@@ -14,7 +14,7 @@ function extender(answers: Record<string, (asked: never) => unknown>) {
       const verb = new URL(request.url).pathname.split("/").at(-1)!;
       const body = (await request.json()) as never;
       asked.push([verb, body]);
-      const answer = answers[verb]?.(body);
+      const answer = await answers[verb]?.(body);
       return answer === undefined ? new Response("no", { status: 500 }) : Response.json(answer);
     },
   });
@@ -104,4 +104,24 @@ test("an extender says who is preempted", async () => {
   await c.remove("middle");
   expect(await c.bound("high")).toBe("b");
   expect((await c.get("low")).spec.nodeName).toBe("a");
+});
+
+test("nobody is preempted for a pod that was recreated while an extender was asked", async () => {
+  const answered = Promise.withResolvers<void>();
+  await using e = extender({
+    async preempt({ NodeNameToVictims }: { NodeNameToVictims: Record<string, { Pods: core.Pod[] }> }) {
+      await answered.promise;
+      return { NodeNameToMetaVictims: { a: { Pods: NodeNameToVictims.a!.Pods.map((p) => ({ UID: p.metadata.uid })) } } };
+    },
+  });
+  await using c = await clusterWith(configured(e.config({ preemptVerb: "preempt" })), node("a", { cpu: "1" }));
+  await c.create(pod("low", { requests: { cpu: "1" } }));
+  await c.bound("low");
+  await c.create(pod("high", { requests: { cpu: "1" }, spec: { priority: 10 } }));
+  await until("the extender is asked", () => e.asked.length > 0);
+  await c.remove("high");
+  await c.create(pod("high"));
+  answered.resolve();
+  expect(await c.bound("high")).toBe("a");
+  expect((await c.get("low")).metadata.deletionTimestamp).toBeUndefined();
 });
