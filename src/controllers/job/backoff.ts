@@ -9,6 +9,8 @@ const LONGEST = 600_000;
 
 /** What is remembered of pods that are gone by now. */
 export interface Backoff {
+  /** A Job that is recreated under its name does not inherit the record. */
+  readonly jobUid?: string | undefined;
   /** Since a pod last succeeded. */
   readonly failures: number;
   /** Milliseconds since the epoch. */

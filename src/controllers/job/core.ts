@@ -64,7 +64,10 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     withdraw: [],
     release: [],
     status: {},
-    backoff: nextBackoff(backoff, counts.newlySucceeded, counts.newlyFailed),
+    backoff: {
+      ...nextBackoff(backoff.jobUid === job.metadata.uid ? backoff : noBackoff, counts.newlySucceeded, counts.newlyFailed),
+      jobUid: job.metadata.uid,
+    },
   };
   if (!target) {
     target = failure(job, pods, counts, resumed ? undefined : startTime, now) ?? success(job, counts, active.length, now);

@@ -138,6 +138,15 @@ describe("pods count by why they went", () => {
     }
   });
 
+  test("a Job that is recreated under its name does not wait for the old one's backoff", () => {
+    const c = new Cluster({});
+    c.delete(c.running[0]!);
+    expect(c.settle().running).toEqual([]);
+    c.job = { metadata: { ...c.job.metadata, uid: "new" }, spec: c.job.spec };
+    c.pods = [];
+    expect(c.settle().running).toHaveLength(1);
+  });
+
   test("with podReplacementPolicy Failed one that is deleted counts by how it ends, and is replaced then", () => {
     const c = new Cluster({ podReplacementPolicy: "Failed", completions: 2 });
     c.delete(c.running[0]!);
