@@ -4,7 +4,7 @@ import { logger } from "../../platform/log.ts";
 import { restoredPod } from "../model/runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox } from "../testing/pods.ts";
 import { Grace } from "./grace.ts";
-import { gracePeriod, type KillContext, killContainer, killPod } from "./killer.ts";
+import { gracePeriod, type KillContext, killContainer, killPod, resetContainers } from "./killer.ts";
 
 /** A runtime that writes down what it is asked; `work` is what a hook or a stop waits for. */
 function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Promise<unknown> } = {}) {
@@ -21,6 +21,7 @@ function node(work: { hook?: () => Promise<unknown>; stop?: (id: string) => Prom
       await work.stop?.(containerId);
       asked.push(`ended ${containerId}`);
     },
+    removeContainer: async ({ containerId }: { containerId: string }) => asked.push(`remove ${containerId}`),
     stopPodSandbox: async () => asked.push("stop sandbox"),
   };
   const event = (_: unknown, __: string, reason: string, message: string) => events.push(`${reason}: ${message}`);
@@ -111,4 +112,10 @@ test("a pod of which only the runtime knows has the time and the hooks that it w
   expect(gracePeriod(pod)).toBe(45);
   expect(pod.spec.containers).toEqual([{ name: "a", lifecycle: { preStop }, ports: ending.ports }, { name: "b" }]);
   expect(gracePeriod(restoredPod(runtimePod([], [])))).toBe(30);
+});
+
+test("a restart of all containers gives each two seconds, and runs no hook", async () => {
+  const { context, asked } = node();
+  await resetContainers(context, makePod({ containers: [hooked("a")] }), [container("a", { id: "a" })]);
+  expect(asked).toEqual(["stop a 2", "ended a", "remove a"]);
 });

@@ -142,12 +142,12 @@ export async function removePod(ctx: Pick<PodContext, "cri">, rt: RuntimePod): P
   await Promise.all(rt.sandboxes.map((s) => runtime.removePodSandbox({ podSandboxId: s.id }).then(undefined, ignore)));
 }
 
-/** Kills containers without a grace period and removes them, one after the other. */
+/** Kills containers without their hooks and with the minimum grace period, and removes them, one after the other. */
 export async function resetContainers(ctx: KillContext, pod: coreV1.Pod, containers: readonly RuntimeContainer[]): Promise<void> {
   for (const container of containers) {
     if (isLive(container)) {
       recorder(ctx, pod, findSpec(pod, container.name))("Normal", "Killing", "killing");
-      await stop(ctx, container.id, 0);
+      await stop(ctx, container.id, MINIMUM_GRACE);
     }
     await ctx.cri.runtime.removeContainer({ containerId: container.id }).catch((error: unknown) => {
       if (!isRpcNotFound(error)) throw error;
