@@ -240,6 +240,12 @@ const kubelet: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream does that when it creates the container, but resets the weight to the minimum when it resizes it.",
   },
   {
+    matches:
+      /^container\[\w+ [1-9]\]\.(metadata\.attempt: \d \| undefined|annotations\.\S+\.restartCount: "\d" \| "0"|logPath: \S+ \| "\w+\/0\.log")$/,
+    difference: "After `RestartAllContainers`, a container's attempt and the name of its log file go on counting.",
+    reason: "They stay equal to `restartCount` in the status. Upstream starts them at 0 again, because it has removed the logs.",
+  },
+  {
     matches: /\.subPathWithoutImage: undefined/,
     difference: "Only mounts of image volumes have an `imageSubPath`.",
     reason: "Upstream sets it on every mount with a `subPath` if the pod has an image volume. Runtimes ignore it there.",

@@ -21,10 +21,10 @@ const settledAfter = ({ family }: Scenario): number => ({ Job: 1500, DaemonSet: 
 const DIFFERENT_AFTER = 20_000;
 /** Upstream's result can depend on which of its controllers is first. A difference counts if it shows in every attempt. */
 const ATTEMPTS = 3;
-const SETTLES_WITHIN = 60_000;
+const SETTLES_WITHIN = 120_000;
 const TURN = 100;
 const SCENARIOS_AT_ONCE = 80;
-/** Nothing is cleaned up, so clusters are replaced after this many. */
+/** Little is cleaned up, so clusters are replaced after this many. */
 const SCENARIOS_PER_PAIR = 250;
 
 interface Failure {
@@ -51,14 +51,14 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
     if (sides[0].changes + sides[1].changes !== before) [quiet, found] = [0, undefined];
     if (quiet < settledAfter(scenario)) continue;
     found ??= [...differences(sides[0].snapshot(), sides[1].snapshot())].filter(isNew);
-    if (found.length === 0 || quiet > DIFFERENT_AFTER) return found;
+    if (found.length === 0 || (quiet > DIFFERENT_AFTER && !sides.some((side) => side.awaitsScheduler))) return found;
     // Upstream may leave the status stale after a change of a node. Its cache has the node by now.
     if (!isResynced && found.every(({ path }) => path.startsWith("DaemonSet.status."))) {
       isResynced = true;
       await sides[1].resyncDaemonSets();
     }
   }
-  return [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
+  return found ?? [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
 }
 
 async function play(pair: Pair, seed: number, versions: Versions): Promise<Failure | undefined> {
@@ -78,6 +78,8 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
     for (let left = step.times; left > 0 && found.length === 0 && (await onBoth((side) => side.runKubelets())).includes(true); left--)
       found = await settle(sides, scenario, versions);
   }
+  // The schedulers would try them again after every change in other scenarios.
+  await onBoth((side) => side.take({ do: "deletePendingPods" }));
   return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;
 }
 

@@ -65,6 +65,11 @@ export class Side {
     this.#touch();
   }
 
+  /** On a busy machine, a pod of low priority can wait long behind those of other scenarios. */
+  get awaitsScheduler(): boolean {
+    return this.#pods().some(({ spec, status }) => !spec.nodeName && !status?.conditions?.length);
+  }
+
   /** Has the controller look at the DaemonSets again, by a change that is not compared. */
   async resyncDaemonSets(): Promise<void> {
     const patch = { metadata: { annotations: { [RESYNC]: String(this.changes) } } };

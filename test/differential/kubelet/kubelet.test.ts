@@ -15,7 +15,7 @@ import { lacks } from "../../../src/testing/needs.ts";
 import { seed } from "../../../src/testing/seed.ts";
 import { until } from "../../../src/testing/until.ts";
 import { Findings } from "../findings.ts";
-import { cases, upstreamProgram, versionsOf } from "../setup.ts";
+import { cases, OLDER_UPSTREAM, upstreamProgram, versionsOf } from "../setup.ts";
 import { Comparison } from "./comparison.ts";
 import { generateCase, OBJECT, objectData } from "./generate.ts";
 import { type Side, startOurs, startUpstream } from "./kubelets.ts";
@@ -25,9 +25,11 @@ import { RUNTIME_HANDLER } from "./recording-runtime.ts";
 const PODS_AT_ONCE = 40;
 const count = cases(10, 1000);
 
-async function prepareNamespace(api: ApiTransport, { name: namespace }: Side, clusterIP: string): Promise<void> {
+async function prepareNamespace(api: ApiTransport, { name: namespace }: Side, clusterIP: string, version: string): Promise<void> {
+  // 1.34.3 cannot start a container with a variable that is not UTF-8.
+  const BINARY = version === OLDER_UPSTREAM ? "text" : "\xff\xc3(";
   const metadata = { name: OBJECT };
-  const encoded = Object.fromEntries(Object.entries({ ...objectData, BINARY: "\xff\xc3(" }).map(([key, value]) => [key, btoa(value)]));
+  const encoded = Object.fromEntries(Object.entries({ ...objectData, BINARY }).map(([key, value]) => [key, btoa(value)]));
   await api.create(namespaces, { metadata: { name: namespace } });
   await api.create({ ...serviceAccounts, namespace }, { metadata: { name: "default" } });
   await api.create({ ...configMaps, namespace }, { metadata: { name: "kube-root-ca.crt" }, data: { "ca.crt": "" } });
@@ -47,8 +49,8 @@ test.skipIf(lacks("root", upstreamProgram("kubelet")))(
     const api = new HttpTransport(await loadKubeconfig(server.kubeconfig));
     const theirs = cleanUp.use(await startUpstream(dir, server.kubeconfig));
     const ours = cleanUp.use(await startOurs(dir, api, kubernetesVersion));
-    await prepareNamespace(api, ours, "10.96.1.1");
-    await prepareNamespace(api, theirs, "10.96.1.2");
+    await prepareNamespace(api, ours, "10.96.1.1", versions.upstream);
+    await prepareNamespace(api, theirs, "10.96.1.2", versions.upstream);
     const overhead = { podFixed: { cpu: "4m", memory: "8Mi" } };
     await api.create(runtimeClasses, { metadata: { name: RUNTIME_HANDLER }, handler: RUNTIME_HANDLER, overhead });
     const isReady = ({ status }: core.Node) => status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");

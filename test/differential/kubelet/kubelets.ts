@@ -67,6 +67,8 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
   const name = "side-two";
   await using cleanUp = new AsyncDisposableStack();
   const { dir, runtime, settings, rootDir } = await prepare(parent, name, cleanUp);
+  // It collects sandboxes once a minute, and a last status that it writes afterwards would lack the pod's IP.
+  runtime.keepsSandboxes = true;
   const configuration = {
     apiVersion: "kubelet.config.k8s.io/v1beta1",
     kind: "KubeletConfiguration",
@@ -102,6 +104,8 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
     "cert-dir": dir,
     "hostname-override": name,
     "node-ip": NODE_IP,
+    // Its garbage collector would remove a container whose successor is just being created, and with it the last state.
+    "minimum-container-ttl-duration": "1h",
   };
   const log = join(dir, "kubelet.log");
   const script = `ip address add ${NODE_IP}/32 dev lo && ${mounts.join(" && ")} && exec "$@"`;

@@ -20,6 +20,7 @@ export interface Sandbox {
   readonly runtimeHandler: string;
   readonly createdAt: bigint;
   state: pb.PodSandboxState;
+  isRemoved: boolean;
 }
 
 export interface Container {
@@ -49,6 +50,8 @@ export class RecordingRuntime {
   readonly #sandboxes = new Map<string, Sandbox>();
   readonly #containers = new Map<string, Container>();
   #count = 0;
+  /** Whether sandboxes stay until `forget`, although the kubelet removes them. */
+  keepsSandboxes = false;
   /** The number of changes, by pod UID. */
   readonly #changes = new Map<string, number>();
   #listed = Promise.withResolvers<void>();
@@ -106,12 +109,12 @@ export class RecordingRuntime {
   }
 
   #newId(): string {
-    return (++this.#count).toString(16).padStart(64, "c");
+    return "c".repeat(32) + (++this.#count).toString(16).padStart(32, "0");
   }
 
-  #find<T extends Sandbox | Container>(records: ReadonlyMap<string, T>, id: string): T {
+  #find<T extends { isRemoved: boolean }>(records: ReadonlyMap<string, T>, id: string): T {
     const found = records.get(id);
-    if (!found || ("isRemoved" in found && found.isRemoved)) throw notFound(id);
+    if (!found || found.isRemoved) throw notFound(id);
     return found;
   }
 
@@ -142,7 +145,7 @@ export class RecordingRuntime {
       runPodSandbox: ({ config, runtimeHandler }) => {
         const id = this.#newId();
         const state = pb.PodSandboxState.SANDBOX_READY;
-        this.#sandboxes.set(id, { id, config: config!, runtimeHandler, createdAt: now(), state });
+        this.#sandboxes.set(id, { id, config: config!, runtimeHandler, createdAt: now(), state, isRemoved: false });
         this.#changed(this.#sandboxes.get(id)!);
         return { podSandboxId: id };
       },
@@ -151,8 +154,11 @@ export class RecordingRuntime {
         if (sandbox) this.#stopSandbox(sandbox);
         return {};
       },
-      // Upstream collects sandboxes once a minute, and a last status that it writes afterwards would lack the pod's IP.
-      removePodSandbox: () => ({}),
+      removePodSandbox: ({ podSandboxId }) => {
+        const sandbox = this.#sandboxes.get(podSandboxId);
+        if (sandbox && !this.keepsSandboxes) sandbox.isRemoved = true;
+        return {};
+      },
       podSandboxStatus: ({ podSandboxId }) => {
         const sandbox = this.#find(this.#sandboxes, podSandboxId);
         const options = sandbox.config.linux?.securityContext?.namespaceOptions;
@@ -161,7 +167,7 @@ export class RecordingRuntime {
       },
       listPodSandbox: ({ filter }) => ({
         items: [...this.#sandboxes.values()]
-          .filter((s) => (filter?.id || s.id) === s.id && (filter?.state?.state ?? s.state) === s.state)
+          .filter((s) => !s.isRemoved && (filter?.id || s.id) === s.id && (filter?.state?.state ?? s.state) === s.state)
           .filter((s) => has(s.config.labels, filter?.labelSelector))
           .map(describe),
       }),
