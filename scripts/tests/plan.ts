@@ -49,6 +49,7 @@ const runtimeIndependent: readonly string[] = [
   "docs",
   "example-suites",
   "flannel",
+  "go-clients",
   "health",
   "install",
   "machines",

@@ -6,6 +6,7 @@ import { bundleOf } from "../../src/platform/program-files.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
+import { prepareClients } from "../../test/e2e/support/go-clients.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
 import { helm, kubectl135, onDeno, root } from "../../test/e2e/support/tools.ts";
 import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
@@ -47,6 +48,7 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchMinio();
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();
+  if (isExhaustive && e2e.includes("test/e2e/go-clients.test.ts")) await prepareClients();
   // Users run the bundle, and each start from it takes a fraction of the CPU time.
   if (!bundleOf(root)) await ok([process.execPath, "scripts/bundle.ts"], { timeout: 600_000 });
 }
