@@ -120,6 +120,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       tokens,
       trustBundles: servesCertificates && gates.enabled("ClusterTrustBundleProjection") ? (pod) => objects.trustBundles(pod) : undefined,
       certificates: servesCertificates && gates.enabled("PodCertificateRequest") ? certificates : undefined,
+      labelsMounts: parts.selinux === "used" && gates.enabled("SELinuxMount"),
       csi: csiHost({
         transport: o.transport,
         drivers: parts.csiDrivers,

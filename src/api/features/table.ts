@@ -461,6 +461,7 @@ export const askedBy = {
     "ResourceHealthStatus",
     "ResourceHealthStatusMessage",
     "RestartAllContainersOnContainerExits",
+    "SELinuxMount",
   ],
   scheduler: [
     ...zPages,

@@ -12,6 +12,8 @@ export interface VolumeData {
   specVolID?: string;
   nodeName?: string;
   attachmentID?: string;
+  /** The SELinux label in its mount options. */
+  seLinuxMountContext?: string | undefined;
   /** The group that it was given to, once that is done. */
   fsGroup?: string;
   /** The driver surely has nothing mounted there, and is not asked to take it down. */

@@ -17,6 +17,7 @@ import { attachmentName, inlineHandle, stagingFolder } from "./csi-names.ts";
 import { capability, podInfo, takesGroup } from "./csi-requests.ts";
 import { giveToGroup } from "./ownership.ts";
 import { AttachLimitError, VolumeError, type VolumeHost, type VolumePlace, type VolumeSource } from "./plugin.ts";
+import { contextOptions, mountLabel } from "./selinux.ts";
 import { fileSystemUsage, type VolumeUsage } from "./usage.ts";
 
 /** Milliseconds that a driver has for a call (upstream's csiTimeout), and an attachment to come. */
@@ -32,6 +33,8 @@ interface Found {
   fsType?: string;
   attributes: Record<string, string>;
   volume?: coreV1.PersistentVolume;
+  /** The SELinux label that it is mounted with. */
+  label?: string | undefined;
 }
 
 /** Calls about one volume come one after the other. */
@@ -114,12 +117,12 @@ async function tokens({ object }: Found, { pod, host }: VolumePlace): Promise<Re
   return { "csi.storage.k8s.io/serviceAccount.tokens": JSON.stringify(Object.fromEntries(given)) };
 }
 
-const capabilityOf = ({ driver, volume, fsType }: Found, group: number | undefined) =>
+const capabilityOf = ({ driver, volume, fsType, label }: Found, group: number | undefined) =>
   capability({
     accessModes: volume?.spec.accessModes,
     volumeMode: volume?.spec.volumeMode,
     fsType,
-    mountOptions: volume?.spec.mountOptions,
+    mountOptions: [...(volume?.spec.mountOptions ?? []), ...contextOptions(label)],
     ...(driver.can("VOLUME_MOUNT_GROUP") ? { group } : {}),
     tellsWriters: driver.can("SINGLE_NODE_MULTI_WRITER"),
   });
@@ -130,7 +133,7 @@ async function stage(found: Found, { pod, host }: VolumePlace, publishContext: R
   await mkdir(path, { recursive: true, mode: 0o750 });
   // Also where nothing is staged: the node's status tells by this what it uses.
   const before = await readData(path);
-  const data = { volumeHandle: handle, driverName: driver.name };
+  const data = { volumeHandle: handle, driverName: driver.name, seLinuxMountContext: found.label };
   writeData(path, data);
   if (!before) host.csi.changed();
   if (!driver.can("STAGE_UNSTAGE_VOLUME")) return "";
@@ -149,8 +152,22 @@ async function stage(found: Found, { pod, host }: VolumePlace, publishContext: R
   return path;
 }
 
+/** Throws while the volume is mounted with another label: all mounts of a file system share one. */
+async function labelOf({ driver, object, handle, volume }: Found, { pod, name, host }: VolumePlace): Promise<string | undefined> {
+  if (!host.labelsMounts || !volume) return undefined;
+  const label = mountLabel(pod, name, object);
+  const staged = await readData(stagingPath(host, driver.name, handle));
+  if (staged && !staged.vacant && staged.seLinuxMountContext !== label)
+    throw new VolumeError(
+      `conflicting SELinux labels of volume ${volume.metadata.name}: ${JSON.stringify(staged.seLinuxMountContext ?? "")} and ${JSON.stringify(label ?? "")}; use the same label, or seLinuxChangePolicy: Recursive, in all of its pods`,
+    );
+  return label;
+}
+
 /** Notes that the pod wants the volume, before the driver hears of it: whatever comes of that goes with the pod. */
-async function note({ driver, handle, volume }: Found, { name, path, host }: VolumePlace): Promise<VolumeData> {
+async function note(found: Found, place: VolumePlace): Promise<VolumeData> {
+  const { driver, handle, volume } = found;
+  const { name, path, host } = place;
   const before = await readData(path);
   if (before) return before;
   const { nodeName } = host.csi;
@@ -161,6 +178,7 @@ async function note({ driver, handle, volume }: Found, { name, path, host }: Vol
     nodeName,
     volumeLifecycleMode: volume ? "Persistent" : "Ephemeral",
     attachmentID: attachmentName(handle, driver.name, nodeName),
+    seLinuxMountContext: await labelOf(found, place),
     vacant: "true",
   };
   await mkdir(dirname(path), { recursive: true, mode: 0o750 });
@@ -201,6 +219,7 @@ async function mount(source: VolumeSource<"csi">, place: VolumePlace): Promise<F
   const context = found.volume ? await attached(found, place) : {};
   await inTurn(`${found.driver.name}^${found.handle}`, async () => {
     const { vacant, ...data } = await note(found, place);
+    found.label = data.seLinuxMountContext;
     const staging = found.volume ? await stage(found, place, context) : "";
     if (vacant) writeData(place.path, data);
     await publish(found, place, context, staging);

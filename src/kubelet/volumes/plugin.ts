@@ -49,6 +49,8 @@ export interface VolumeHost {
   claim(namespace: string, name: string): Promise<coreV1.PersistentVolumeClaim>;
   persistentVolume(name: string): Promise<coreV1.PersistentVolume>;
   csi: CsiHost;
+  /** Whether CSI volumes are mounted with the SELinux label of their pod. */
+  labelsMounts?: boolean;
   /** Without it, every path that a pod names is the machine's. */
   paths?: NodePaths | undefined;
   localVolumesDir?: string | undefined;
