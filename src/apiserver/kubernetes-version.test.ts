@@ -65,9 +65,26 @@ describe("a field", () => {
   });
 
   test("of a feature that kubun lacks gets a warning", async () => {
-    const withMode = { ...pod, spec: { ...spec, volumes: [{ name: "v", emptyDir: { mode: 0o700 } }] } };
-    const { code, headers } = await servers.get("1.38")!.call("POST", `${PODS}?dryRun=All`, withMode);
-    expect([code, headers.get("warning")]).toEqual([201, expect.stringContaining("kubun does not implement EmptyDirVolumeMode")]);
+    const containers = [{ name: "a", image: "a", readinessProbe: { httpGet: { port: 80, protocol: "HTTP2" } } }];
+    const { code, headers } = await servers.get("1.38")!.call("POST", `${PODS}?dryRun=All`, { ...pod, spec: { containers } });
+    expect([code, headers.get("warning")]).toEqual([201, expect.stringContaining("kubun does not implement H2CContainerProbe")]);
+  });
+
+  test("for the mode or owner of a volume is validated", async () => {
+    const volumes = [
+      { name: "v", emptyDir: { mode: 0o2777 } },
+      { name: "w", secret: { secretName: "s", defaultUser: -1, items: [{ key: "k", path: "p", user: 2 ** 31 }] } },
+      { name: "x", projected: { defaultUser: 0, sources: [{ serviceAccountToken: { path: "t", user: -1 } }] } },
+    ];
+    const { body } = await servers
+      .get("1.38")!
+      .call("POST", `${PODS}?dryRun=All`, { ...pod, spec: { containers: [{ name: "a", image: "a" }], volumes, serviceAccountName: "a" } });
+    expect(body.details.causes.map(({ field }: { field: string }) => field)).toEqual([
+      "spec.volumes[0].emptyDir.mode",
+      "spec.volumes[1].secret.defaultUser",
+      "spec.volumes[1].secret.items[0].user",
+      "spec.volumes[2].projected.sources[0].serviceAccountToken.user",
+    ]);
   });
 
   test("cannot be applied before that version", async () => {

@@ -482,7 +482,6 @@ export type Asked = (typeof askedBy)[keyof typeof askedBy][number];
 
 /** Gates whose fields are stored while they are on, and on which nothing here acts. */
 export const unimplemented: ReadonlySet<string> = new Set<Feature>([
-  "AtomicWriteVolumeUserFields",
   "CSIControllerGetNodeInfo",
   "CSIVolumeHealth",
   "CgroupNamespacesSupport",
@@ -496,9 +495,7 @@ export const unimplemented: ReadonlySet<string> = new Set<Feature>([
   "DRAOptionalNodeOperations",
   "DRAPartitionableDevicesType",
   "DRASharedConsumableCapacity",
-  "EmptyDirVolumeMode",
   "EvictionRequestAPI",
-  "GRPCContainerProbeTLS",
   "GenericWorkload",
   "H2CContainerProbe",
   "ImageVolumeWithDigest",

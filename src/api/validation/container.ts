@@ -99,6 +99,8 @@ function action(h: Handler, field: string, errors: Errors): void {
   if (h.tcpSocket) intOrPort(h.tcpSocket.port, `${field}.tcpSocket.port`, errors);
   const grpc = (h as core.ProbeHandler).grpc;
   if (grpc) errors.port(`${field}.grpc.port`, grpc.port);
+  const modes = ["Plaintext", "TLS"];
+  if (grpc?.mode !== undefined && !modes.includes(grpc.mode)) errors.notSupported(`${field}.grpc.mode`, grpc.mode, modes);
 }
 
 function probe(p: core.Probe | undefined, field: string, errors: Errors, once: boolean): void {

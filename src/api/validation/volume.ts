@@ -7,6 +7,7 @@ import { podCertificateProjection, trustBundleProjection } from "./certificate-p
 import type { Errors } from "./errors.ts";
 import { relativePath } from "./paths.ts";
 import { fieldRef, resourceFieldRef } from "./references.ts";
+import { unixId } from "./security-context.ts";
 import { inlineVolumeSource } from "./volume-sources.ts";
 
 /** A file that is written for the pod; what begins with two dots is how it is replaced. */
@@ -22,6 +23,7 @@ function downwardFiles(list: readonly core.DownwardAPIVolumeFile[] | undefined, 
     if (!item.path) errors.required(`${at}.path`);
     else ownPath(item.path, `${at}.path`, errors);
     mode(item.mode, `${at}.mode`, errors);
+    unixId(item.user, `${at}.user`, errors);
     if (item.fieldRef && item.resourceFieldRef)
       errors.invalid(at, "resource", "fieldRef and resourceFieldRef can not be specified simultaneously");
     else if (item.fieldRef) fieldRef(item.fieldRef, `${at}.fieldRef`, errors, true);
@@ -41,11 +43,13 @@ function items(list: readonly core.KeyToPath[] | undefined, field: string, error
     if (!item.path) errors.required(`${field}[${i}].path`);
     else ownPath(item.path, `${field}[${i}].path`, errors);
     mode(item.mode, `${field}[${i}].mode`, errors);
+    unixId(item.user, `${field}[${i}].user`, errors);
   });
 }
 
 function projected(source: core.ProjectedVolumeSource, field: string, errors: Errors): void {
   mode(source.defaultMode, `${field}.defaultMode`, errors);
+  unixId(source.defaultUser, `${field}.defaultUser`, errors);
   const paths = new Set<string>();
   const claim = (path: string | undefined, shown = path) => {
     if (path && paths.has(path)) errors.invalid(field, shown, "conflicting duplicate paths");
@@ -74,6 +78,8 @@ function projected(source: core.ProjectedVolumeSource, field: string, errors: Er
       if (!path) errors.required(`${field}.path`);
       else ownPath(path, `${field}.path`, errors);
     }
+    for (const type of ["serviceAccountToken", "clusterTrustBundle", "podCertificate"] as const)
+      unixId(s[type]?.user, `${at}.${type}.user`, errors);
     if (s.clusterTrustBundle) trustBundleProjection(s.clusterTrustBundle, `${at}.clusterTrustBundle`, errors, addPath);
     if (s.podCertificate) podCertificateProjection(s.podCertificate, `${at}.podCertificate`, errors, addPath);
     if (Object.keys(s).length > 1) errors.forbidden(at, "may not specify more than 1 volume type per source");
@@ -93,17 +99,22 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
     }
     inlineVolumeSource(v, at, errors);
     mode(v.downwardAPI?.defaultMode, `${at}.downwardAPI.defaultMode`, errors);
+    unixId(v.downwardAPI?.defaultUser, `${at}.downwardAPI.defaultUser`, errors);
     downwardFiles(v.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
     if (v.emptyDir?.sizeLimit !== undefined && compareQuantity(v.emptyDir.sizeLimit, "0") < 0)
       errors.forbidden(`${at}.emptyDir.sizeLimit`, "SizeLimit field must be a valid resource quantity");
+    if (v.emptyDir?.mode !== undefined && (v.emptyDir.mode < 0 || v.emptyDir.mode > 0o1777))
+      errors.invalid(`${at}.emptyDir.mode`, v.emptyDir.mode, "must be a number between 0 and 01777 (octal), both inclusive");
     if (v.configMap) {
       if (!v.configMap.name) errors.required(`${at}.configMap.name`);
       mode(v.configMap.defaultMode, `${at}.configMap.defaultMode`, errors);
+      unixId(v.configMap.defaultUser, `${at}.configMap.defaultUser`, errors);
       items(v.configMap.items, `${at}.configMap.items`, errors);
     }
     if (v.secret) {
       if (!v.secret.secretName) errors.required(`${at}.secret.secretName`);
       mode(v.secret.defaultMode, `${at}.secret.defaultMode`, errors);
+      unixId(v.secret.defaultUser, `${at}.secret.defaultUser`, errors);
       items(v.secret.items, `${at}.secret.items`, errors);
     }
     if (v.projected) projected(v.projected, `${at}.projected`, errors);

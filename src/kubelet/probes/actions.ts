@@ -90,7 +90,7 @@ async function once(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> 
       return await tcp(probe.tcpSocket.host || target.podIP, resolvePort(probe.tcpSocket.port, target.container), timeout);
     if (probe.grpc) {
       const { grpcHealth } = await import("./grpc-health.ts");
-      return await grpcHealth(target.podIP, probe.grpc.port, probe.grpc.service ?? "", timeout);
+      return await grpcHealth(target.podIP, probe.grpc, timeout);
     }
     return { ok: false, output: `missing probe handler for ${target.container.name}`, errored: "unknown" };
   } catch (error) {

@@ -1,11 +1,13 @@
+import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import type { Outcome } from "./outcome.ts";
 
 /** Asks a server for its health (gRPC health checking protocol); `timeout` in milliseconds. */
-export async function grpcHealth(host: string, port: number, service: string, timeout: number): Promise<Outcome> {
-  const channel = connect({ host, port });
+export async function grpcHealth(host: string, { port, service = "", mode }: coreV1.GRPCAction, timeout: number): Promise<Outcome> {
+  // As for HTTPS probes, the certificate is not verified.
+  const channel = connect({ host, port }, mode === "TLS" ? { tls: { insecureSkipVerify: true } } : {});
   try {
     const { status } = await createClient(Health, channel).check({ service }, { timeout });
     if (status === Serving.SERVING) return { ok: true, output: "service healthy" };

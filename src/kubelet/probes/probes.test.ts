@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, setSystemTime, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { issue } from "../../platform/crypto/certificate.ts";
 import { Health, HealthCheckResponse_ServingStatus as Serving } from "../../rpc/gen/grpc/health/v1/health_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import { createRpcServer } from "../../rpc/server.ts";
@@ -107,6 +108,19 @@ describe("probe actions", () => {
       await listener.close();
     }
     expect(await probe({ grpc: { port: 1 }, timeoutSeconds: 20 })).toMatchObject({ ok: false, refused: true });
+  });
+
+  test("grpc with the mode TLS accepts any certificate", async () => {
+    const tls = issue({ commonName: "self-signed", notBefore: new Date(0), notAfter: new Date(1000) });
+    const rpc = createRpcServer({ services: [service(Health, { check: () => ({ status: Serving.SERVING }) })], tls });
+    const listener = await rpc.listen({ host: "127.0.0.1", port: 0 });
+    try {
+      const { port } = listener.address as { port: number };
+      expect(await probe({ grpc: { port, mode: "TLS" }, timeoutSeconds: 20 })).toMatchObject({ ok: true });
+      expect(await probe({ grpc: { port, mode: "Plaintext" }, timeoutSeconds: 20 })).toMatchObject({ ok: false });
+    } finally {
+      await listener.close();
+    }
   });
 });
 

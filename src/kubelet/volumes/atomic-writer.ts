@@ -15,7 +15,7 @@ export interface FileContent {
   /** Permission bits. */
   mode: number;
   /** Owner, where it isn't root. */
-  uid?: number;
+  uid?: number | undefined;
 }
 
 /** Files by relative path. */

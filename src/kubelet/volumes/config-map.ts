@@ -1,12 +1,13 @@
 import type { Payload } from "./atomic-writer.ts";
 import { type Keyed, pick, type RenderInput, referred, rendered } from "./rendered.ts";
 
-export async function configMapFiles(ref: Keyed, { pod, host, mode }: RenderInput): Promise<Payload> {
+export async function configMapFiles(ref: Keyed, input: RenderInput): Promise<Payload> {
+  const { pod, host } = input;
   const map = await referred(ref, "configmap", (name) => host.objects.configMap(pod, name));
   const entries = new Map<string, Buffer>();
   for (const [key, text] of Object.entries(map?.data ?? {})) entries.set(key, Buffer.from(text));
   for (const [key, base64] of Object.entries(map?.binaryData ?? {})) entries.set(key, Buffer.from(base64, "base64"));
-  return map ? pick(entries, ref, mode, "config") : new Map();
+  return map ? pick(entries, ref, input, "config") : new Map();
 }
 
 export const configMap = rendered({ type: "configMap", folder: "configmap", inMemory: false, files: configMapFiles });

@@ -64,10 +64,14 @@ export const emptyDir: MountPlugin<"emptyDir"> = {
   folder: "empty-dir",
   async setUp(source, { pod, path, host }) {
     const group = pod.spec.securityContext?.fsGroup;
-    const mode = group === undefined ? 0o777 : 0o2777;
+    const mode = (source.mode ?? 0o777) | (group === undefined ? 0 : 0o2770);
     // As a tmpfs is by itself: users can't delete each other's files.
     if (source.medium === "Memory")
-      return ensureTmpfs(path, { mode: mode | 0o1000, group, size: memorySize(pod, source, host.allocatable().memory) });
+      return ensureTmpfs(path, {
+        mode: source.mode === undefined ? mode | 0o1000 : mode,
+        group,
+        size: memorySize(pod, source, host.allocatable().memory),
+      });
     if (/^HugePages($|-)/.test(source.medium ?? "")) {
       const options = `pagesize=${hugePageSize(pod, source.medium!)},mode=${mode.toString(8)},gid=${group ?? 0}`;
       await mkdir(path, { recursive: true });

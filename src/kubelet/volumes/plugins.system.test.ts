@@ -165,3 +165,25 @@ test("a kind without a plugin is refused by its name", async () => {
     "volumes of type iscsi are not supported by this kubelet",
   );
 });
+
+test.skipIf(lacks("root"))("a file belongs to its item's user, else to its volume's", async () => {
+  const items = [
+    { key: "a", path: "a" },
+    { key: "b", path: "b", user: 1001 },
+  ];
+  const sources = [
+    { configMap: { name: "conf", items } },
+    { secret: { name: "key" } },
+    { downwardAPI: { items: [{ path: "name", user: 1002, fieldRef: { fieldPath: "metadata.name" } }] } },
+  ];
+  const { path } = await pod([{ name: "v", projected: { defaultUser: 1000, sources } }]).setUp();
+  expect(["a", "b", "password", "name"].map((file) => statSync(join(path, file)).uid)).toEqual([1000, 1001, 1000, 1002]);
+});
+
+test.skipIf(lacks("root"))("an emptyDir has the mode that it asks for, on disk and in memory", async () => {
+  for (const medium of ["", "Memory"])
+    for (const mode of [0o750, 0o1777]) {
+      const { path } = await pod([{ name: "v", emptyDir: { medium, mode } }]).setUp();
+      expect(statSync(path).mode & 0o7777).toBe(mode);
+    }
+});

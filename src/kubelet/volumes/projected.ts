@@ -14,9 +14,13 @@ function commonUser({ spec }: coreV1.Pod): number | undefined {
   return users.size === 1 ? [...users][0] : undefined;
 }
 
-/** Files that only the pod's user or group may read, if it has one. Those without a path are left out. */
-function privateFiles({ pod, mode }: RenderInput, ...files: readonly [path: string | undefined, text: string][]): Payload {
-  const uid = commonUser(pod);
+/** Files that only their owner or the pod's group may read, if there is one. Those without a path are left out. */
+function privateFiles(
+  { pod, mode, user }: RenderInput,
+  owner: number | undefined,
+  ...files: readonly [path: string | undefined, text: string][]
+): Payload {
+  const uid = owner ?? user ?? commonUser(pod);
   const isPrivate = uid !== undefined || pod.spec.securityContext?.fsGroup !== undefined;
   const access = { mode: isPrivate ? 0o600 : mode, ...(uid === undefined ? {} : { uid }) };
   return new Map(files.flatMap(([path, text]) => (path ? [[path, { data: Buffer.from(text), ...access }]] : [])));
@@ -28,7 +32,7 @@ const needsGate = (source: string, gate: string) =>
 async function trustBundleFile(projection: coreV1.ClusterTrustBundleProjection, input: RenderInput): Promise<Payload> {
   const { trustBundles } = input.host;
   if (!trustBundles && !projection.optional) throw needsGate("clusterTrustBundle", "ClusterTrustBundleProjection");
-  return privateFiles(input, [projection.path, trustAnchors((await trustBundles?.(input.pod)) ?? [], projection)]);
+  return privateFiles(input, projection.user, [projection.path, trustAnchors((await trustBundles?.(input.pod)) ?? [], projection)]);
 }
 
 async function certificateFiles(projection: coreV1.PodCertificateProjection, index: number, input: RenderInput): Promise<Payload> {
@@ -36,7 +40,7 @@ async function certificateFiles(projection: coreV1.PodCertificateProjection, ind
   if (!certificates) throw needsGate("podCertificate", "PodCertificateRequest");
   const { key, chain } = await certificates.get(input.pod, `${input.name}/${index}`, projection);
   const { credentialBundlePath, keyPath, certificateChainPath } = projection;
-  return privateFiles(input, [credentialBundlePath, key + chain], [keyPath, key], [certificateChainPath, chain]);
+  return privateFiles(input, projection.user, [credentialBundlePath, key + chain], [keyPath, key], [certificateChainPath, chain]);
 }
 
 async function filesOf(part: coreV1.VolumeProjection, index: number, input: RenderInput): Promise<Payload> {
@@ -44,7 +48,7 @@ async function filesOf(part: coreV1.VolumeProjection, index: number, input: Rend
   if (part.secret) return secretFiles(part.secret, input);
   if (part.downwardAPI) return downwardFiles(part.downwardAPI.items, input);
   const { serviceAccountToken: token } = part;
-  if (token) return privateFiles(input, [token.path, await input.host.tokens.get(input.pod, token)]);
+  if (token) return privateFiles(input, token.user, [token.path, await input.host.tokens.get(input.pod, token)]);
   if (part.podCertificate) return certificateFiles(part.podCertificate, index, input);
   return part.clusterTrustBundle ? trustBundleFile(part.clusterTrustBundle, input) : new Map();
 }

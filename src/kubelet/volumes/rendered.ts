@@ -17,6 +17,8 @@ export interface RenderInput {
   host: VolumeHost;
   /** Of files that don't say their own. */
   mode: number;
+  /** The owner of such files. */
+  user?: number | undefined;
 }
 
 /** How one kind of volume makes its files. */
@@ -34,7 +36,7 @@ export function rendered<T extends "configMap" | "secret" | "downwardAPI" | "pro
     folder: kind.folder,
     live: true,
     async setUp(source, { pod, name, path, host }) {
-      const payload = await kind.files(source, { pod, name, host, mode: source.defaultMode ?? DEFAULT_MODE });
+      const payload = await kind.files(source, { pod, name, host, mode: source.defaultMode ?? DEFAULT_MODE, user: source.defaultUser });
       if (kind.inMemory) await ensureTmpfs(path, { mode: 0o755, size: memorySize(pod, {}, host.allocatable().memory) });
       else {
         await mkdir(path, { recursive: true });
@@ -66,12 +68,12 @@ export async function referred<T>(ref: Keyed, what: string, get: (name: string) 
 }
 
 /** Files of all entries, or of those that are asked for. */
-export function pick(entries: ReadonlyMap<string, Buffer>, { items, optional }: Keyed, mode: number, what: string): Payload {
-  if (!items?.length) return new Map(Array.from(entries, ([key, data]) => [key, { data, mode }]));
+export function pick(entries: ReadonlyMap<string, Buffer>, { items, optional }: Keyed, { mode, user }: RenderInput, what: string): Payload {
+  if (!items?.length) return new Map(Array.from(entries, ([key, data]) => [key, { data, mode, uid: user }]));
   const payload: Payload = new Map();
   for (const item of items) {
     const data = entries.get(item.key);
-    if (data) payload.set(item.path, { data, mode: item.mode ?? mode });
+    if (data) payload.set(item.path, { data, mode: item.mode ?? mode, uid: item.user ?? user });
     else if (!optional) throw new VolumeError(`references non-existent ${what} key: ${item.key}`);
   }
   return payload;

@@ -25,7 +25,9 @@ test("a volume gets the label of the containers that mount it", () => {
   const other = { name: "other", securityContext: { seLinuxOptions: { level: "s0:c9" } } };
   expect(mountLabel(pod({ seLinuxOptions }, [mounting(), other]), "v", driver)).toBe("system_u:object_r:container_file_t:s0:c1,c2");
   expect(mountLabel(pod({ seLinuxOptions }, [mounting({ user: "u", level: "s0" })]), "v", driver)).toBe("u:object_r:container_file_t:s0");
-  expect(() => mountLabel(pod({ seLinuxOptions }, [mounting(), mounting({ level: "s0" })]), "v", driver)).toThrow("multiple SELinux labels");
+  expect(() => mountLabel(pod({ seLinuxOptions }, [mounting(), mounting({ level: "s0" })]), "v", driver)).toThrow(
+    "multiple SELinux labels",
+  );
 });
 
 test("it gets none without a level, with the policy Recursive, or from a driver that does not support it", () => {
