@@ -219,7 +219,7 @@ export class Kubelet implements Component {
       rootDir: o.rootDir,
       port: () => this.#server?.port ?? 10250,
       runtimeVersion: `${version.runtimeName}://${version.runtimeVersion}`,
-      declaredFeatures: declaredFeatures(gates),
+      declaredFeatures: declaredFeatures(gates, version.runtimeName === "kubun"),
       allocatable: room,
       pressure: () => this.#eviction?.conditions ?? [],
       devices: () => this.#devices.resources(),

@@ -448,6 +448,7 @@ export const askedBy = {
     ...zPages,
     "ClusterTrustBundleProjection",
     "ContainerStopSignals",
+    "ExtendWebSocketsToKubelet",
     "InPlacePodLevelResourcesVerticalScaling",
     "InPlacePodVerticalScalingInitContainers",
     "KubeletPSI",

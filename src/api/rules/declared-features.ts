@@ -12,10 +12,18 @@ export const supportedFeatures = [
   "RestartAllContainersOnContainerExits",
 ] as const;
 
-/** status.declaredFeatures of a node with these gates. */
-export const declaredFeatures = (gates: {
-  enabled(name: "NodeDeclaredFeatures" | (typeof supportedFeatures)[number]): boolean;
-}): string[] => (gates.enabled("NodeDeclaredFeatures") ? supportedFeatures.filter((name) => gates.enabled(name)) : []);
+/**
+ * status.declaredFeatures of a node with these gates.
+ * @param streamsWebSockets whether its runtime has the WebSocket protocols of exec, attach and port-forward, which the kubelet does not translate
+ */
+export function declaredFeatures(
+  gates: { enabled(name: "NodeDeclaredFeatures" | "ExtendWebSocketsToKubelet" | (typeof supportedFeatures)[number]): boolean },
+  streamsWebSockets = false,
+): string[] {
+  if (!gates.enabled("NodeDeclaredFeatures")) return [];
+  const streaming = streamsWebSockets && gates.enabled("ExtendWebSocketsToKubelet") ? ["ExtendWebSocketsToKubelet"] : [];
+  return [...streaming, ...supportedFeatures.filter((name) => gates.enabled(name))];
+}
 
 /** What a node must declare to run the pod. */
 export const featuresToRun = (spec: core.PodSpec): string[] => (canRestartAll(spec) ? ["RestartAllContainersOnContainerExits"] : []);

@@ -1,0 +1,9 @@
+import { expect, test } from "bun:test";
+import { FeatureGates } from "../features/gates.ts";
+import { declaredFeatures, supportedFeatures } from "./declared-features.ts";
+
+test("a node declares WebSockets from 1.36 on, in sorted order, if its runtime has them", () => {
+  expect(declaredFeatures(new FeatureGates({}, "1.35"), true)).toEqual([]);
+  expect(declaredFeatures(new FeatureGates({}, "1.36"), false)).toEqual([...supportedFeatures]);
+  expect(declaredFeatures(new FeatureGates({}, "1.36"), true)).toEqual([...supportedFeatures, "ExtendWebSocketsToKubelet"].sort());
+});
