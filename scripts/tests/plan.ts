@@ -62,6 +62,7 @@ const runtimeIndependent: readonly string[] = [
   "shared-host",
   "soak",
   "surroundings",
+  "version-upgrade",
 ];
 
 /** End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs the rest too. */
