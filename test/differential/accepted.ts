@@ -1,5 +1,6 @@
 // The differences from upstream that the differential tests accept. scripts/component-pages.ts
 // copies this list into docs/differences.md.
+import { allMessages } from "../../src/api/schema.ts";
 
 export type Area = "API server" | "Controllers" | "Scheduler" | "Kubelet";
 
@@ -13,6 +14,9 @@ export interface AcceptedDifference {
   /** Accepted only against this version of upstream, which kubun cannot run as, or with `--emulated-version`. Such rows are not in the docs. */
   onlyAgainst?: "1.34" | "emulation";
 }
+
+/** The names of all fields that are maps, as alternatives of a regular expression. */
+const mapFields = [...new Set(allMessages().flatMap(({ fields }) => fields.filter(({ map }) => map).map(({ json }) => json)))].join("|");
 
 const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   {
@@ -28,7 +32,8 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Programs disagree on whether they mean octal (CVE-2021-29923). Upstream rejects them from 1.36 on.",
   },
   {
-    matches: /managedFields.*ours: .*"i:\d+"|upstream: "failed to create (manager|typed live).*omits all key fields/,
+    matches:
+      /managedFields.*ours: .*"i:\d+"|upstream: "failed to create (manager|typed live).*omits all key fields|managedFields; .*upstream: undefined; steps: .*status\.conditions=\[(.*,)?\{(?![^}]*"type")/,
     difference:
       "If an element of a keyed list has no key, such as a ServiceAccount's `secrets: [{}]`, `managedFields` records it by its index.",
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
@@ -61,7 +66,8 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream creates the Service, without allocating its IP address.",
   },
   {
-    matches: /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$/,
+    matches:
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -97,9 +103,10 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     onlyAgainst: "emulation",
   },
   {
-    matches:
-      /^(LimitRange|StorageClass|NetworkPolicy) (status 200\/422 parameters|object \.metadata\.(generation|managedFields)).*steps: .*(matchLabels|parameters|max|min|default|defaultRequest|Ratio)"?[=:]\{\}[^;]*$|^CertificateSigningRequest watch .*status\.certificate=""/,
-    difference: "An empty map in a LimitRange, StorageClass or NetworkPolicy, or an empty `status.certificate`, is the same as none.",
+    matches: new RegExp(
+      String.raw`^\w+ (status 200/422 (parameters|data|binaryData):|object \.metadata\.(generation|managedFields)).*steps: .*\b(${mapFields})"?[=:]\{\}[^;]*$|^CertificateSigningRequest watch .*status\.certificate=""`,
+    ),
+    difference: "An empty map, or an empty `status.certificate`, always means the same as none.",
     reason: "Upstream returns both alike, but counts the write as a change.",
   },
   {
@@ -118,22 +125,25 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream drops the field only in writes to the Node itself.",
   },
   {
-    matches: /^\w+ status 422\/200 metadata\..*\/scale[^;]*$|^CronJob status 422\/200 metadata\.finalizers.*\/status[^;]*$/,
-    difference: "Invalid metadata is also rejected in a write to `/scale` or to a CronJob's status.",
-    reason: "Upstream ignores the first and stores the second.",
+    matches: /^CronJob status 422\/200 metadata\.finalizers.*\/status[^;]*$/,
+    difference: "An invalid finalizer is also rejected in a write to a CronJob's status.",
+    reason: "Upstream validates nothing there, and stores it.",
   },
   {
-    matches: /^Service status 200\/422 metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; /,
-    difference: "A Service that got an invalid annotation through its status can still be updated.",
+    matches:
+      /^Service status 200\/422 metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Pod status 200\/422 spec\.nodeName.*\/binding[^;]*target.*; /,
+    difference:
+      "A Service that got an invalid annotation through its status, or a pod that was bound to an invalid node name, can still be updated.",
     reason: "kubun rejects only errors that the stored object does not have.",
   },
   {
-    matches: /^Service status 422\/20[01] spec\.ports\[\]\.nodePort.*not in the valid range.*dry run[^;]*$/,
-    difference: "A dry run also rejects a node port that is outside the range.",
-    reason: "The real request would fail. Upstream checks it only then.",
+    matches: /^Service status 422\/20[01] spec\.ports\[\]\.nodePort.*not in the valid range/,
+    difference: "A node port outside the range is also rejected in a dry run and in an ExternalName Service.",
+    reason: "It could never be used. Upstream checks it only when it allocates the port.",
   },
   {
-    matches: /^Service object \.spec\.internalTrafficPolicy; ours: undefined; .*\/status[^;]*$/,
+    matches:
+      /^Service object \.spec\.internalTrafficPolicy; ours: undefined; .*\/status[^;]*$|^Service object \.metadata\.managedFields[^;]*f:internalTrafficPolicy; ours: \{\}; upstream: undefined/,
     difference: "An ExternalName Service never has an `internalTrafficPolicy`.",
     reason: "Upstream stores it, and hides it in every response but that of `/status`.",
   },
@@ -145,7 +155,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^StatefulSet cause spec[.:].*updates to statefulset spec for fields|^\w*SubjectAccessReview cause spec[.:]|^CSINode object \.status; ours: undefined; upstream: \{\}|^Pod warning unknown field .*nodeAllocatableResourceClaimStatuses|^\w+ status 20[01]\/422 [^;]*(distinctAttribute|\.image\.reference):/,
+      /^\w+ status 422\/200 metadata\..*\/scale[^;]*$|^StatefulSet cause spec[.:].*updates to statefulset spec for fields|^\w*SubjectAccessReview cause spec[.:]|^CSINode object \.status; ours: undefined; upstream: \{\}|^(Pod|ResourceSlice) (warning unknown field|status 200\/500) .*nodeAllocatableResource|^\w+ status 20[01]\/422 [^;]*(distinctAttribute|\.image\.reference):/,
     difference: "The validation and types of 1.37.",
     reason: "1.37 changed them without a feature gate.",
     onlyAgainst: "emulation",
@@ -160,6 +170,16 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
       /^\w+ status 20[01]\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][.\w]*: field not declared in schema"/,
     difference: "In a server-side apply, an unknown field inside an atomic list is handled as in other writes, by `fieldValidation`.",
     reason: "Upstream fails with 500.",
+  },
+  {
+    matches: /^Widget status 200\/422 .*Invalid value: \\"null\\".*steps: .*apply [^;]*:\{\}.*; apply[^;]*$/,
+    difference: "If a manager of a custom resource stops applying a map's entry whose value is `{}`, the entry is removed.",
+    reason: "Upstream leaves a `null` there, and then rejects the object.",
+  },
+  {
+    matches: /^\w+ status 200\/409 .*steps: .*finalizers=\[("[^"]*"),\1\].*; apply as kubectl[^;]*$/,
+    difference: "kubectl's move from client-side to server-side apply also works if the object has a finalizer twice.",
+    reason: "Upstream cannot compare such an object with its last applied configuration, and reports conflicts.",
   },
   {
     difference: "Descriptions of table columns are worded differently.",

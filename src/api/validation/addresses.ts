@@ -57,6 +57,15 @@ export function range(value: string, field: string, errors: Errors): void {
   if (problem) errors.invalid(field, value, problem);
 }
 
+/** An address with its prefix length, in its canonical form: "192.0.2.7/24". */
+export function interfaceAddress(value: string, field: string, errors: Errors): void {
+  const problem =
+    isRange(value) && value.includes("/")
+      ? canonicalAddressProblem(value.split("/")[0]!)
+      : "must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)";
+  if (problem) errors.invalid(field, value, problem);
+}
+
 /** A CIDR that begins with its first address, in its canonical form. */
 export function strictRange(value: string, field: string, errors: Errors): void {
   const problem = rangeProblem(value, true);

@@ -4,8 +4,9 @@
 import { deepEqual } from "../equal.ts";
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label } from "../names.ts";
+import { interfaceAddress } from "./addresses.ts";
 import { conditions as checkConditions } from "./conditions.ts";
-import { driverName, poolName } from "./device-slice.ts";
+import { bindingConditions, driverName, poolName } from "./device-slice.ts";
 import { configuration, requestNames } from "./devices.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
@@ -16,6 +17,10 @@ const MOST_RESULTS = 32;
 const MOST_CONFIGURATIONS = 64;
 const MOST_CONDITIONS = 8;
 const LONGEST_DATA = 10 * 1024;
+const MAX_INTERFACE_NAME = 256;
+const MAX_HARDWARE_ADDRESS = 128;
+const MAX_IPS = 16;
+const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const UNKNOWN_REQUEST = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'";
 
 type Named = Pick<resource.AllocatedDeviceStatus, "driver" | "pool" | "device" | "shareID">;
@@ -33,10 +38,22 @@ function consumers(status: resource.ResourceClaimStatus, errors: Errors): void {
   });
 }
 
-function device({ driver, pool, device: name }: Named, at: string, errors: Errors): void {
+function device({ driver, pool, device: name, shareID }: Named, at: string, errors: Errors): void {
   driverName(driver ?? "", `${at}.driver`, errors);
   poolName(pool ?? "", `${at}.pool`, errors);
   errors.names(`${at}.device`, name, dns1123Label(name));
+  if (shareID !== undefined && !UUID.test(shareID))
+    errors.invalid(`${at}.shareID`, shareID, "must be a lowercase UUID in 8-4-4-4-12 format");
+}
+
+function networkData({ interfaceName = "", hardwareAddress = "", ips = [] }: resource.NetworkDeviceData, at: string, errors: Errors): void {
+  if (Buffer.byteLength(interfaceName) > MAX_INTERFACE_NAME) errors.tooLong(`${at}.interfaceName`, MAX_INTERFACE_NAME);
+  if (Buffer.byteLength(hardwareAddress) > MAX_HARDWARE_ADDRESS) errors.tooLong(`${at}.hardwareAddress`, MAX_HARDWARE_ADDRESS);
+  if (ips.length > MAX_IPS) return errors.tooMany(`${at}.ips`, ips.length, MAX_IPS);
+  ips.forEach((ip, i) => {
+    interfaceAddress(ip, `${at}.ips[${i}]`, errors);
+    if (ips.indexOf(ip) < i) errors.duplicate(`${at}.ips[${i}]`, ip);
+  });
 }
 
 function allocation({ devices, nodeSelector: selector }: resource.AllocationResult, claim: resource.ResourceClaim, errors: Errors): void {
@@ -48,6 +65,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
     const field = `${at}.results[${i}]`;
     if (!names.has(result.request)) errors.invalid(`${field}.request`, result.request, UNKNOWN_REQUEST);
     device(result, field, errors);
+    bindingConditions(result, field, errors);
   });
   if (config.length > MOST_CONFIGURATIONS) errors.tooMany(`${at}.config`, config.length, MOST_CONFIGURATIONS);
   config.forEach((c, i) => {
@@ -74,6 +92,7 @@ function reports({ devices = [], allocation: given }: resource.ResourceClaimStat
     if (!allocated.has(id)) errors.invalid(at, id, "must be an allocated device in the claim");
     if (seen.has(id)) errors.duplicate(at, id);
     seen.add(id);
+    if (report.networkData) networkData(report.networkData, `${at}.networkData`, errors);
     const { conditions, data } = report;
     checkConditions(conditions, `${at}.conditions`, errors);
     if ((conditions?.length ?? 0) > MOST_CONDITIONS) errors.tooMany(`${at}.conditions`, conditions!.length, MOST_CONDITIONS);

@@ -127,7 +127,11 @@ export function taint({ key = "", value = "", effect }: resource.DeviceTaint, fi
   else if (!effects.includes(effect)) errors.notSupported(`${field}.effect`, effect, effects);
 }
 
-function conditions(device: resource.Device, field: string, errors: Errors): void {
+export function bindingConditions(
+  device: Pick<resource.Device, "bindingConditions" | "bindingFailureConditions">,
+  field: string,
+  errors: Errors,
+): void {
   const { bindingConditions: binding = [], bindingFailureConditions: failing = [] } = device;
   for (const [name, list] of Object.entries({ bindingConditions: binding, bindingFailureConditions: failing }))
     named(
@@ -195,7 +199,7 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
     );
   else if (placedAlone && found.length === 0) errors.required(field, one);
   else if (found.length > 1) errors.invalid(field, `{${quoted(found)}}`, one);
-  conditions(d, field, errors);
+  bindingConditions(d, field, errors);
 }
 
 export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, errors: Errors): void {

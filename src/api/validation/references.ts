@@ -54,7 +54,7 @@ export function envFrom(list: readonly core.EnvFromSource[] | undefined, field: 
       const name = e[key]!.name;
       const at = `${field}[${i}].${key}.name`;
       // It may end in a dash, as the beginning of a name can.
-      if (name) errors.names(at, name, dns1123Subdomain(name.replace(/-$/, "a")));
+      if (name) errors.names(at, name, dns1123Subdomain(name.replace(/.-$/s, "a")));
       else errors.required(at);
     }
     if (sources.length === 0) errors.invalid(field, "", "must specify one of: `configMapRef` or `secretRef`");

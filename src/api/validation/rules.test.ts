@@ -204,6 +204,13 @@ test.each<[kind: string, field: string, version: Options["version"], isRejected:
   ["PodTemplate", "template.spec.volumes[0].image.reference", "1.36", false, withoutReference],
   ["PodTemplate", "template.spec.volumes[0].image.reference", "1.37", true, withoutReference],
   ["PodTemplate", "metadata.finalizers[0]", "1.35", true, { metadata: { finalizers: ["a"] } }],
+  [
+    "PodTemplate",
+    "template.spec.containers[0].envFrom[0].secretRef.name",
+    "1.35",
+    true,
+    inTemplate({ containers: [{ name: "c", envFrom: [{ secretRef: { name: "-" } }] }] }),
+  ],
   ["Lease", "metadata.finalizers[0]", "1.35", false, { metadata: { finalizers: ["a"] } }],
   ["PriorityClass", "preemptionPolicy", "1.35", true, { preemptionPolicy: "" }],
   ["StatefulSet", "spec.podManagementPolicy", "1.35", true, { spec: { podManagementPolicy: "a" } }],

@@ -108,3 +108,15 @@ test("a Job counts each terminated pod once", () => {
     'status.uncountedTerminatedPods.failed[0]: Duplicate value: "a"',
   ]);
 });
+
+test("a driver reports a device's addresses with their prefix length, and its share by a UUID", () => {
+  const device = { driver: "d.example.com", pool: "p", device: "d" };
+  const fields = (more: object): string[] => {
+    const allocation = { devices: { results: [{ ...device, request: "r" }] } };
+    const errors = refused("resource.k8s.io/v1/ResourceClaim", { allocation }, { allocation, devices: [{ ...device, ...more }] });
+    return errors.map((error) => error.split(": ")[0]!);
+  };
+  expect(fields({ networkData: { ips: ["192.0.2.7/24", "2001:db8::7/64"] } })).toEqual([]);
+  expect(fields({ networkData: { ips: ["192.0.2.7"] } })).toEqual(["status.devices[0].networkData.ips[0]"]);
+  expect(fields({ shareID: "a" })).toContain("status.devices[0].shareID");
+});

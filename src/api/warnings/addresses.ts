@@ -3,10 +3,12 @@
 import { type Family, formatAddress, formatNetwork, isMapped, parseAddress, parseNetwork, unmapped, widthOf } from "../rules/ip.ts";
 
 export function ipWarnings(field: string, text: string): string[] {
-  const address = parseAddress(text);
+  const standard = parseAddress(text);
+  // A Service's loadBalancerIP is not validated, so it can have leading zeros.
+  const address = standard ?? parseAddress(text.replace(/\b0+(?=\d)/g, ""));
   if (!address) return [];
   const canonical = formatAddress(unmapped(address));
-  if (isMapped(address))
+  if (!standard || isMapped(address))
     return [
       `${field}: non-standard IP address ${JSON.stringify(text)} will be considered invalid in a future Kubernetes release: use ${JSON.stringify(canonical)}`,
     ];

@@ -5,7 +5,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { GroupVersionKind, KubeObject } from "../../api/object.ts";
 import type { FieldError } from "../../api/status.ts";
-import type { Target } from "../../client/transport.ts";
+import type { PatchType, Target } from "../../client/transport.ts";
 import type { ControllerMetrics } from "../model/controller-metrics.ts";
 import type { ApiObject, Fresh, GuardedWrite, Stored } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
@@ -122,7 +122,7 @@ export interface Subresource<Body = ApiObject> {
     context: RequestContext,
     target: Target & { name: string },
     next: (current: KubeObject) => Body | Promise<Body>,
-    isApply?: boolean,
+    patchType?: PatchType,
   ): Promise<{ entry: Entry; created: boolean }>;
   create?(registry: Registry, resource: Resource, context: RequestContext, target: Target & { name: string }, object: Body): Promise<Entry>;
 }

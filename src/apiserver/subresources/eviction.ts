@@ -8,7 +8,7 @@ import { condition, isReady } from "../../api/rules/conditions.ts";
 import { allowing, DISRUPTION_ALLOWED, SYNC_FAILED, withAllowed } from "../../api/rules/disruption-budgets.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { badRequest, forbidden, internalError, type StatusError, tooManyRequests } from "../../api/status.ts";
+import { badRequest, forbidden, internalError, invalid, type StatusError, tooManyRequests } from "../../api/status.ts";
 import type { RequestContext } from "../model/request.ts";
 import { checkDeleteOptions, type DeleteOptions, remove } from "../registry/delete.ts";
 import { fresh } from "../registry/patch.ts";
@@ -139,6 +139,14 @@ export const eviction: Subresource<policy.Eviction> = {
   async create(registry, resource, context, target, object) {
     const { name } = object.metadata;
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Eviction object");
+    if (object.deleteOptions?.ignoreStoreReadErrorWithClusterBreakingPotential)
+      throw invalid(info, target.name, [
+        {
+          reason: "FieldValueInvalid",
+          field: "deleteOptions.ignoreStoreReadErrorWithClusterBreakingPotential",
+          message: "Invalid value: true: can not be set for pod eviction, try after removing the option",
+        },
+      ]);
     const pod = (await get(resource, target.namespace, target.name)).object as core.Pod;
     const options: DeleteOptions = { ...object.deleteOptions };
     checkDeleteOptions(options);

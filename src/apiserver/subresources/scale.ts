@@ -8,7 +8,7 @@ import type { KubeObject } from "../../api/object.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { conflict, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
-import { annotations, labels } from "../../api/validation/meta.ts";
+import { objectMeta } from "../../api/validation/meta.ts";
 import { admitted } from "../registry/admit.ts";
 import { fresh } from "../registry/patch.ts";
 import { named } from "../registry/read.ts";
@@ -36,10 +36,9 @@ export interface Replicas {
 }
 
 /** A Scale's labels and annotations are not stored, but must be valid. */
-function checkMetadata({ metadata }: autoscaling.Scale): void {
+function checkMetadata(metadata: autoscaling.Scale["metadata"]): void {
   const errors = new Errors();
-  labels(metadata.labels, "metadata.labels", errors);
-  annotations(metadata.annotations, "metadata.annotations", errors);
+  objectMeta({ namespaced: true, nameErrors: () => [] }, metadata, errors);
   if (errors.list.length > 0) throw invalid({ group: "autoscaling", kind: "Scale" }, metadata.name ?? "", errors.list);
 }
 
@@ -59,18 +58,21 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
   return {
     kind: info,
     read,
-    async write(registry, resource, context, target, next, isApply) {
+    async write(registry, resource, context, target, next, patchType) {
+      const isApply = patchType === "apply";
       const scaled = async (current: KubeObject | undefined) => {
         const [object, old] = [fresh(current!), scaleOf(current!)];
         const sent = await next(isApply ? { ...old, metadata: { ...old.metadata, managedFields: ofScale(object, replicas.path) } } : old);
         if (isApply) object.metadata.managedFields = afterScale(object, replicas.path, sent);
         const asked = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
         const wanted = await admitted(registry, { ...asked, object: sent });
-        if (!registry.gates.atLeast("1.37") && !resource.info.definition) checkMetadata(wanted);
+        if (!registry.gates.atLeast("1.37") && !resource.info.definition)
+          checkMetadata({ ...wanted.metadata, name: target.name, namespace: target.namespace });
         const { resourceVersion } = wanted.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(named(resource), target.name, MODIFIED_TEXT);
-        replicas.write(object, wanted.spec?.replicas);
+        // In a whole Scale, an absent number is zero.
+        replicas.write(object, wanted.spec?.replicas ?? (patchType ? undefined : 0));
         return object;
       };
       const options = { subresource: "scale", prepare: () => {}, tracked: isApply };

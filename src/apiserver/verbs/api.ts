@@ -285,7 +285,7 @@ export class Api {
     const info = sub?.kind ?? resource.info;
     if (sub?.write) {
       const next = (current: KubeObject) => patch(this.#scope(info, context), { type, current, body, subresource: target.subresource });
-      return sub.write(this.registry, resource, context, target, next, type === "apply");
+      return sub.write(this.registry, resource, context, target, next, type);
     }
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
       throw methodNotAllowed({ group: target.group, resource: target.resource }, "patch");

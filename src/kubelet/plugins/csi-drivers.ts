@@ -148,10 +148,12 @@ export class CsiDrivers implements PluginHandler {
     });
     const others = (present?.spec.drivers ?? []).filter((d) => d.name !== driver);
     const drivers = (entry ? [...others, entry] : others).sort((a, b) => (a.name < b.name ? -1 : 1));
-    if (present) return void (await this.#transport.update(target, { ...present, spec: { drivers } }));
-    if (!entry) return;
+    if (!present && !entry) return;
     const node = await this.#transport.get<coreV1.Node>({ ...nodes, name: this.#nodeName });
     const owner = { apiVersion: "v1", kind: "Node", name: this.#nodeName, uid: node.metadata.uid! };
-    await this.#transport.create(csiNodes, { metadata: { name: this.#nodeName, ownerReferences: [owner] }, spec: { drivers } });
+    // One that an earlier Node of this name owns would be garbage collected.
+    const metadata = { name: this.#nodeName, ...present?.metadata, ownerReferences: [owner] };
+    if (present) await this.#transport.update(target, { ...present, metadata, spec: { drivers } });
+    else await this.#transport.create(csiNodes, { metadata, spec: { drivers } });
   }
 }
