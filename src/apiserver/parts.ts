@@ -108,6 +108,7 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
       services: services,
       tokens: serviceAccounts,
       rights,
+      definitionOf: (name) => resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").bucket.get(name)?.object as never,
       labelsOf: (namespace) => resources.need("", "v1", "namespaces").bucket.get(namespace)?.object.metadata.labels,
     },
     now,

@@ -1,15 +1,19 @@
 // No field of Calico's resources is passed over: a source of the folders that heed the
-// kind uses it, or this file says why none does. Fields that the definitions lack are
-// refused by the apiserver.
+// kind uses it, or this file says why none does, or the schema marks it as ignored
+// or unsupported.
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { allDefinitions } from "./resources/all.ts";
+import { isInert } from "./resources/schema.ts";
 
 /** The folders whose business each kind is. */
 const heededBy: Record<string, readonly string[]> = {
   NetworkPolicy: ["felix"],
   GlobalNetworkPolicy: ["felix"],
+  StagedNetworkPolicy: ["felix"],
+  StagedGlobalNetworkPolicy: ["felix"],
+  StagedKubernetesNetworkPolicy: ["felix"],
   ClusterNetworkPolicy: ["felix"],
   NetworkSet: ["felix"],
   GlobalNetworkSet: ["felix"],
@@ -36,6 +40,10 @@ const elsewhere: Record<string, string> = {
   "metadata.annotations": "of a rule, for people",
   matchLabels: "read with the whole selector, by api/rules",
   matchExpressions: "read with the whole selector, by api/rules",
+  stagedAction: "staged policies are stored and never enforced",
+  calicoVersion: "written by upstream's calico-node, for people",
+  variant: "written by upstream's calico-node, for people",
+  lastReconfigurationTime: "written by upstream's calico-node, for people",
   alternateOwnerAttrs: "of virtual machines that move, written by upstream's IPAM and left as it is",
 };
 
@@ -64,6 +72,7 @@ test("each field of Calico's resources is heeded", () => {
       if (items) look(items, path);
       for (const [field, schema] of Object.entries(properties)) {
         const name = `${path}.${field}`;
+        if (isInert(schema)) continue;
         const other = Object.keys(elsewhere).find((end) => name.endsWith(`.${end}`));
         if (other) {
           used.add(other);

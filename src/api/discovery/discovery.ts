@@ -6,6 +6,7 @@ import type * as metaV1 from "../gen/meta/v1.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { storageVersionOf } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
+import { STORED_IN, V1_GROUP } from "../rules/calico-groups.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../version.ts";
 import { aggregateRemote, customPriority, type RemoteVersion } from "./remote-discovery.ts";
 
@@ -117,7 +118,7 @@ export class Discovery {
       return g;
     };
     for (const kind of resources) {
-      const { versions } = groupOf(kind.group, customPriority.group);
+      const { versions } = groupOf(kind.group, customPriority.group - Number(isSecondName(kind)));
       versions.set(kind.version, [...(versions.get(kind.version) ?? []), kind]);
     }
     for (const served of remote) {
@@ -244,3 +245,7 @@ function aggregate(info: Kind) {
       : {}),
   };
 }
+
+/** `kubectl get ippools` shows the first group that has them, which should be the one that Calico documents. */
+const isSecondName = ({ group, definition }: Kind): boolean =>
+  group === V1_GROUP && definition?.metadata.annotations?.[STORED_IN] !== undefined;

@@ -72,9 +72,9 @@ const nodeAgents: Rules = {
     rule("list watch", "discovery.k8s.io", "endpointslices"),
     rule("list watch", "networking.k8s.io", "networkpolicies"),
     rule("list watch", "apiextensions.k8s.io", "customresourcedefinitions"),
-    rule(READ, "projectcalico.org", "*"),
+    rule(READ, "projectcalico.org crd.projectcalico.org", "*"),
     rule(READ, "policy.networking.k8s.io", "clusternetworkpolicies"),
-    rule(WRITE, "projectcalico.org", "ipamblocks blockaffinities ipamhandles caliconodestatuses/status"),
+    rule(WRITE, "projectcalico.org crd.projectcalico.org", "ipamblocks blockaffinities ipamhandles caliconodestatuses/status"),
   ],
 };
 

@@ -2,6 +2,7 @@
 // status that it does, and deletes their objects before they go.
 import { deepEqual } from "../../api/equal.ts";
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
+import { twinOf } from "../../api/rules/calico-groups.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
@@ -14,6 +15,7 @@ import { update } from "../registry/write.ts";
 import { askWebhook } from "../webhooks/client.ts";
 import { deleteObjects } from "./cleanup.ts";
 import { isTrue, statusOf, withCondition } from "./definition/status.ts";
+import { impliedTwin, isShared, storageGroupOf } from "./kind/calico.ts";
 import type { Ask } from "./kind/conversion.ts";
 import { type CustomKind, kindsOf } from "./kind/kind.ts";
 
@@ -30,6 +32,7 @@ const self: RequestContext = { user: loopback, fieldManager: "kube-apiserver" };
 /** Whether two states of a definition make the same kinds. */
 const isSame = (a: CustomResourceDefinition, b: CustomResourceDefinition): boolean =>
   a.metadata.uid === b.metadata.uid &&
+  isShared(a) === isShared(b) &&
   deepEqual(a.status?.acceptedNames, b.status?.acceptedNames) &&
   (a.metadata.generation === b.metadata.generation || deepEqual(a.spec, b.spec)) &&
   // The objects of one that serves nothing have to be found when it goes.
@@ -68,6 +71,8 @@ export class Definitions {
       Promise.all([...new Set([...this.#served.keys(), ...bucket.all().map((e) => e.key)])].map((name) => this.#reconcile(name)));
     this.#undo.push(storage.onReset(() => void all()));
     await all();
+    // Those of Calico's other group, which the first steps have begun.
+    await Promise.all(this.#steps.values());
   }
 
   stop(): void {
@@ -107,8 +112,14 @@ export class Definitions {
 
   async #step(name: string): Promise<void> {
     const definition = this.#find(name);
+    const twin = twinOf(name);
     if (!definition) {
+      const source = twin && this.#served.has(twin) ? this.#find(twin) : undefined;
+      const implied = source && impliedTwin(source);
+      if (implied) return this.#serve(implied);
+      const wasServed = this.#served.has(name);
       this.#withdraw(name);
+      if (twin && wasServed) void this.#reconcile(twin);
       this.#offerNames(name.slice(name.indexOf(".") + 1));
       return;
     }
@@ -118,6 +129,7 @@ export class Definitions {
     const next = { ...definition, status };
     // Who reads that it is established finds it served.
     if (isTrue(next, "NamesAccepted") || isTrue(next, "Established")) await this.#serve(next);
+    if (twin && !this.#find(twin)) void this.#reconcile(twin);
     if (status !== definition.status) {
       await this.#say(name, (current) => statusOf(current, this.#groupOf(current.spec.group), timestamp(this.#registry.now())));
       if (definition.status?.acceptedNames?.plural && !deepEqual(status.acceptedNames, definition.status.acceptedNames))
@@ -169,7 +181,7 @@ export class Definitions {
     if (before && isSame(before.definition, definition)) return;
     const { resources } = this.#registry;
     const isTerminating = () => {
-      const now = this.#find(name);
+      const now = this.#find(name) ?? this.#find(twinOf(name) ?? name);
       return now !== undefined && isTrue(now, "Terminating");
     };
     const ask: Ask = ({ clientConfig }, review) => askWebhook(resources, clientConfig!, review, CONVERSION_SECONDS);
@@ -207,6 +219,10 @@ export class Definitions {
     if (!kind) return say("False", "NeverEstablished", "resource was never established", release);
     const { info } = kind;
     const definition = this.#find(name);
+    const twin = this.#find(twinOf(name) ?? name);
+    // Objects that two CRDs share go with the last of them.
+    if (definition && twin && !twin.metadata.deletionTimestamp && storageGroupOf(twin) === storageGroupOf(definition))
+      return say("False", "InstancesShared", `the instances are kept for ${twin.metadata.name}`, release);
     const before = condition({ status: { conditions: definition?.status?.conditions ?? [] } }, "Terminating");
     if (before?.reason !== "InstanceDeletionInProgress")
       await say("True", "InstanceDeletionInProgress", "CustomResource deletion is in progress");

@@ -1,5 +1,6 @@
 // Custom resources. Clusters without any don't load what they take.
 import type { GroupVersionResource } from "../../api/object.ts";
+import { twinOf } from "../../api/rules/calico-groups.ts";
 import type { Registry } from "../registry/registry.ts";
 import type { Bucket } from "../storage/bucket.ts";
 import type { Definitions } from "./definitions.ts";
@@ -29,7 +30,9 @@ export class CustomResources {
   /** Resolves when a resource is served whose definition the cache has; undefined where it has none. */
   arrival({ group, resource }: GroupVersionResource): Promise<void> | undefined {
     const name = `${resource}.${group}`;
-    return this.#bucket.get(name) && this.#definitions?.then((d) => d.settled(name));
+    if (this.#bucket.get(name)) return this.#definitions?.then((d) => d.settled(name));
+    const twin = twinOf(name);
+    return twin && this.#bucket.get(twin) ? this.#definitions?.then((d) => d.settled(twin).then(() => d.settled(name))) : undefined;
   }
 
   async #begin(): Promise<void> {

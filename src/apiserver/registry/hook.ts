@@ -32,6 +32,7 @@ export interface Parts {
   readonly services: Hook<Kinds["v1/Service"]>;
   readonly tokens: ServiceAccountTokens;
   readonly rights: EscalationOptions;
+  definitionOf(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
   /** Of a namespace; undefined where there is none. */
   labelsOf(namespace: string): Readonly<Record<string, string>> | undefined;
 }

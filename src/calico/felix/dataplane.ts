@@ -6,6 +6,7 @@ import { NftTable } from "../../network/table.ts";
 import type { Logger } from "../../platform/log.ts";
 import type { Changes, Graph } from "./graph/graph.ts";
 import { type BaseOptions, families, noIPv6Base } from "./rules/base.ts";
+import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 import { PolicyTable } from "./rules/policy-table.ts";
 
@@ -40,6 +41,10 @@ export class Dataplane {
   /** Takes over what has changed in the graph; the kernel has it after the next apply(). */
   follow(graph: Graph, changes: Changes): void {
     for (const table of this.#policies) table.follow(graph, changes);
+  }
+
+  setGuards(guards: PodGuards): void {
+    for (const table of this.#policies) table.setGuards(guards);
   }
 
   setFailsafe(failsafe: Failsafe): void {

@@ -19,6 +19,7 @@ import { Graph } from "./graph/graph.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Policy, Tier } from "./model/types.ts";
 import { followNameServer } from "./name-server.ts";
+import type { PodGuards } from "./rules/guards.ts";
 import type { Failsafe } from "./rules/hosts.ts";
 
 export interface EnforcementOptions extends DataplaneOptions {
@@ -134,6 +135,11 @@ export class Enforcement {
     this.#services = informer.synced;
   }
   #services: Promise<void> = Promise.resolve();
+
+  setGuards(guards: PodGuards): void {
+    this.#dataplane.setGuards(guards);
+    this.#changed();
+  }
 
   setFailsafe(failsafe: Failsafe): void {
     this.#dataplane.setFailsafe(failsafe);

@@ -3,18 +3,18 @@
 import { networkInterfaces } from "node:os";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
-import { parseNetwork } from "../../api/rules/ip.ts";
 import { type Clock, realClock } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type FelixConfiguration, felixSpecFor } from "../resources/felix.ts";
-import type { CalicoHostEndpoint, CalicoNetworkSet } from "./convert/calico.ts";
+import { type CalicoHostEndpoint, type CalicoNetworkSet, network } from "./convert/calico.ts";
 import { cleanup } from "./dataplane.ts";
 import { Enforcement } from "./enforcement.ts";
 import { Metrics } from "./metrics.ts";
 import type { Policy, Tier } from "./model/types.ts";
+import { hasGuards, type PodGuards } from "./rules/guards.ts";
 import type { Failsafe, FailsafePort } from "./rules/hosts.ts";
 import { felixOptions } from "./settings.ts";
 import { PolicySources } from "./sources.ts";
@@ -41,6 +41,8 @@ export interface FelixOptions extends Partial<FelixSettings> {
   clock?: Clock;
   log?: Logger;
 }
+
+const VXLAN_PORT = 4789;
 
 const ownAddresses = (): ReadonlySet<string> =>
   new Set(Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)));
@@ -99,6 +101,8 @@ export class Felix implements Component {
         configuration: (name, configuration) => {
           keep(this.#configurations, name, configuration);
           this.#enforcement?.setFailsafe(this.#failsafe());
+          this.#enforcement?.setGuards(this.#guards());
+          this.#settle();
         },
       },
       this.#log,
@@ -139,11 +143,20 @@ export class Felix implements Component {
     const read = (ports: typeof said.failsafeInboundHostPorts) =>
       ports?.map(({ protocol = "TCP", port, net }) => ({
         ...{ protocol: protocol.toLowerCase() as FailsafePort["protocol"], port },
-        ...(net ? { net: parseNetwork(net) } : {}),
+        ...(net ? { net: network(net) } : {}),
       }));
     return {
       inbound: read(said.failsafeInboundHostPorts) ?? failsafeInboundHostPorts,
       outbound: read(said.failsafeOutboundHostPorts) ?? failsafeOutboundHostPorts,
+    };
+  }
+
+  #guards(): PodGuards {
+    const spec = felixSpecFor(this.#configurations.values(), this.#options.nodeName);
+    return {
+      toHost: spec.defaultEndpointToHostAction?.toLowerCase() === "drop",
+      ipip: spec.allowIPIPPacketsFromWorkloads === false,
+      ...(spec.allowVXLANPacketsFromWorkloads === false ? { vxlanPort: spec.vxlanPort ?? VXLAN_PORT } : {}),
     };
   }
 
@@ -162,7 +175,7 @@ export class Felix implements Component {
   /** Begins with the first policy or host endpoint, which is closed without any, and ends with the last. */
   #settle(): void {
     if (!this.#started || this.#stopped) return;
-    const isNeeded = this.#policies.size + this.#hostEndpoints.size > 0;
+    const isNeeded = this.#policies.size + this.#hostEndpoints.size > 0 || hasGuards(this.#guards());
     const running = this.#enforcement;
     if (isNeeded && !running) this.#enforce();
     if (isNeeded || !running) return;
@@ -192,6 +205,7 @@ export class Felix implements Component {
       log: this.#log,
       metrics: this.metrics,
     });
+    made.setGuards(this.#guards());
     for (const [name, tier] of this.#tiers) made.setTier(name, tier);
     for (const [key, endpoint] of this.#hostEndpoints) made.setHostEndpoint(key, endpoint);
     for (const [key, set] of this.#networkSets) made.setNetworkSet(key, set);

@@ -6,7 +6,8 @@ import { type Collection, collection, keyOf, networkPolicies } from "../../clien
 import type { Logger } from "../../platform/log.ts";
 import { followServed } from "../model/served-kinds.ts";
 import { type ClusterNetworkPolicy, clusterPolicyDefinition } from "../resources/cluster-policy.ts";
-import { type FelixConfiguration, felixDefinition } from "../resources/felix.ts";
+import type { FelixConfiguration } from "../resources/felix.ts";
+import { felixDefinition } from "../resources/felix-schema.ts";
 import { policyDefinitions } from "../resources/policies.ts";
 import { unheeded } from "../resources/unheeded.ts";
 import {
@@ -16,6 +17,7 @@ import {
   type CalicoTier,
   calicoPolicy,
   calicoPolicyName,
+  checkHostEndpoint,
   tierOf,
 } from "./convert/calico.ts";
 import { clusterNetworkPolicy, clusterPolicyName } from "./convert/cluster-policy.ts";
@@ -88,7 +90,16 @@ export class PolicySources {
       return { put: (o) => sink.configuration(o.metadata.name!, o), remove: (o) => sink.configuration(o.metadata.name!, undefined) };
     if (of.kind === "HostEndpoint") {
       const key = (o: KubeObject) => `HostEndpoint ${o.metadata.name}`;
-      return { put: (o) => sink.hostEndpoint(key(o), o as CalicoHostEndpoint), remove: (o) => sink.hostEndpoint(key(o), undefined) };
+      const put = (o: KubeObject) => {
+        try {
+          checkHostEndpoint(o as CalicoHostEndpoint);
+        } catch (error) {
+          this.#log.error("Ignoring invalid host endpoint", error, { name: o.metadata.name });
+          return sink.hostEndpoint(key(o), undefined);
+        }
+        sink.hostEndpoint(key(o), o as CalicoHostEndpoint);
+      };
+      return { put, remove: (o) => sink.hostEndpoint(key(o), undefined) };
     }
     if (of.kind.endsWith("NetworkSet")) {
       const key = (o: KubeObject) => `${of.kind} ${keyOf(o)}`;

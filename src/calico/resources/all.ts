@@ -1,15 +1,16 @@
 import { bgpDefinitions } from "./bgp.ts";
 import { clusterInformationDefinition } from "./cluster-information.ts";
 import { clusterPolicyDefinition } from "./cluster-policy.ts";
-import { felixDefinition } from "./felix.ts";
+import { felixDefinition } from "./felix-schema.ts";
 import { ipamDefinitions } from "./ipam.ts";
 import { kubeControllersDefinition } from "./kube-controllers.ts";
 import { nodeStatusDefinition } from "./node-status.ts";
-import { policyDefinitions } from "./policies.ts";
+import { policyDefinitions, stagedDefinitions } from "./policies.ts";
 
 /** Of all kinds that kubun's Calico heeds, as they are applied to a cluster. */
 export const allDefinitions = [
   ...policyDefinitions,
+  ...stagedDefinitions,
   clusterPolicyDefinition,
   ...bgpDefinitions,
   ...ipamDefinitions,

@@ -27,7 +27,7 @@ test("a cluster takes the definitions, and objects as Calico has them", async ()
     ],
     ["BGPPeer", { nodeSelector: "all()", peerSelector: "has(rr)" }, ""],
     ["BGPPeer", { peerIP: "10.0.0.1", peerSelector: "has(rr)" }, "peerIP and peerSelector cannot both be set"],
-    ["BGPPeer", { peerIP: "10.0.0.1", localWorkloadSelector: "has(a)" }, 'unknown field "spec.localWorkloadSelector"'],
+    ["BGPPeer", { peerIP: "10.0.0.1", localWorkloadSelector: "has(a)" }, "kubun does not support BGP peering with pods"],
     ["BGPPeer", { peerIP: "10.0.0.1", failureDetectionMode: "BFDIfDirectlyConnected" }, ""],
     ["BGPPeer", { peerIP: "10.0.0.1", failureDetectionMode: "BFD" }, 'Unsupported value: "BFD"'],
     ["BFDConfiguration", { interfaces: [{ matchPattern: "eth*", minimumSendInterval: "50ms", multiplier: 3 }] }, ""],

@@ -1,14 +1,13 @@
-// Calico's resources about BGP, as definitions that a cluster takes. They have the
-// fields that the speaker heeds; the apiserver refuses others as unknown.
+// Calico's resources about BGP, as definitions that a cluster takes.
 
-import { checks, definition, flag, integer as number, object, type Schema, list as shared, text } from "./schema.ts";
+import { checks, definition, flag, ignored, integer as number, object, type Schema, list as shared, text, unsupported } from "./schema.ts";
 
 const list = (items: Schema, maxItems = 500): Schema => shared(items, { maxItems });
 
 const as = number(1, 4_294_967_295);
 const priority = number(1, 2_147_483_646);
 const network = text({ format: "cidr", maxLength: 43 });
-const networks = list(object({ cidr: network }, { required: ["cidr"] }));
+const networks = list(object({ cidr: network }));
 const community = text({ maxLength: 32, pattern: "^[0-9]+:[0-9]+(:[0-9]+)?$" });
 const selector = text({ maxLength: 1024 });
 const duration = text({ pattern: "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$" });
@@ -37,6 +36,10 @@ const configuration = object(
     serviceLoadBalancerAggregation: text({ enum: ["Enabled", "Disabled"], default: "Enabled" }),
     ...{ ipv4NormalRoutePriority: priority, ipv6NormalRoutePriority: priority },
     programClusterRoutes: text({ enum: ["Enabled", "Disabled", "EnabledIPIPOnly", "EnabledNoEncapOnly"] }),
+    localWorkloadPeeringIPV4: unsupported("BGP peering with pods", text(), ""),
+    localWorkloadPeeringIPV6: unsupported("BGP peering with pods", text(), ""),
+    ...ignored(text(), "logSeverityScreen"),
+    ...ignored(list(text()), "ignoredInterfaces"),
   },
   checks(needsMesh("nodeMeshPassword"), needsMesh("nodeMeshMaxRestartTime")),
 );
@@ -44,6 +47,8 @@ const configuration = object(
 const peer = object(
   {
     ...{ node: text({ maxLength: 253 }), nodeSelector: selector, peerIP: text({ maxLength: 64 }), peerSelector: selector, asNumber: as },
+    localWorkloadSelector: unsupported("BGP peering with pods", text(), ""),
+    reachableBy: unsupported("static routes to BGP peers", text(), ""),
     failureDetectionMode: text({ enum: ["None", "BFDIfDirectlyConnected"] }),
     ...{ localASNumber: as, numAllowedLocalASNumbers: number(0, 255), password, filters: list(text({ maxLength: 253 })) },
     ...{
@@ -135,4 +140,6 @@ const detection = object({
 const kinds = { BGPConfiguration: configuration, BGPPeer: peer, BGPFilter: filter, BFDConfiguration: detection };
 
 /** As they are applied to a cluster. */
-export const bgpDefinitions = Object.entries(kinds).map(([kind, spec]) => definition(kind, spec));
+export const bgpDefinitions = Object.entries(kinds).map(([kind, spec]) =>
+  definition(kind, spec, kind === "BGPConfiguration" ? { optionalSpec: true, shortNames: ["bgpconfig", "bgpconfigs"] } : {}),
+);

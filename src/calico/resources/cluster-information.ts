@@ -6,6 +6,8 @@ export const clusterInformationDefinition = definition(
   object({
     clusterGUID: text(),
     clusterType: text(),
+    calicoVersion: text(),
+    variant: text(),
     // While it is false, upstream's components wait for somebody who moves the data. Nothing here does.
     datastoreReady: { ...flag, enum: [true] },
   }),

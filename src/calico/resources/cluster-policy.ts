@@ -51,7 +51,7 @@ const requirement = object(
   { key: text(), operator: text({ enum: ["In", "NotIn", "Exists", "DoesNotExist"] }), values: list(text()) },
   { required: ["key", "operator"] },
 );
-const selector = object({ matchExpressions: list(requirement), matchLabels: mapOf(text()) });
+export const selector = object({ matchExpressions: list(requirement), matchLabels: mapOf(text()) });
 const one = { minProperties: 1, maxProperties: 1 };
 const most = { minItems: 1, maxItems: 25 };
 

@@ -1,8 +1,7 @@
-// FelixConfiguration, with the fields that kubun heeds; the apiserver refuses others
-// as unknown.
+// FelixConfiguration: the fields that kubun reads. felix-schema.ts has all of them.
 import type { KubeObject } from "../../api/object.ts";
+import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { type Collection, collection } from "../../client/resources.ts";
-import { definition, integer, list, object, text } from "./schema.ts";
 
 interface ProtoPort {
   protocol?: string;
@@ -12,6 +11,10 @@ interface ProtoPort {
 }
 
 export interface FelixSpec {
+  /** Drop, Accept or Return, in any case. */
+  defaultEndpointToHostAction?: string;
+  allowIPIPPacketsFromWorkloads?: boolean;
+  allowVXLANPacketsFromWorkloads?: boolean;
   failsafeInboundHostPorts?: ProtoPort[];
   failsafeOutboundHostPorts?: ProtoPort[];
   natOutgoingAddress?: string;
@@ -32,27 +35,38 @@ export const felixConfigurations: Collection<FelixConfiguration> = collection<Fe
   ...(["projectcalico.org", "v3", "felixconfigurations", "FelixConfiguration", "Cluster"] as const),
 );
 
-const port = integer(1, 65_535);
-const network = text({ format: "cidr", maxLength: 43 });
-const ports = list(
-  object({ protocol: text({ enum: ["TCP", "UDP", "tcp", "udp"], default: "TCP" }), port, net: network }, { required: ["port"] }),
-);
-const mtu = integer(576, 65_535);
+const isWithin = (min: number, max: number) => (value: unknown) => Number.isInteger(value) && min <= Number(value) && Number(value) <= max;
+const isPort = isWithin(1, 65_535);
+const isMtu = isWithin(576, 65_535);
 
-export const felixDefinition = definition(
-  "FelixConfiguration",
-  object({
-    ...{ failsafeInboundHostPorts: ports, failsafeOutboundHostPorts: ports },
-    natOutgoingAddress: text({ pattern: "^[0-9]+(\\.[0-9]+){3}$" }),
-    natOutgoingExclusions: text({ enum: ["IPPoolsOnly", "IPPoolsAndHostIPs"] }),
-    natPortRange: text({ pattern: "^[0-9]{1,5}:[0-9]{1,5}$" }),
-    ...{ vxlanPort: port, vxlanVNI: integer(1, 0xffffff), vxlanMTU: mtu, vxlanMTUV6: mtu, ipipMTU: mtu },
-  }),
-  { optionalSpec: true },
-);
+function isNetwork(text: string): boolean {
+  try {
+    return Boolean(parseAddress(text) ?? parseNetwork(text));
+  } catch (error) {
+    if (error instanceof RangeError) return false;
+    throw error;
+  }
+}
+
+const arePorts = (ports: readonly ProtoPort[]): boolean =>
+  ports.every(({ protocol = "TCP", port, net }) => /^(tcp|udp)$/i.test(protocol) && isPort(port) && (!net || isNetwork(net)));
+
+/** For values that reach nft or ip: upstream's CRDs accept any text, and an MTU of 0 stands for the default. */
+const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean } = {
+  ...{ failsafeInboundHostPorts: arePorts, failsafeOutboundHostPorts: arePorts },
+  natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
+  natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
+  ...{ vxlanPort: isPort, vxlanVNI: isWithin(1, 0xffffff), vxlanMTU: isMtu, vxlanMTUV6: isMtu, ipipMTU: isMtu },
+};
+
+/** Without the fields whose values cannot be used, so that their defaults apply. */
+function parsed(spec: FelixSpec = {}): FelixSpec {
+  const all = { ...spec, ...(spec.natPortRange ? { natPortRange: String(spec.natPortRange) } : {}) };
+  return Object.fromEntries(Object.entries(all).filter(([name, value]) => usable[name as keyof FelixSpec]?.(value as never) ?? true));
+}
 
 /** What holds for a node: what is said of it, else of all. */
 export function felixSpecFor(all: Iterable<FelixConfiguration>, node: string): FelixSpec {
   const specs = new Map([...all].map(({ metadata, spec }) => [metadata.name, spec]));
-  return { ...specs.get("default"), ...specs.get(`node.${node}`) };
+  return { ...parsed(specs.get("default")), ...parsed(specs.get(`node.${node}`)) };
 }

@@ -1,6 +1,5 @@
-// Calico's resources of addresses, as definitions that a cluster takes. Pools have the
-// fields that kubun heeds; what IPAM keeps is whole, for upstream's components may read it.
-import { checks, definition, flag, integer, list, mapOf, object, text } from "./schema.ts";
+// Calico's resources of addresses, as definitions that a cluster takes.
+import { checks, conditions, definition, flag, ignored, integer, list, mapOf, object, text } from "./schema.ts";
 
 const cidr = text({ format: "cidr", maxLength: 48 });
 const selector = text({ maxLength: 1024 });
@@ -49,8 +48,9 @@ const block = object(
         ...{ secondary: mapOf(text()), alternateOwnerAttrs: mapOf(text()) },
       }),
     ),
-    sequenceNumber: { ...integer(), default: 0 },
-    sequenceNumberForAllocation: mapOf(integer()),
+    // Upstream starts them at the time in nanoseconds, which is more than the API server accepts as an integer.
+    sequenceNumber: { type: "number", default: 0 },
+    sequenceNumberForAllocation: mapOf({ type: "number" }),
   },
   { required: ["allocations", "attributes", "cidr", "strictAffinity", "unallocated"] },
 );
@@ -69,8 +69,9 @@ const configuration = object(
   {
     autoAllocateBlocks: { ...flag, default: true },
     strictAffinity: { ...flag, default: false },
-    maxBlocksPerHost: { ...integer(0, 1_000_000), default: 0 },
+    maxBlocksPerHost: { ...integer(0, 2_147_483_647), default: 0 },
     ipCooldownSeconds: integer(0, 1200),
+    ...ignored(text({ enum: ["Enabled", "Disabled"] }), "kubeVirtVMAddressPersistence"),
   },
   { required: ["autoAllocateBlocks", "strictAffinity"] },
 );
@@ -81,7 +82,10 @@ const column = (name: string, field: string) => ({ name, type: "string", jsonPat
 
 /** As they are applied to a cluster. */
 export const ipamDefinitions = [
-  definition("IPPool", pool, { columns: [column("CIDR", "cidr"), column("Selector", "nodeSelector")] }),
+  definition("IPPool", pool, {
+    status: object(ignored(conditions, "conditions")),
+    columns: [column("CIDR", "cidr"), column("Selector", "nodeSelector")],
+  }),
   definition("IPReservation", reservation),
   definition("IPAMConfiguration", configuration),
   definition("IPAMBlock", block, { columns: [column("Affinity", "affinity")] }),

@@ -1,9 +1,8 @@
-// KubeControllersConfiguration, with the field that kubun heeds. Upstream's calicoctl
-// asks for the one named "default".
+// KubeControllersConfiguration. Upstream's calicoctl asks for the one named "default".
 import { parseDuration } from "../../api/codec/time.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";
-import { definition, object, text } from "./schema.ts";
+import { definition, ignored, integer, list, mapOf, object, text, unsupported } from "./schema.ts";
 
 export interface KubeControllersConfiguration extends KubeObject {
   spec?: { controllers?: { node?: { leakGracePeriod?: string } } };
@@ -15,11 +14,42 @@ export const kubeControllersConfigurations: Collection<KubeControllersConfigurat
 
 const duration = text({ pattern: "^(0|([0-9]+(\\.[0-9]+)?(ms|s|m|h))+)$" });
 
-export const kubeControllersDefinition = definition(
-  "KubeControllersConfiguration",
-  object({ controllers: object({ node: object({ leakGracePeriod: duration }) }) }),
-  { optionalSpec: true, shortNames: ["kcc"] },
-);
+const onOrOff = text({ enum: ["Enabled", "Disabled"] });
+
+const template = object({
+  generateName: text({ maxLength: 253 }),
+  interfaceCIDRs: list(text({ format: "cidr", maxLength: 49 })),
+  interfacePattern: text(),
+  labels: mapOf(text()),
+  nodeSelector: text({ maxLength: 1024 }),
+});
+
+const spec = object({
+  controllers: object({
+    node: object({
+      leakGracePeriod: duration,
+      hostEndpoint: object({
+        autoCreate: unsupported("automatic host endpoints", text(), "Disabled"),
+        ...ignored(text(), "createDefaultHostEndpoint"),
+        ...ignored(list(template), "templates"),
+      }),
+      ...ignored(text(), "reconcilerPeriod", "syncLabels"),
+    }),
+    ...ignored(object({ assignIPs: text() }), "loadBalancer"),
+    // They copy Kubernetes objects to an etcd datastore.
+    ...ignored(object({ reconcilerPeriod: text() }), "namespace", "policy", "serviceAccount", "workloadEndpoint"),
+    ...ignored(object({ enabled: onOrOff }), "policyMigration"),
+  }),
+  ...ignored(text(), "etcdV3CompactionPeriod", "healthChecks", "logSeverityScreen"),
+  ...ignored(integer(0, 65_535), "debugProfilePort", "prometheusMetricsPort"),
+});
+
+export const kubeControllersDefinition = definition("KubeControllersConfiguration", spec, {
+  optionalSpec: true,
+  shortNames: ["kcc"],
+  // Written by upstream's calico-kube-controllers.
+  status: { type: "object", "x-kubernetes-preserve-unknown-fields": true },
+});
 
 /** Milliseconds for which an address has to be nobody's before it is taken back; 0: it never is. Undefined where nothing says so. */
 export function leakGracePeriod({ spec }: KubeControllersConfiguration): number | undefined {

@@ -53,7 +53,13 @@ export const calicoNodeStatuses: Collection<CalicoNodeStatus> = collection<Calic
 );
 
 const agent = object({
-  ...{ state: text({ enum: ["Ready", "NotReady"] }), version: text(), routerID: text(), lastBootTime: text() },
+  ...{
+    state: text({ enum: ["Ready", "NotReady"] }),
+    version: text(),
+    routerID: text(),
+    lastBootTime: text(),
+    lastReconfigurationTime: text(),
+  },
 });
 const peers = list(object({ peerIP: text(), type: text(), state: text(), since: text() }));
 const routes = list(

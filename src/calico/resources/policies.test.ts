@@ -47,7 +47,11 @@ test("a cluster takes the definitions, what Felix heeds, and nothing that it cou
     ["globalnetworkpolicies", rule({ source: { nets: ["here"] } }), "spec.ingress[0].source.nets[0]"],
     ["globalnetworksets", { nets: ["10.0.0.300/8"] }, "spec.nets[0]"],
     ["globalnetworksets", { nets: ["10.0.0.0/33"] }, "spec.nets[0]"],
-    ["globalnetworkpolicies", rule({ http: { methods: ["GET"] } }), 'unknown field "spec.ingress[0].http"'],
+    [
+      "globalnetworkpolicies",
+      rule({ http: { methods: ["GET"] } }),
+      "spec.ingress[0].http: Invalid value: kubun does not support HTTP rules",
+    ],
     ["globalnetworkpolicies", { preDNAT: true }, "applyOnForward must be true"],
     ["hostendpoints", { node: "n1" }, "spec.interfaceName"],
     ["tiers", { defaultAction: "Allow" }, "spec.defaultAction"],

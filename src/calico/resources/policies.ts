@@ -1,7 +1,6 @@
 // Calico's resources of network policies, as definitions that a cluster takes.
-// They have the fields that Felix heeds; the apiserver refuses others as unknown.
-
-type Schema = Record<string, unknown>;
+import { selector as labelSelector } from "./cluster-policy.ts";
+import { conditions, ignored, inBothGroups, intOrText, type Schema, unsupported } from "./schema.ts";
 
 const text = (more: Schema = {}): Schema => ({ type: "string", ...more });
 const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
@@ -11,11 +10,6 @@ const list = (items: Schema, maxItems?: number, type = "atomic"): Schema => ({
   "x-kubernetes-list-type": type,
 });
 const object = (properties: Record<string, Schema>, more: Schema = {}): Schema => ({ type: "object", properties, ...more });
-const intOrText = (pattern: string): Schema => ({
-  "x-kubernetes-int-or-string": true,
-  anyOf: [{ type: "integer" }, { type: "string" }],
-  pattern,
-});
 
 // An expression without regard to its brackets, which no pattern can count.
 const LABEL = "[-A-Za-z0-9_./]+";
@@ -87,6 +81,7 @@ const rules = list(
       notICMP: icmp,
       source: entity,
       destination: entity,
+      http: unsupported("HTTP rules", object({ methods: list(text()), paths: list(object({ exact: text(), prefix: text() })) })),
       metadata: object({ annotations: { type: "object", additionalProperties: text() } }),
     },
     {
@@ -122,6 +117,7 @@ const policy = {
   types: { ...list(text({ enum: ["Ingress", "Egress"] }), 2, "set"), minItems: 1 },
   ingress: rules,
   egress: rules,
+  ...ignored(list(text({ enum: ["AssumeNeededOnEveryNode"] })), "performanceHints"),
 };
 
 const isSet = (field: string) => `(has(self.${field}) && self.${field})`;
@@ -152,6 +148,8 @@ interface Row {
   spec: Schema;
   /** Rules about the whole object. */
   rules?: Schema;
+  status?: Schema;
+  shortNames?: readonly string[];
   columns?: { name: string; type: string; jsonPath: string }[];
 }
 
@@ -160,32 +158,40 @@ const policyColumns = [
   { name: "Order", type: "number", jsonPath: ".spec.order" },
 ];
 
+const namespacedPolicy = (more: Record<string, Schema> = {}): Schema =>
+  object({ ...policy, ...more }, checks(notGlobal("selector"), notGlobal("serviceAccountSelector")));
+
+const globalPolicy = (more: Record<string, Schema> = {}): Schema =>
+  object(
+    {
+      ...policy,
+      namespaceSelector: selector,
+      doNotTrack: { type: "boolean" },
+      preDNAT: { type: "boolean" },
+      applyOnForward: { type: "boolean" },
+      ...more,
+    },
+    checks(...hostChecks, notGlobal("selector"), notGlobal("serviceAccountSelector"), notGlobal("namespaceSelector")),
+  );
+
 const rows: readonly Row[] = [
   {
     kind: "NetworkPolicy",
     plural: "networkpolicies",
     scope: "Namespaced",
-    spec: object(policy, checks(notGlobal("selector"), notGlobal("serviceAccountSelector"))),
+    spec: namespacedPolicy(),
     columns: policyColumns,
   },
   {
     kind: "GlobalNetworkPolicy",
     plural: "globalnetworkpolicies",
     scope: "Cluster",
-    spec: object(
-      {
-        ...policy,
-        namespaceSelector: selector,
-        doNotTrack: { type: "boolean" },
-        preDNAT: { type: "boolean" },
-        applyOnForward: { type: "boolean" },
-      },
-      checks(...hostChecks, notGlobal("selector"), notGlobal("serviceAccountSelector"), notGlobal("namespaceSelector")),
-    ),
+    spec: globalPolicy(),
+    shortNames: ["gnp", "cgnp"],
     columns: policyColumns,
   },
   { kind: "NetworkSet", plural: "networksets", scope: "Namespaced", spec: networks },
-  { kind: "GlobalNetworkSet", plural: "globalnetworksets", scope: "Cluster", spec: networks },
+  { kind: "GlobalNetworkSet", plural: "globalnetworksets", scope: "Cluster", spec: networks, shortNames: ["gns"] },
   {
     kind: "HostEndpoint",
     plural: "hostendpoints",
@@ -205,6 +211,7 @@ const rows: readonly Row[] = [
       },
       { required: ["node", "interfaceName"] },
     ),
+    shortNames: ["hep", "heps"],
     columns: [
       { name: "Node", type: "string", jsonPath: ".spec.node" },
       { name: "Interface", type: "string", jsonPath: ".spec.interfaceName" },
@@ -221,22 +228,76 @@ const rows: readonly Row[] = [
         "the 'default' tier must have default action 'Deny' and order 1000000",
       ),
     ),
+    status: object(ignored(conditions, "conditions")),
     columns: [{ name: "Order", type: "number", jsonPath: ".spec.order" }],
+  },
+];
+
+const staged = { stagedAction: text({ enum: ["Set", "Delete", "Learn", "Ignore"], default: "Set" }) };
+
+const kubernetesRules = (end: "from" | "to"): Schema =>
+  list(
+    object({
+      [end]: list(
+        object({
+          ipBlock: object({ cidr: net, except: list(net) }, { required: ["cidr"] }),
+          namespaceSelector: labelSelector,
+          podSelector: labelSelector,
+        }),
+      ),
+      ports: list(
+        object({
+          protocol: text({ enum: ["TCP", "UDP", "SCTP"] }),
+          port: intOrText("^[-a-z0-9]{1,15}$"),
+          endPort: { type: "integer", minimum: 1, maximum: 65_535 },
+        }),
+      ),
+    }),
+  );
+
+const stagedRows: readonly Row[] = [
+  {
+    kind: "StagedNetworkPolicy",
+    plural: "stagednetworkpolicies",
+    scope: "Namespaced",
+    spec: namespacedPolicy(staged),
+    shortNames: ["snp", "scnp"],
+    columns: policyColumns,
+  },
+  {
+    kind: "StagedGlobalNetworkPolicy",
+    plural: "stagedglobalnetworkpolicies",
+    scope: "Cluster",
+    spec: globalPolicy(staged),
+    shortNames: ["sgnp"],
+    columns: policyColumns,
+  },
+  {
+    kind: "StagedKubernetesNetworkPolicy",
+    plural: "stagedkubernetesnetworkpolicies",
+    scope: "Namespaced",
+    spec: object({
+      ...staged,
+      podSelector: labelSelector,
+      policyTypes: list(text({ enum: ["Ingress", "Egress"] }), 2),
+      ingress: kubernetesRules("from"),
+      egress: kubernetesRules("to"),
+    }),
+    shortNames: ["sknp"],
   },
 ];
 
 export const GROUP = "projectcalico.org";
 export const VERSION = "v3";
 
-/** As they are applied to a cluster. */
-export const policyDefinitions = rows.map(({ kind, plural, scope, spec, rules, columns = [] }) => ({
+const definitionOf = ({ kind, plural, scope, spec, rules, status, shortNames, columns = [] }: Row) => ({
   apiVersion: "apiextensions.k8s.io/v1",
   kind: "CustomResourceDefinition",
-  metadata: { name: `${plural}.${GROUP}` },
+  metadata: { name: `${plural}.${GROUP}`, annotations: inBothGroups },
   spec: {
     group: GROUP,
     scope,
-    names: { kind, plural, singular: kind.toLowerCase(), listKind: `${kind}List` },
+    names: { kind, plural, singular: kind.toLowerCase(), listKind: `${kind}List`, ...(shortNames ? { shortNames } : {}) },
     versions: [
       {
         name: VERSION,
@@ -244,12 +305,18 @@ export const policyDefinitions = rows.map(({ kind, plural, scope, spec, rules, c
         storage: true,
         schema: {
           openAPIV3Schema: object(
-            { apiVersion: text(), kind: text(), metadata: { type: "object" }, spec },
+            { apiVersion: text(), kind: text(), metadata: { type: "object" }, spec, ...(status ? { status } : {}) },
             { required: ["spec"], ...rules },
           ),
         },
+        ...(status ? { subresources: { status: {} } } : {}),
         ...(columns.length > 0 ? { additionalPrinterColumns: columns } : {}),
       },
     ],
   },
-}));
+});
+
+/** As they are applied to a cluster. */
+export const policyDefinitions = rows.map(definitionOf);
+/** Policies that are evaluated but not enforced. */
+export const stagedDefinitions = stagedRows.map(definitionOf);

@@ -1,4 +1,5 @@
 // Words that definitions of Calico's resources are written in.
+import { ALSO_SERVED, CRD_V1, IGNORED_FIELD } from "../../api/rules/calico-groups.ts";
 
 export type Schema = Record<string, unknown>;
 
@@ -16,7 +17,54 @@ export const checks = (...rules: [rule: string, message: string][]): Schema => (
   "x-kubernetes-validations": rules.map(([rule, message]) => ({ rule, message })),
 });
 
+export const intOrText = (pattern: string): Schema => ({
+  "x-kubernetes-int-or-string": true,
+  anyOf: [{ type: "integer" }, { type: "string" }],
+  pattern,
+});
+export const conditions: Schema = list(
+  object({ type: text(), status: text(), reason: text(), message: text(), lastTransitionTime: text(), observedGeneration: integer() }),
+);
+
+/** Fields that only tune upstream's programs. kubun's API server accepts them with a warning. */
+export const ignored = (schema: Schema, ...names: readonly string[]): Record<string, Schema> =>
+  Object.fromEntries(names.map((name) => [name, { ...schema, description: IGNORED_FIELD }]));
+
+type Value = string | boolean;
+const supportedValues = new WeakMap<object, readonly Value[]>();
+
+/**
+ * A field of a feature that kubun lacks. It stays in the schema, because pruning it would silently change what an object means.
+ * @param values those that leave the feature off, in any case; without any, the field must be absent
+ */
+export function unsupported(feature: string, schema: Schema, ...values: readonly Value[]): Schema {
+  const isText = schema.type === "string";
+  const tests = values.map((value) => (typeof value === "string" ? `self.lowerAscii() == '${value.toLowerCase()}'` : `self == ${value}`));
+  const advice = values.length > 0 && values[0] !== "" ? `remove this field or set it to ${values[0]}` : "remove this field";
+  const message = `kubun does not support ${feature}: ${advice}`;
+  const field = {
+    ...schema,
+    ...(isText ? { maxLength: 1024 } : {}),
+    description: message,
+    ...checks([tests.join(" || ") || "false", message]),
+  };
+  supportedValues.set(field, values);
+  return field;
+}
+
+export const isIgnored = (schema: { description?: unknown }): boolean => schema.description === IGNORED_FIELD;
+
+/** Whether kubun's CRDs reject this value of a field. */
+export const isUnsupported = (schema: object, value: unknown): boolean =>
+  supportedValues.get(schema)?.every((allowed) => String(allowed).toLowerCase() !== String(value).toLowerCase()) ?? false;
+
+/** Whether a field has no effect beyond its default, so that no code reads it. */
+export const isInert = (schema: object): boolean => isIgnored(schema) || supportedValues.has(schema);
+
 const GROUP = "projectcalico.org";
+
+/** Asks kubun's API server to serve a kind under Calico's other group too. */
+export const inBothGroups: Readonly<Record<string, string>> = { [ALSO_SERVED]: CRD_V1 };
 
 export interface Column {
   name: string;
@@ -40,14 +88,14 @@ export interface DefinitionOptions {
 /** The definition of a kind of the whole cluster, as it is applied. */
 export function definition(kind: string, spec: Schema, options: DefinitionOptions = {}) {
   const singular = kind.toLowerCase();
-  const { plural = `${singular}s`, status, columns = [], optionalSpec = false, annotations } = options;
+  const { plural = `${singular}s`, status, columns = [], optionalSpec = false, annotations = inBothGroups } = options;
   const { group = GROUP, version = "v3", shortNames } = options;
   const properties = { apiVersion: text(), kind: text(), metadata: { type: "object" }, spec, ...(status ? { status } : {}) };
   return {
     ...{
       apiVersion: "apiextensions.k8s.io/v1",
       kind: "CustomResourceDefinition",
-      metadata: { name: `${plural}.${group}`, ...(annotations ? { annotations } : {}) },
+      metadata: { name: `${plural}.${group}`, annotations },
     },
     spec: {
       ...{ group, scope: "Cluster", names: { kind, plural, singular, listKind: `${kind}List`, ...(shortNames ? { shortNames } : {}) } },

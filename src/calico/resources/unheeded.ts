@@ -1,11 +1,13 @@
 // What objects ask for and kubun doesn't heed. Its own definitions have the apiserver
-// refuse such fields; those that Calico brings along let them in. Pure.
+// refuse such fields or warn of them; those that Calico brings along let them in. Pure.
 import type { KubeObject } from "../../api/object.ts";
 import { allDefinitions } from "./all.ts";
+import { isIgnored, isUnsupported } from "./schema.ts";
 
 interface Schema {
   properties?: Readonly<Record<string, Schema>>;
   items?: Schema;
+  description?: string;
 }
 
 const schemas = new Map(
@@ -27,7 +29,7 @@ export function unheeded({ apiVersion = "", kind = "", ...object }: KubeObject):
     for (const [field, inner] of Object.entries(value)) {
       const own = schema.properties[field];
       const name = path ? `${path}.${field}` : field;
-      if (own) look(inner, own, name);
+      if (own && !isIgnored(own) && !isUnsupported(own, inner)) look(inner, own, name);
       else if (inner !== undefined && inner !== null) found.add(name);
     }
   };

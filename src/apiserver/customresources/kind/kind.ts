@@ -11,12 +11,14 @@ import type {
 } from "../../../api/gen/apiextensions/v1.ts";
 import { definedKind, type Kind } from "../../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../../api/object.ts";
+import { nameIn } from "../../../api/rules/calico-groups.ts";
 import { forbidden } from "../../../api/status.ts";
 import { isQualified } from "../../../api/validation/meta.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { someSchema } from "../definition/walk.ts";
 import { fillDefaults, type Json } from "../schema/fields.ts";
 import { compileRules, type Rules } from "../schema/rules.ts";
+import { ignoredFields, isShared, sharedStrategy, storageGroupOf } from "./calico.ts";
 import { tableOf } from "./columns.ts";
 import type { Ask } from "./conversion.ts";
 import { valueAt } from "./paths.ts";
@@ -66,6 +68,8 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
     },
   };
   const resource = { group, resource: plural };
+  const shared = isShared(definition);
+  const storageGroup = storageGroupOf(definition);
   const info = definedKind(
     {
       group,
@@ -88,6 +92,7 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
       resetFields: host.gates.atLeast("1.36") ? undefined : { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
+      ...(shared ? { collection: `${storageGroup}/${nameIn(storageGroup, plural)}` } : {}),
       defaults: (object: KubeObject) => fillDefaults(object as unknown as Json, schema, true),
       warnings: ({ metadata }, old) =>
         (metadata.finalizers ?? []).filter((name) => !isQualified(name) && !old?.metadata.finalizers?.includes(name)).map(unqualified),
@@ -97,9 +102,11 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
   );
   const strategy: Strategy = {
     versions: versionsOf(definition, version.name, host.ask),
+    ...(shared ? sharedStrategy(definition, schema) : {}),
     validate(object, old, door, context, gates) {
       const { errors, warnings } = checkObject(checks, object, old, door, gates);
       for (const text of warnings) context.warn?.(text);
+      if (shared && !door) for (const text of ignoredFields(schema, object, old)) context.warn?.(text);
       return errors;
     },
     guard({ object, old }) {

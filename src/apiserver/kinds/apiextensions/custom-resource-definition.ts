@@ -2,7 +2,9 @@ import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
 import { defaultGates } from "../../../api/features/gates.ts";
 import type * as apiextensions from "../../../api/gen/apiextensions/v1.ts";
 import { customResourceDefinition as rules } from "../../../api/kinds/apiextensions/custom-resource-definition.ts";
+import { ALSO_SERVED, STORED_IN, twinOf } from "../../../api/rules/calico-groups.ts";
 import { timestamp } from "../../../api/rules/time.ts";
+import { forbidden } from "../../../api/status.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 const { defaults } = rules;
@@ -14,6 +16,24 @@ function noteStorage({ spec, status }: Definition): Definition["status"] {
   const stored = spec.versions?.find((v) => v.storage)?.name;
   const before = status?.storedVersions ?? [];
   return stored === undefined || before.includes(stored) ? status : { ...status, storedVersions: [...before, stored] };
+}
+
+/** Where objects are stored is the server's to say, and never changes. */
+function setStoredIn({ metadata }: Definition, group: string | undefined): void {
+  if (!twinOf(metadata.name ?? "") || metadata.annotations?.[STORED_IN] === group) return;
+  const { [STORED_IN]: _, ...others } = metadata.annotations ?? {};
+  metadata.annotations = group ? { ...others, [STORED_IN]: group } : others;
+}
+
+/** The group that stores a new CRD's objects, if it shares them with Calico's other group. */
+function sharedStorage(definition: Definition, twin: Definition | undefined): string | undefined {
+  if (!twin || ![definition, twin].some(({ metadata }) => metadata.annotations?.[ALSO_SERVED] || metadata.annotations?.[STORED_IN]))
+    return undefined;
+  if (twin.metadata.deletionTimestamp) {
+    const resource = { group: "apiextensions.k8s.io", resource: "customresourcedefinitions" };
+    throw forbidden(resource, definition.metadata.name!, `it would share the objects of ${twin.metadata.name}, which is being deleted`);
+  }
+  return twin.metadata.annotations?.[STORED_IN] ?? twin.spec.group;
 }
 
 export const customResourceDefinition: Strategy<Definition> = {
@@ -29,9 +49,17 @@ export const customResourceDefinition: Strategy<Definition> = {
   prepareCreate(definition) {
     definition.status = noteStorage(definition);
   },
-  prepareUpdate(next) {
+  prepareUpdate(next, old) {
     next.status = noteStorage(next);
+    setStoredIn(next, old.metadata.annotations?.[STORED_IN]);
   },
+  hook: (parts) => ({
+    async create(definition) {
+      const twin = twinOf(definition.metadata.name!);
+      if (twin) setStoredIn(definition, sharedStorage(definition, parts.definitionOf(twin)));
+      return { settle: async () => {} };
+    },
+  }),
   async validate(definition, old, door, { warn }, gates) {
     // Clusters without definitions do without what checks them.
     const [{ checkDefinition, checkDefinitionStatus }, { schemaWarnings }] = await Promise.all([

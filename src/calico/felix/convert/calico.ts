@@ -93,18 +93,30 @@ const ofNamespaces = (text: string): Selector =>
 const ofAccounts = (text: string): Selector => parseSelector(text, { prefix: SERVICE_ACCOUNT_PREFIX });
 
 /** "10.0.0.0/8", or one address. */
-function network(text: string): Network {
+export function network(text: string): Network {
   const address = parseAddress(text);
   return address ? networkOf(address, widthOf(address.family)) : parseNetwork(text);
 }
 
+const MAX_PORT = 65_535;
+
 /** 80, "80", "80:90", or a name. */
 function portMatch(port: number | string): PortMatch {
   const range = /^(\d+)(?::(\d+))?$/.exec(String(port));
-  return range ? { first: Number(range[1]), last: Number(range[2] ?? range[1]) } : String(port);
+  // A name becomes part of the name of an nftables set.
+  if (!range && /^[-\w.]{1,128}$/.test(String(port))) return String(port);
+  if (!range) throw new RangeError(`invalid port ${JSON.stringify(port)}`);
+  const [first, last] = [Number(range[1]), Number(range[2] ?? range[1])];
+  if (first > last || last > MAX_PORT) throw new RangeError(`invalid port range ${JSON.stringify(port)}`);
+  return { first, last };
 }
 
-const protocolOf = (name: number | string): number => protocols[String(name).toLowerCase()] ?? Number(name);
+function protocolOf(name: number | string): number {
+  const key = String(name).toLowerCase();
+  if (Object.hasOwn(protocols, key)) return protocols[key]!;
+  if (!/^\d{1,3}$/.test(key) || Number(key) > 255) throw new RangeError(`invalid protocol ${JSON.stringify(name)}`);
+  return Number(key);
+}
 
 /** Any selector of a namespaced policy's rule is about its own namespace, unless it names others. */
 function entitySelector(e: CalicoEntity, namespace: string | undefined): Selector | undefined {
@@ -166,6 +178,7 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
     (spec[direction] ?? []).flatMap((r, i) => (r.http ? [] : [ruleOf(r, namespace, `spec.${direction}[${i}]`)]));
   return {
     name: calicoPolicyName(policy),
+    sortKey: `${metadata.name}/${namespace ?? ""}/${namespace ? "NetworkPolicy" : "GlobalNetworkPolicy"}`,
     tier: spec.tier || DEFAULT_TIER,
     ...(spec.order === undefined ? {} : { order: spec.order }),
     ...(spec.doNotTrack ? { stage: "untracked" } : spec.preDNAT ? { stage: "preDnat" } : {}),
@@ -183,6 +196,18 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
 
 /** The profile by which what no policy is about may pass. */
 const OPEN_PROFILE = "projectcalico-default-allow";
+
+/** Throws a RangeError for what nftables must not be given. Upstream's CRDs check less than kubun's. */
+export function checkHostEndpoint({ spec }: CalicoHostEndpoint): void {
+  const name = spec?.interfaceName;
+  if (typeof name !== "string") throw new RangeError("spec.interfaceName is required");
+  if (!/^[^\s/"\p{Cc}]+$/u.test(name) || Buffer.byteLength(name) > 15)
+    throw new RangeError(`invalid spec.interfaceName ${JSON.stringify(name)}`);
+  for (const { protocol, port } of spec.ports ?? []) {
+    protocolOf(protocol);
+    if (!Number.isInteger(port) || port < 1 || port > MAX_PORT) throw new RangeError(`invalid port ${JSON.stringify(port)}`);
+  }
+}
 
 export const hostEndpointMember = ({ metadata, spec }: CalicoHostEndpoint): Member => ({
   labels: [metadata.labels ?? {}],

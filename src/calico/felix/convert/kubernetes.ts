@@ -147,6 +147,7 @@ export function networkPolicy(policy: networkingV1.NetworkPolicy): Policy {
     name: networkPolicyName(policy),
     tier: DEFAULT_TIER,
     order: ORDER,
+    sortKey: `${metadata.name}/${namespace}/KubernetesNetworkPolicy`,
     selector: and(allPods, inNamespace(namespace), fromLabelSelector((spec.podSelector ?? {}) as metaV1.LabelSelector)),
     ...(types.includes("Ingress")
       ? { ingress: ingress.flatMap(({ from = [], ports = [] }, i) => rulesOf(from, ports, namespace, "ingress", `spec.ingress[${i}]`)) }

@@ -80,9 +80,10 @@ export const portNamesOf = (policy: Policy): string[] => [
 ];
 
 /** Those without an order come last; equal ones go by name. */
-function compare(a: { order?: number; name: string }, b: { order?: number; name: string }): number {
+function compare<T extends { order?: number; name: string; sortKey?: string }>(a: T, b: T): number {
   if (a.order !== b.order) return (a.order ?? Number.POSITIVE_INFINITY) - (b.order ?? Number.POSITIVE_INFINITY);
-  return a.name < b.name ? -1 : a.name > b.name ? 1 : 0;
+  const [first, second] = [a.sortKey ?? a.name, b.sortKey ?? b.name];
+  return first < second ? -1 : first > second ? 1 : 0;
 }
 
 const passes = (policy: Policy): boolean => rulesOf(policy).some((r) => r.action === "pass");

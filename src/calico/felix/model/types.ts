@@ -53,8 +53,10 @@ export interface Policy {
   /** As users know it: "NetworkPolicy default/allow". Tells policies apart. */
   readonly name: string;
   readonly tier: string;
-  /** Those without one come last; equal ones go by name. */
+  /** Those without one come last; equal ones go by `sortKey`, or else by name. */
   readonly order?: number;
+  /** As upstream breaks ties: "NAME/NAMESPACE/KIND". */
+  readonly sortKey?: string;
   /** Of host endpoints alone; without it, it has its say where connections are known. */
   readonly stage?: "preDnat" | "untracked";
   /** Also for what a host forwards. */

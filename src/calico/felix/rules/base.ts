@@ -2,6 +2,7 @@
 // how they find the endpoints that they are from and for.
 import type { Family } from "../../../api/rules/ip.ts";
 import type { NftBase } from "../../../network/table.ts";
+import { guardChains, type PodGuards } from "./guards.ts";
 import { type Failsafe, hostBase } from "./hosts.ts";
 import { oneOf } from "./networks.ts";
 
@@ -22,6 +23,7 @@ export interface BaseOptions {
   ipv4Only?: boolean | undefined;
   /** What every interface of the host lets through, where any has an endpoint. */
   failsafe?: Failsafe;
+  guards?: PodGuards;
 }
 
 /** What pods on one bridge could tell each other past their policies: by addresses of the link, which no policy knows, and by calling all at once. */
@@ -54,7 +56,7 @@ export const noIPv6Base = (bridge: string): NftBase => ({
 /** @param hosts whether interfaces of the host have policies */
 export function policyBase(
   family: Family,
-  { podNetworks, bridge, failsafe = { inbound: [], outbound: [] } }: BaseOptions,
+  { podNetworks, bridge, failsafe = { inbound: [], outbound: [] }, guards = {} }: BaseOptions,
   hosts: boolean,
 ): NftBase {
   const { ip, address } = families[family];
@@ -86,6 +88,7 @@ export function policyBase(
       { name: "forward-ingress", hook: "filter hook forward priority filter + 1", rules: dispatch("daddr", "to-endpoint") },
       // The node reaches its own pods whatever policies say, for its kubelet probes them.
       { name: "input-egress", hook: "filter hook input priority filter", rules: ["iif lo accept", ...dispatch("saddr", "from-endpoint")] },
+      ...(bridge ? guardChains(family, DISCOVERY, bridge, guards) : []),
       ...host.chains,
     ],
   };

@@ -6,6 +6,7 @@ import type { Selection } from "../graph/selections.ts";
 import type { Direction } from "../model/types.ts";
 import { type BaseOptions, families, policyBase } from "./base.ts";
 import { type Frame, frameOf, policyChains } from "./chains.ts";
+import type { PodGuards } from "./guards.ts";
 import { type Failsafe, hostPiece, noneForAny } from "./hosts.ts";
 import { selectsNetworks } from "./match.ts";
 import { addressSet, networkSet, portSet } from "./names.ts";
@@ -43,6 +44,12 @@ export class PolicyTable {
   setFailsafe(failsafe: Failsafe): void {
     this.#base = { ...this.#base, failsafe };
     if (this.#hosts.size > 0) this.table.rebase(policyBase(this.family, this.#base, true));
+  }
+
+  setGuards(guards: PodGuards): void {
+    if (Bun.deepEquals(guards, this.#base.guards ?? {})) return;
+    this.#base = { ...this.#base, guards };
+    this.table.rebase(policyBase(this.family, this.#base, this.#hosts.size > 0));
   }
 
   /** Takes over what has changed in the graph. */

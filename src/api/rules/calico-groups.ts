@@ -1,0 +1,64 @@
+// Calico has two API groups for the same kinds: projectcalico.org/v3, which its documentation
+// uses, and crd.projectcalico.org/v1, in which most installations store them.
+import type { KubeObject } from "../object.ts";
+
+export const V3_GROUP = "projectcalico.org";
+export const V1_GROUP = "crd.projectcalico.org";
+export const CRD_V1 = `${V1_GROUP}/v1`;
+
+/** Annotation of a v3 CRD that has the API server serve its objects in the v1 group too. */
+export const ALSO_SERVED = "kubun.dev/also-served-as";
+/** Annotation that the API server keeps on a CRD whose objects it shares with the other group: the group that stores them. */
+export const STORED_IN = "kubun.dev/stored-in";
+/** Description of a schema field that the API server accepts with a warning. */
+export const IGNORED_FIELD = "Has no effect in kubun.";
+
+/** Holds the labels and annotations of an object that upstream's clients wrote to the v1 group. */
+const METADATA = "projectcalico.org/metadata";
+
+const renamed = [
+  ["IPAMConfiguration", "IPAMConfig"],
+  ["ipamconfigurations", "ipamconfigs"],
+] as const;
+
+/** A kind or a plural of either group as `group` has it. */
+export const nameIn = (group: string, name: string): string =>
+  renamed.find((names) => (names as readonly string[]).includes(name))?.[group === V1_GROUP ? 1 : 0] ?? name;
+
+/** The name of the other group's CRD for the same kind; undefined for a CRD that is not Calico's. */
+export function twinOf(name: string): string | undefined {
+  const at = name.indexOf(".");
+  const group = name.slice(at + 1);
+  const other = group === V3_GROUP ? V1_GROUP : group === V1_GROUP ? V3_GROUP : undefined;
+  return other && `${nameIn(other, name.slice(0, at))}.${other}`;
+}
+
+/** An object of either group as `group` has it. */
+export function objectIn<T extends KubeObject>(group: string, object: T): T {
+  const isV1 = group === V1_GROUP;
+  const next = { ...object, apiVersion: isV1 ? CRD_V1 : `${V3_GROUP}/v3`, kind: nameIn(group, object.kind ?? "") };
+  const { spec } = object as { spec?: { deleted?: unknown } };
+  if (object.kind !== "BlockAffinity" || spec?.deleted === undefined) return next;
+  return { ...next, spec: { ...spec, deleted: isV1 ? String(spec.deleted) : String(spec.deleted) === "true" } };
+}
+
+/** Moves the labels and annotations that upstream's clients pack into one annotation to where selectors find them. */
+export function unpackMetadata(metadata: KubeObject["metadata"]): KubeObject["metadata"] {
+  const packed = metadata.annotations?.[METADATA];
+  if (packed === undefined) return metadata;
+  let parsed: { labels?: unknown; annotations?: unknown } | null;
+  try {
+    parsed = JSON.parse(packed);
+  } catch {
+    // Then it is an annotation like any other.
+    return metadata;
+  }
+  const { labels, annotations, ...rest } = parsed ?? {};
+  if (!labels && !annotations) return metadata;
+  const strings = (map: unknown) => Object.fromEntries(Object.entries(map ?? {}).filter(([, value]) => typeof value === "string"));
+  return {
+    ...metadata,
+    ...(labels ? { labels: { ...metadata.labels, ...strings(labels) } } : {}),
+    annotations: { ...metadata.annotations, ...strings(annotations), [METADATA]: JSON.stringify(rest) },
+  };
+}

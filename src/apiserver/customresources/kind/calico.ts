@@ -1,0 +1,89 @@
+// Calico's kinds in two API groups: one stored object under two names.
+import { copy, deepEqual, deepFreeze } from "../../../api/equal.ts";
+import type { CustomResourceDefinition, JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import type { KubeObject } from "../../../api/object.ts";
+import {
+  ALSO_SERVED,
+  IGNORED_FIELD,
+  nameIn,
+  objectIn,
+  STORED_IN,
+  twinOf,
+  unpackMetadata,
+  V1_GROUP,
+  V3_GROUP,
+} from "../../../api/rules/calico-groups.ts";
+import type { Fresh } from "../../model/object.ts";
+import type { Strategy } from "../../registry/registry.ts";
+import { dropNulls, fillDefaults, type Json, prune } from "../schema/fields.ts";
+
+/** The group whose collection holds a CRD's objects. */
+export const storageGroupOf = ({ metadata, spec }: CustomResourceDefinition): string =>
+  (twinOf(metadata.name!) && metadata.annotations?.[STORED_IN]) || spec.group;
+
+export const isShared = ({ metadata: { name, annotations = {} } }: CustomResourceDefinition): boolean =>
+  twinOf(name!) !== undefined && (ALSO_SERVED in annotations || STORED_IN in annotations);
+
+/** What is served in the v1 group while that has no CRD of its own for the kind. */
+export function impliedTwin(definition: CustomResourceDefinition): CustomResourceDefinition | undefined {
+  const { metadata, spec } = definition;
+  if (spec.group !== V3_GROUP || !metadata.annotations?.[ALSO_SERVED]) return undefined;
+  const kind = nameIn(V1_GROUP, spec.names.kind);
+  const names = { kind, listKind: `${kind}List`, singular: kind.toLowerCase(), plural: nameIn(V1_GROUP, spec.names.plural) };
+  const version = { ...spec.versions.find((v) => v.storage)!, name: "v1" };
+  if (kind === "BlockAffinity") {
+    version.schema = copy(version.schema);
+    const fields = version.schema?.openAPIV3Schema?.properties?.spec?.properties;
+    if (fields) fields.deleted = { type: "string" };
+  }
+  // Upstream's calico-node writes this status with the object.
+  if (kind === "CalicoNodeStatus") delete version.subresources;
+  return {
+    ...definition,
+    metadata: { ...metadata, name: twinOf(metadata.name!)!, annotations: { [STORED_IN]: storageGroupOf(definition) } },
+    spec: { ...spec, group: V1_GROUP, names, versions: [version] },
+    status: { acceptedNames: names },
+  };
+}
+
+/** Upstream starts a block's sequence numbers at the time in nanoseconds, where adding 1 to a double changes nothing. They are only compared for equality. */
+const countable = (n: number): number => (n > Number.MAX_SAFE_INTEGER ? n % 2 ** 48 : n);
+
+function prepare(object: KubeObject): void {
+  object.metadata = unpackMetadata(object.metadata);
+  const { spec } = object as { spec?: { sequenceNumber?: number; sequenceNumberForAllocation?: Record<string, number> } };
+  if (object.kind !== "IPAMBlock" || !spec) return;
+  if (spec.sequenceNumber) spec.sequenceNumber = countable(spec.sequenceNumber);
+  const numbers = spec.sequenceNumberForAllocation;
+  if (numbers) spec.sequenceNumberForAllocation = Object.fromEntries(Object.entries(numbers).map(([i, n]) => [i, countable(n)]));
+}
+
+export function sharedStrategy(definition: CustomResourceDefinition, schema: JSONSchemaProps | undefined): Strategy {
+  const { group } = definition.spec;
+  const show = (stored: KubeObject): KubeObject => {
+    // Objects from before the groups were joined still have their labels packed.
+    const object = copy({ ...objectIn(group, stored), metadata: unpackMetadata(stored.metadata) }) as KubeObject;
+    object.metadata.generation ??= 1;
+    if (schema) {
+      prune(object as unknown as Json, schema);
+      dropNulls(object as unknown as Json, schema);
+    }
+    fillDefaults(object as unknown as Json, schema);
+    return deepEqual(object, stored) ? stored : deepFreeze(object);
+  };
+  return {
+    versions: { show, store: (object) => objectIn(storageGroupOf(definition), object) as Fresh },
+    prepareCreate: prepare,
+    prepareUpdate: prepare,
+  };
+}
+
+/** Warnings for the fields without effect that a write sets or changes. */
+export function ignoredFields(schema: JSONSchemaProps | undefined, value: unknown, old: unknown, path = ""): string[] {
+  if (value === undefined || value === null || !schema || deepEqual(value, old)) return [];
+  if (schema.description === IGNORED_FIELD) return [`${path}: accepted, but has no effect in kubun`];
+  const at = (parent: unknown, name: string) => (parent as Record<string, unknown> | undefined)?.[name];
+  return Object.entries(schema.properties ?? {}).flatMap(([name, inner]) =>
+    ignoredFields(inner, at(value, name), at(old, name), path ? `${path}.${name}` : name),
+  );
+}

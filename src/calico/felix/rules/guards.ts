@@ -1,0 +1,24 @@
+// What a FelixConfiguration forbids to all pods, whatever their policies allow.
+import type { Family } from "../../../api/rules/ip.ts";
+import type { NftBase } from "../../../network/table.ts";
+
+export interface PodGuards {
+  /** Drops new connections from pods to their own node. */
+  readonly toHost?: boolean;
+  readonly ipip?: boolean;
+  /** Drops what pods send to this UDP port. */
+  readonly vxlanPort?: number;
+}
+
+export const hasGuards = (guards: PodGuards): boolean => Object.values(guards).some(Boolean);
+
+/** @param bridge the pods' bridge, or the pattern of their interfaces */
+export function guardChains(family: Family, discovery: string, bridge: string, { toHost, ipip, vxlanPort }: PodGuards): NftBase["chains"] {
+  const from = `iifname "${bridge}"`;
+  const tunnels = [...(ipip ? [`${from} meta l4proto 4 drop`] : []), ...(vxlanPort ? [`${from} udp dport ${vxlanPort} drop`] : [])];
+  const input = [...(family === "IPv6" ? [`${discovery} accept`] : []), "ct state established,related accept", `${from} drop`];
+  return [
+    ...(toHost ? [{ name: "pods-to-host", hook: "filter hook input priority filter + 1", rules: input }] : []),
+    ...(tunnels.length > 0 ? [{ name: "pod-tunnels", hook: "filter hook prerouting priority mangle + 1", rules: tunnels }] : []),
+  ];
+}

@@ -1,0 +1,118 @@
+// Every field of Calico 3.32's FelixConfiguration, by what kubun does with it.
+import { definition, flag, ignored, integer, intOrText, list, mapOf, object, type Schema, text, unsupported } from "./schema.ts";
+
+const words = (all: string): string[] => all.split(/\s+/);
+
+const port = integer(1, 65_535);
+/** A CIDR or one address. Older exports have "" for any. */
+const network = text({ pattern: "^([0-9a-fA-F.:]+(/[0-9]{1,3})?)?$", maxLength: 49 });
+const ports = list(
+  object({ protocol: text({ enum: ["TCP", "UDP", "tcp", "udp"], default: "TCP" }), port, net: network }, { required: ["port"] }),
+);
+/** 0 derives it from the node's interface. */
+const mtu: Schema = { ...integer(0, 65_535), anyOf: [{ maximum: 0 }, { minimum: 576 }] };
+
+const supported = {
+  ...{ failsafeInboundHostPorts: ports, failsafeOutboundHostPorts: ports },
+  defaultEndpointToHostAction: text({ pattern: "^(?i)(Drop|Accept|Return)?$" }),
+  ...{ allowIPIPPacketsFromWorkloads: flag, allowVXLANPacketsFromWorkloads: flag },
+  natOutgoingAddress: text({ pattern: "^[0-9]+(\\.[0-9]+){3}$" }),
+  natOutgoingExclusions: text({ enum: ["IPPoolsOnly", "IPPoolsAndHostIPs"] }),
+  natPortRange: intOrText("^[0-9]{1,5}(:[0-9]{1,5})?$"),
+  ...{ vxlanPort: port, vxlanVNI: integer(1, 0xffffff), vxlanMTU: mtu, vxlanMTUV6: mtu, ipipMTU: mtu },
+};
+
+const wireguard = {
+  wireguardEnabled: unsupported("WireGuard", flag, false),
+  wireguardEnabledV6: unsupported("WireGuard", flag, false),
+  wireguardHostEncryptionEnabled: unsupported("WireGuard between hosts", flag, false),
+  ...ignored(text(), "wireguardInterfaceName", "wireguardInterfaceNameV6", "wireguardKeepAlive"),
+  ...ignored(port, "wireguardListeningPort", "wireguardListeningPortV6"),
+  ...ignored(mtu, "wireguardMTU", "wireguardMTUV6"),
+  ...ignored(integer(), "wireguardRoutingRulePriority"),
+  ...ignored(flag, "wireguardThreadingEnabled"),
+};
+
+const flowLogs = {
+  ...ignored(text(), "flowLogsFlushInterval", "flowLogsGoldmaneServer"),
+  ...ignored(text({ enum: ["Disabled", "Enabled"] }), "flowLogsLocalReporter"),
+  ...ignored(text({ enum: ["None", "Continuous"] }), "flowLogsPolicyEvaluationMode"),
+  ...ignored(flag, "flowLogsCollectorDebugTrace"),
+};
+
+/** They decide what traffic passes or where it goes, so ignoring them would be unsafe. */
+const rejected = {
+  awsSrcDstCheck: unsupported("changing the source/destination check of AWS instances", text(), "DoNothing"),
+  bpfEnabled: unsupported("the eBPF data plane", flag, false),
+  deviceRouteSourceAddress: unsupported("a source address for routes to pods", text(), ""),
+  deviceRouteSourceAddressIPv6: unsupported("a source address for routes to pods", text(), ""),
+  disableConntrackInvalidCheck: unsupported("passing packets that conntrack finds invalid", flag, false),
+  floatingIPs: unsupported("floating IPs", text(), "Disabled"),
+  interfacePrefix: unsupported("other names for pod interfaces", text(), "cali", ""),
+  ipForwarding: unsupported("nodes without IP forwarding", text(), "Enabled"),
+  iptablesFilterDenyAction: unsupported("rejecting denied packets", text(), "Drop", ""),
+  iptablesNATOutgoingInterfaceFilter: unsupported("limiting outgoing NAT to some interfaces", text(), ""),
+  istioAmbientMode: unsupported("Istio's ambient mode", text(), "Disabled"),
+  nftablesFilterDenyAction: unsupported("rejecting denied packets", text(), "Drop", ""),
+  nodeSelector: unsupported("selecting nodes by label (name the FelixConfiguration node.NAME instead)", text(), ""),
+  programClusterRoutes: unsupported("routes to other nodes without BGP", text(), "Disabled"),
+  routeSource: unsupported("routes without Calico IPAM", text(), "CalicoIPAM", ""),
+  routeSyncDisabled: unsupported("leaving routes to another program", flag, false),
+  serviceLoopPrevention: unsupported("a choice of what happens to packets for unused Service IPs", text(), "Drop", ""),
+  useInternalDataplaneDriver: unsupported("external data plane drivers", flag, true),
+  workloadSourceSpoofing: unsupported("pods that send from other addresses", text(), "Disabled", ""),
+};
+
+const range = object({ min: integer(), max: integer() });
+
+const tuning = {
+  ...ignored(
+    flag,
+    ...words(`bpfConnectTimeLoadBalancingEnabled bpfDisableUnprivileged bpfHostConntrackBypass
+    bpfKubeProxyIptablesCleanupEnabled bpfPolicyDebugEnabled debugDisableLogDropping
+    endpointReportingEnabled genericXDPEnabled healthEnabled ipipEnabled ipv6Support
+    prometheusGoMetricsEnabled prometheusMetricsEnabled prometheusProcessMetricsEnabled
+    prometheusWireGuardMetricsEnabled removeExternalRoutes requireMTUFile sidecarAccelerationEnabled
+    usageReportingEnabled vxlanEnabled xdpEnabled`),
+  ),
+  ...ignored(
+    integer(),
+    ...words(`bpfExportBufferSizeMB bpfExtToServiceConnmark bpfKubeProxyHealthzPort
+    bpfMaglevMaxEndpointsPerService bpfMaglevMaxServices bpfMapSizeConntrack
+    bpfMapSizeConntrackCleanupQueue bpfMapSizeIPSets bpfMapSizeIfState bpfMapSizeNATAffinity
+    bpfMapSizeNATBackend bpfMapSizeNATFrontend bpfMapSizePerCpuConntrack bpfMapSizeRoute debugPort
+    deviceRouteProtocol goGCThreshold goMaxProcs goMemoryLimitMB healthPort iptablesMarkMask
+    ipv4ElevatedRoutePriority ipv4NormalRoutePriority ipv6ElevatedRoutePriority ipv6NormalRoutePriority
+    logActionRateLimitBurst maxIpsetSize metadataPort nftablesMarkMask prometheusMetricsPort`),
+  ),
+  ...ignored(
+    text(),
+    ...words(`bpfAttachType bpfCTLBLogFilter bpfConnectTimeLoadBalancing bpfConntrackLogLevel bpfConntrackMode
+    bpfDataIfacePattern bpfDisableGROForIfaces bpfEnforceRPF bpfExternalServiceMode
+    bpfHostNetworkedNATWithoutCTLB bpfJITHardening bpfKubeProxyMinSyncPeriod bpfL3IfacePattern
+    bpfLogLevel bpfMapSizeConntrackScaling bpfProfiling bpfRedirectToPeer cgroupV2Path chainInsertMode
+    dataplaneDriver dataplaneWatchdogTimeout debugHost debugMemoryProfilePath
+    debugSimulateCalcGraphHangAfter debugSimulateDataplaneApplyDelay debugSimulateDataplaneHangAfter
+    endpointReportingDelay endpointStatusPathPrefix featureDetectOverride featureGates healthHost
+    interfaceExclude interfaceRefreshInterval ipsetsRefreshInterval iptablesBackend
+    iptablesFilterAllowAction iptablesLockProbeInterval iptablesMangleAllowAction
+    iptablesPostWriteCheckInterval iptablesRefreshInterval liveMigrationRouteConvergenceTime
+    logActionRateLimit logDebugFilenameRegex logFilePath logPrefix logSeverityFile logSeverityScreen
+    logSeveritySys metadataAddr mtuIfacePattern netlinkTimeout nftablesFilterAllowAction
+    nftablesMangleAllowAction nftablesMode nftablesRefreshInterval openstackRegion policySyncPathPrefix
+    prometheusMetricsCAFile prometheusMetricsCertFile prometheusMetricsClientAuth prometheusMetricsHost
+    prometheusMetricsKeyFile reportingInterval reportingTTL routeRefreshInterval
+    usageReportingInitialDelay usageReportingInterval windowsManageFirewallRules xdpRefreshInterval`),
+  ),
+  ...ignored(list(text()), "bpfDSROptoutCIDRs", "bpfExcludeCIDRsFromNAT", "bpfForceTrackPacketsFromIfaces", "externalNodesList"),
+  ...ignored(mapOf(text()), "bpfConntrackTimeouts", "bpfLogFilters"),
+  ...ignored(intOrText("^.*"), "bpfPSNATPorts", "istioDSCPMark"),
+  ...ignored(list(intOrText("^.*")), "kubeNodePortRanges"),
+  ...ignored(list(object({ name: text(), timeout: text() })), "healthTimeoutOverrides"),
+  ...ignored(range, "routeTableRange"),
+  ...ignored(list(range), "routeTableRanges"),
+};
+
+export const felixFields: Readonly<Record<string, Schema>> = { ...supported, ...wireguard, ...flowLogs, ...rejected, ...tuning };
+
+export const felixDefinition = definition("FelixConfiguration", object(felixFields), { optionalSpec: true });

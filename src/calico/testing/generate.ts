@@ -1,0 +1,86 @@
+// Seeded sets of tiers, network sets and policies in crd.projectcalico.org/v1, with Kubernetes NetworkPolicies among them.
+import fc from "fast-check";
+import { CRD_V1 } from "../../api/rules/calico-groups.ts";
+import { seeded } from "../../testing/seed.ts";
+import { arbitraryPolicy } from "../felix/testing/random.ts";
+
+export interface Generated {
+  apiVersion: string;
+  kind: string;
+  metadata: { name: string; namespace?: string; labels?: Record<string, string> };
+  spec: object;
+}
+
+export const PODS = [
+  { namespace: "red", name: "web", address: "10.7.0.1", http: 80 },
+  { namespace: "red", name: "db", address: "10.7.0.2", http: 81 },
+  { namespace: "blue", name: "web", address: "10.7.1.1", http: 81 },
+  { namespace: "blue", name: "db", address: "10.7.1.2", http: 80 },
+] as const;
+export const OUTSIDE = "198.51.100.7";
+export const NAMESPACES = ["red", "blue"] as const;
+
+const NETS = ["10.7.0.0/24", "10.7.1.1/32", "10.0.0.0/8", "198.51.100.0/24"];
+const SELECTORS = ["all()", "app == 'web'", "app != 'web'", "has(app)", "app in {'db', 'set'}", "!has(app) || app starts with 'w'"];
+const NAMESPACE_SELECTORS = ["all()", "team == 'red'", "team != 'red'", "projectcalico.org/name == 'blue'"];
+
+const kubernetesPolicy = arbitraryPolicy({
+  ...{ namespaces: NAMESPACES, teams: NAMESPACES, apps: ["web", "db"] },
+  blocks: [{ cidr: "0.0.0.0/0", except: ["10.7.0.0/24"] }, { cidr: "198.51.100.0/24" }],
+  ports: [{ port: 80 }, { port: "http" }, { port: 80, endPort: 81, protocol: "UDP" }],
+});
+
+export function generate(seed: number): Generated[] {
+  const random = seeded(seed);
+  const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!;
+  const maybe = (chance: number, fields: () => object): object => (random() < chance ? fields() : {});
+  const some = <T>(min: number, max: number, make: (i: number) => T): T[] =>
+    Array.from({ length: min + Math.floor(random() * (max - min + 1)) }, (_, i) => make(i));
+  const object = (kind: string, metadata: Generated["metadata"], spec: object): Generated => ({ apiVersion: CRD_V1, kind, metadata, spec });
+
+  const peer = () => ({
+    ...maybe(0.4, () => ({ selector: pick(SELECTORS) })),
+    ...maybe(0.1, () => ({ notSelector: pick(SELECTORS) })),
+    ...maybe(0.25, () => ({ namespaceSelector: pick([...NAMESPACE_SELECTORS, "global()"]) })),
+    ...maybe(0.1, () => ({ serviceAccounts: { names: [pick(["web", "db"])] } })),
+    ...maybe(0.2, () => ({ nets: [pick(NETS)] })),
+    ...maybe(0.1, () => ({ notNets: [pick(NETS)] })),
+  });
+  const rule = (other: "source" | "destination") => {
+    const protocol = pick(["TCP", "UDP", undefined]);
+    const ports = protocol ? maybe(0.7, () => ({ [pick(["ports", "ports", "notPorts"])]: [pick([80, 81, "80:81", "http"])] })) : {};
+    const ends = { source: {}, destination: {}, [other]: peer() };
+    return {
+      action: pick(["Allow", "Allow", "Allow", "Deny", "Pass"]),
+      ...(protocol ? { protocol } : maybe(0.2, () => ({ notProtocol: "UDP" }))),
+      ...{ source: ends.source, destination: { ...ends.destination, ...ports } },
+    };
+  };
+  const tiers = some(0, 2, (i) =>
+    object("Tier", { name: `t${i}` }, { order: pick([10, 20, 2_000_000]), defaultAction: pick(["Deny", "Pass"]) }),
+  );
+  const sets = some(1, 2, (i) => {
+    const [metadata, spec] = [{ name: `s${i}`, labels: { app: pick(["set", "web"]) } }, { nets: [pick(NETS)] }];
+    return random() < 0.5
+      ? object("GlobalNetworkSet", metadata, spec)
+      : object("NetworkSet", { ...metadata, namespace: pick(NAMESPACES) }, spec);
+  });
+  const policies = some(2, 6, (i) => {
+    const types = pick([["Ingress"], ["Egress"], ["Ingress", "Egress"]]);
+    const name = `${pick(["a", "z"])}${i}`;
+    const spec = {
+      ...{ tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]), selector: pick(SELECTORS), types },
+      ...maybe(0.8, () => ({ order: pick([1, 1, 1000, 2000]) })),
+      ...(types.includes("Ingress") ? { ingress: some(1, 4, () => rule("source")) } : {}),
+      ...(types.includes("Egress") ? { egress: some(1, 4, () => rule("destination")) } : {}),
+    };
+    return random() < 0.5
+      ? object("NetworkPolicy", { name, namespace: pick(NAMESPACES) }, spec)
+      : object("GlobalNetworkPolicy", { name }, { ...spec, ...maybe(0.3, () => ({ namespaceSelector: pick(NAMESPACE_SELECTORS) })) });
+  });
+  const kubernetes = fc.sample(kubernetesPolicy, { seed, numRuns: pick([1, 2]) }).map(({ metadata, spec }, i) => ({
+    ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" },
+    ...{ metadata: { name: `k${i}`, namespace: metadata.namespace! }, spec: spec! },
+  }));
+  return [...tiers, ...sets, ...policies, ...kubernetes];
+}

@@ -1,0 +1,161 @@
+// Started by a test with `unshare --net`. One API server, and one node built twice with the same pods:
+// upstream's Felix runs in this network namespace and kubun's in another. Prints where their verdicts differ.
+import { createHash } from "node:crypto";
+import { join } from "node:path";
+import { CRD_V1 } from "../../api/rules/calico-groups.ts";
+import { HttpTransport } from "../../client/http.ts";
+import { namespaces, nodes, pods, serviceAccounts } from "../../client/resources.ts";
+import { run } from "../../platform/process.ts";
+import { startApiServer } from "../../testing/api-server.ts";
+import { Felix } from "../felix/mod.ts";
+import { install } from "../install.ts";
+import { type Generated, generate, NAMESPACES, OUTSIDE, PODS } from "./generate.ts";
+import type { Target } from "./probe.ts";
+
+const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
+/** Milliseconds for both to enforce a set of policies, and then for their tables to agree. */
+const [SYNC_TIMEOUT, AGREE_TIMEOUT] = [120_000, 8000];
+const MAC = "ee:ee:ee:ee:ee:ee";
+/** Each set of policies opens the next of these ports between the first two pods, which shows that a Felix has got to it. */
+const MARKERS = [9000, 9001];
+
+async function sh(prefix: readonly string[], script: string): Promise<void> {
+  const { code, stderr } = await run([...prefix, "sh", "-ec", script]);
+  if (code !== 0) throw new Error(stderr);
+}
+
+async function startProbe() {
+  const command = ["unshare", "--net", process.execPath, join(import.meta.dir, "probe.ts"), "80", "81", ...MARKERS.map(String)];
+  const child = Bun.spawn(command, { stdin: "pipe", stdout: "pipe" });
+  const reader = child.stdout.getReader();
+  const answer = async (): Promise<boolean[]> => JSON.parse(Buffer.from((await reader.read()).value!).toString());
+  await answer();
+  const reaches = (targets: readonly Target[]) => {
+    child.stdin.write(`${JSON.stringify(targets)}\n`);
+    void child.stdin.flush();
+    return answer();
+  };
+  return { pid: child.pid, enter: ["nsenter", "--net", `--target=${child.pid}`], reaches };
+}
+
+const ends = [
+  ...PODS.map(({ namespace, name, address }) => ({
+    ...{ name: `${namespace}/${name}`, address },
+    link: `cali${createHash("sha1").update(`${namespace}.${name}`).digest("hex").slice(0, 11)}`,
+  })),
+  { name: "outside", address: OUTSIDE, link: "uplink" },
+];
+const targetsOf = (from: string): Target[] =>
+  ends.flatMap(({ address }) =>
+    address === from ? [] : (["tcp", "udp"] as const).flatMap((protocol) => [80, 81].map((port) => [protocol, address, port] as const)),
+  );
+
+async function buildHost(enter: readonly string[]) {
+  await sh(enter, "ip link set lo up; ip address add 192.0.2.1/32 dev lo; echo 1 > /proc/sys/net/ipv4/ip_forward");
+  const probes = await Promise.all(
+    ends.map(async ({ address, link }) => {
+      const probe = await startProbe();
+      const pair = `ip link add ${link} address ${MAC} type veth peer name eth0 netns ${probe.pid}`;
+      await sh(enter, `${pair}; ip link set ${link} up; ip route replace ${address} dev ${link}`);
+      const route = `ip route add default via 169.254.1.1 dev eth0 onlink; ip neighbour add 169.254.1.1 lladdr ${MAC} dev eth0`;
+      await sh(probe.enter, `ip link set eth0 up; ip address add ${address}/32 dev eth0; ${route}`);
+      return probe;
+    }),
+  );
+  return {
+    table: async () => (await Promise.all(probes.map((probe, i) => probe.reaches(targetsOf(ends[i]!.address))))).flat(),
+    async hasOnly(marker: number) {
+      const open = await probes[0]!.reaches(MARKERS.map((port) => ["tcp", PODS[1].address, port]));
+      return MARKERS.every((port, i) => open[i] === (port === marker));
+    },
+  };
+}
+
+const second = await startProbe();
+const [theirs, ours] = await Promise.all([buildHost([]), buildHost(second.enter)]);
+
+await using api = await startApiServer();
+const transport = new HttpTransport({ server: api.server, ca: api.ca, cert: api.admin.cert, key: api.admin.key });
+await install(transport, { podNetworks: ["10.7.0.0/16"], reserved: [] });
+await transport.create(nodes, { metadata: { name: "n1", annotations: { "projectcalico.org/IPv4Address": "192.0.2.1/24" } } });
+for (const name of NAMESPACES) await transport.create(namespaces, { metadata: { name, labels: { team: name } } });
+for (const { namespace, name, address: ip, http } of PODS) {
+  await transport.create({ ...serviceAccounts, namespace }, { metadata: { name } });
+  const containers = [{ name: "c", image: "i", ports: [{ name: "http", containerPort: http }] }];
+  const spec = { nodeName: "n1", serviceAccountName: name, containers };
+  await transport.create({ ...pods, namespace }, { metadata: { name, labels: { app: name } }, spec });
+  const status = { phase: "Running", podIP: ip, podIPs: [{ ip }] };
+  await transport.patch({ ...pods, namespace, name, subresource: "status" }, "merge", { status });
+}
+
+function targetOf({ apiVersion, kind, metadata: { namespace } }: Generated) {
+  const [group, version] = apiVersion.split("/") as [string, string];
+  return { group, version, resource: `${kind.toLowerCase().replace(/y$/, "ie")}s`, ...(namespace ? { namespace } : {}) };
+}
+const create = (object: Generated) => transport.create(targetOf(object), object, { fieldValidation: "Strict" });
+const tier = (name: string, spec: object) => create({ apiVersion: CRD_V1, kind: "Tier", metadata: { name }, spec });
+await tier("default", { order: 1_000_000, defaultAction: "Deny" });
+await tier("marker", { order: 1, defaultAction: "Pass" });
+
+function markerPolicy(port: number): Generated {
+  const rules = [
+    { action: "Allow", protocol: "TCP", destination: { ports: [port] } },
+    { action: "Deny", protocol: "TCP", destination: { ports: MARKERS } },
+  ];
+  const spec = { tier: "marker", selector: "all()", types: ["Ingress", "Egress"], ingress: rules, egress: rules };
+  return { apiVersion: CRD_V1, kind: "GlobalNetworkPolicy", metadata: { name: "marker" }, spec };
+}
+
+const upstream = Bun.spawn([join(programs, "calico-felix")], {
+  stdout: Bun.file(join(dir, "felix.log")),
+  stderr: "ignore",
+  env: {
+    ...{ PATH: `${process.env.PATH}:/usr/sbin:/sbin`, KUBECONFIG: api.kubeconfig, DATASTORE_TYPE: "kubernetes", CALICO_API_GROUP: CRD_V1 },
+    ...{ FELIX_DATASTORETYPE: "kubernetes", FELIX_FELIXHOSTNAME: "n1", FELIX_ENDPOINTSTATUSPATHPREFIX: dir },
+    ...{ FELIX_NFTABLESMODE: "Enabled", FELIX_IPV6SUPPORT: "false", FELIX_USAGEREPORTINGENABLED: "false" },
+    ...{ FELIX_LOGFILEPATH: "none", FELIX_LOGSEVERITYFILE: "none", FELIX_LOGSEVERITYSYS: "none", FELIX_LOGSEVERITYSCREEN: "Warning" },
+    ...{ FELIX_DebugSkipCTLBCleanup: "true", FELIX_XDPENABLED: "false" },
+  },
+});
+const felix = new Felix({
+  transport,
+  nodeName: "n1",
+  tableName: "calico",
+  podNetworks: [],
+  bridge: "cali*",
+  ipv4Only: true,
+  commandPrefix: second.enter,
+});
+
+async function within(timeout: number, holds: () => Promise<boolean>): Promise<boolean> {
+  for (const end = performance.now() + timeout; !(await holds()); await Bun.sleep(50))
+    if (performance.now() > end || upstream.exitCode !== null) return false;
+  return true;
+}
+
+const cells = ends.flatMap(({ name, address }) => targetsOf(address).map((target) => `${name} -> ${target.join(" ")}`));
+const result = { differences: [] as object[], tables: [] as string[] };
+try {
+  await felix.start();
+  for (let i = 0; i < Number(cases); i++) {
+    const marker = MARKERS[i % MARKERS.length]!;
+    const objects = [...generate(Number(seed) + i), markerPolicy(marker)];
+    for (const object of objects) await create(object);
+    for (const [name, host] of Object.entries({ theirs, ours }))
+      if (!(await within(SYNC_TIMEOUT, () => host.hasOnly(marker)))) throw new Error(`${name} did not enforce the policies`);
+    let [a, b]: [boolean[], boolean[]] = [[], []];
+    const agree = await within(AGREE_TIMEOUT, async () => {
+      [a, b] = await Promise.all([theirs.table(), ours.table()]);
+      return Bun.deepEquals(a, b);
+    });
+    const differing = cells.flatMap((cell, k) => (a[k] === b[k] ? [] : [`${cell}: upstream ${a[k] ? "allows" : "denies"}`]));
+    if (!agree) result.differences.push({ seed: Number(seed) + i, differing, objects: JSON.stringify(objects.slice(0, -1)) });
+    result.tables.push(a.map(Number).join(""));
+    for (const object of objects.toReversed()) await transport.delete({ ...targetOf(object), name: object.metadata.name });
+  }
+} finally {
+  upstream.kill();
+  await Promise.all([upstream.exited, felix.stop()]);
+}
+process.stdout.write(JSON.stringify(result));
+process.exit(0);
