@@ -11,21 +11,21 @@ export interface Generated {
   spec: object;
 }
 
-export const PODS = [
+export const workloads = [
   { namespace: "red", name: "web", address: "10.7.0.1", http: 80 },
   { namespace: "red", name: "db", address: "10.7.0.2", http: 81 },
   { namespace: "blue", name: "web", address: "10.7.1.1", http: 81 },
   { namespace: "blue", name: "db", address: "10.7.1.2", http: 80 },
 ] as const;
 export const OUTSIDE = "198.51.100.7";
-export const NAMESPACES = ["red", "blue"] as const;
+export const teams = ["red", "blue"] as const;
 
-const NETS = ["10.7.0.0/24", "10.7.1.1/32", "10.0.0.0/8", "198.51.100.0/24"];
-const SELECTORS = ["all()", "app == 'web'", "app != 'web'", "has(app)", "app in {'db', 'set'}", "!has(app) || app starts with 'w'"];
-const NAMESPACE_SELECTORS = ["all()", "team == 'red'", "team != 'red'", "projectcalico.org/name == 'blue'"];
+const nets = ["10.7.0.0/24", "10.7.1.1/32", "10.0.0.0/8", "198.51.100.0/24"];
+const selectors = ["all()", "app == 'web'", "app != 'web'", "has(app)", "app in {'db', 'set'}", "!has(app) || app starts with 'w'"];
+const namespaceSelectors = ["all()", "team == 'red'", "team != 'red'", "projectcalico.org/name == 'blue'"];
 
 const kubernetesPolicy = arbitraryPolicy({
-  ...{ namespaces: NAMESPACES, teams: NAMESPACES, apps: ["web", "db"] },
+  ...{ namespaces: teams, teams: teams, apps: ["web", "db"] },
   blocks: [{ cidr: "0.0.0.0/0", except: ["10.7.0.0/24"] }, { cidr: "198.51.100.0/24" }],
   ports: [{ port: 80 }, { port: "http" }, { port: 80, endPort: 81, protocol: "UDP" }],
 });
@@ -39,12 +39,12 @@ export function generate(seed: number): Generated[] {
   const object = (kind: string, metadata: Generated["metadata"], spec: object): Generated => ({ apiVersion: CRD_V1, kind, metadata, spec });
 
   const peer = () => ({
-    ...maybe(0.4, () => ({ selector: pick(SELECTORS) })),
-    ...maybe(0.1, () => ({ notSelector: pick(SELECTORS) })),
-    ...maybe(0.25, () => ({ namespaceSelector: pick([...NAMESPACE_SELECTORS, "global()"]) })),
+    ...maybe(0.4, () => ({ selector: pick(selectors) })),
+    ...maybe(0.1, () => ({ notSelector: pick(selectors) })),
+    ...maybe(0.25, () => ({ namespaceSelector: pick([...namespaceSelectors, "global()"]) })),
     ...maybe(0.1, () => ({ serviceAccounts: { names: [pick(["web", "db"])] } })),
-    ...maybe(0.2, () => ({ nets: [pick(NETS)] })),
-    ...maybe(0.1, () => ({ notNets: [pick(NETS)] })),
+    ...maybe(0.2, () => ({ nets: [pick(nets)] })),
+    ...maybe(0.1, () => ({ notNets: [pick(nets)] })),
   });
   const rule = (other: "source" | "destination") => {
     const protocol = pick(["TCP", "UDP", undefined]);
@@ -60,23 +60,23 @@ export function generate(seed: number): Generated[] {
     object("Tier", { name: `t${i}` }, { order: pick([10, 20, 2_000_000]), defaultAction: pick(["Deny", "Pass"]) }),
   );
   const sets = some(1, 2, (i) => {
-    const [metadata, spec] = [{ name: `s${i}`, labels: { app: pick(["set", "web"]) } }, { nets: [pick(NETS)] }];
+    const [metadata, spec] = [{ name: `s${i}`, labels: { app: pick(["set", "web"]) } }, { nets: [pick(nets)] }];
     return random() < 0.5
       ? object("GlobalNetworkSet", metadata, spec)
-      : object("NetworkSet", { ...metadata, namespace: pick(NAMESPACES) }, spec);
+      : object("NetworkSet", { ...metadata, namespace: pick(teams) }, spec);
   });
   const policies = some(2, 6, (i) => {
     const types = pick([["Ingress"], ["Egress"], ["Ingress", "Egress"]]);
     const name = `${pick(["a", "z"])}${i}`;
     const spec = {
-      ...{ tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]), selector: pick(SELECTORS), types },
+      ...{ tier: pick(["default", ...tiers.map(({ metadata }) => metadata.name)]), selector: pick(selectors), types },
       ...maybe(0.8, () => ({ order: pick([1, 1, 1000, 2000]) })),
       ...(types.includes("Ingress") ? { ingress: some(1, 4, () => rule("source")) } : {}),
       ...(types.includes("Egress") ? { egress: some(1, 4, () => rule("destination")) } : {}),
     };
     return random() < 0.5
-      ? object("NetworkPolicy", { name, namespace: pick(NAMESPACES) }, spec)
-      : object("GlobalNetworkPolicy", { name }, { ...spec, ...maybe(0.3, () => ({ namespaceSelector: pick(NAMESPACE_SELECTORS) })) });
+      ? object("NetworkPolicy", { name, namespace: pick(teams) }, spec)
+      : object("GlobalNetworkPolicy", { name }, { ...spec, ...maybe(0.3, () => ({ namespaceSelector: pick(namespaceSelectors) })) });
   });
   const kubernetes = fc.sample(kubernetesPolicy, { seed, numRuns: pick([1, 2]) }).map(({ metadata, spec }, i) => ({
     ...{ apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy" },

@@ -9,7 +9,7 @@ import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { Felix } from "../felix/mod.ts";
 import { install } from "../install.ts";
-import { type Generated, generate, NAMESPACES, OUTSIDE, PODS } from "./generate.ts";
+import { type Generated, generate, teams, OUTSIDE, workloads } from "./generate.ts";
 import type { Target } from "./probe.ts";
 
 const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
@@ -17,7 +17,7 @@ const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, s
 const [SYNC_TIMEOUT, AGREE_TIMEOUT] = [120_000, 8000];
 const MAC = "ee:ee:ee:ee:ee:ee";
 /** Each set of policies opens the next of these ports between the first two pods, which shows that a Felix has got to it. */
-const MARKERS = [9000, 9001];
+const markers = [9000, 9001];
 
 async function sh(prefix: readonly string[], script: string): Promise<void> {
   const { code, stderr } = await run([...prefix, "sh", "-ec", script]);
@@ -25,7 +25,7 @@ async function sh(prefix: readonly string[], script: string): Promise<void> {
 }
 
 async function startProbe() {
-  const command = ["unshare", "--net", process.execPath, join(import.meta.dir, "probe.ts"), "80", "81", ...MARKERS.map(String)];
+  const command = ["unshare", "--net", process.execPath, join(import.meta.dir, "probe.ts"), "80", "81", ...markers.map(String)];
   const child = Bun.spawn(command, { stdin: "pipe", stdout: "pipe" });
   const reader = child.stdout.getReader();
   const answer = async (): Promise<boolean[]> => JSON.parse(Buffer.from((await reader.read()).value!).toString());
@@ -39,7 +39,7 @@ async function startProbe() {
 }
 
 const ends = [
-  ...PODS.map(({ namespace, name, address }) => ({
+  ...workloads.map(({ namespace, name, address }) => ({
     ...{ name: `${namespace}/${name}`, address },
     link: `cali${createHash("sha1").update(`${namespace}.${name}`).digest("hex").slice(0, 11)}`,
   })),
@@ -65,8 +65,8 @@ async function buildHost(enter: readonly string[]) {
   return {
     table: async () => (await Promise.all(probes.map((probe, i) => probe.reaches(targetsOf(ends[i]!.address))))).flat(),
     async hasOnly(marker: number) {
-      const open = await probes[0]!.reaches(MARKERS.map((port) => ["tcp", PODS[1].address, port]));
-      return MARKERS.every((port, i) => open[i] === (port === marker));
+      const open = await probes[0]!.reaches(markers.map((port) => ["tcp", workloads[1].address, port]));
+      return markers.every((port, i) => open[i] === (port === marker));
     },
   };
 }
@@ -78,8 +78,8 @@ await using api = await startApiServer();
 const transport = new HttpTransport({ server: api.server, ca: api.ca, cert: api.admin.cert, key: api.admin.key });
 await install(transport, { podNetworks: ["10.7.0.0/16"], reserved: [] });
 await transport.create(nodes, { metadata: { name: "n1", annotations: { "projectcalico.org/IPv4Address": "192.0.2.1/24" } } });
-for (const name of NAMESPACES) await transport.create(namespaces, { metadata: { name, labels: { team: name } } });
-for (const { namespace, name, address: ip, http } of PODS) {
+for (const name of teams) await transport.create(namespaces, { metadata: { name, labels: { team: name } } });
+for (const { namespace, name, address: ip, http } of workloads) {
   await transport.create({ ...serviceAccounts, namespace }, { metadata: { name } });
   const containers = [{ name: "c", image: "i", ports: [{ name: "http", containerPort: http }] }];
   const spec = { nodeName: "n1", serviceAccountName: name, containers };
@@ -100,7 +100,7 @@ await tier("marker", { order: 1, defaultAction: "Pass" });
 function markerPolicy(port: number): Generated {
   const rules = [
     { action: "Allow", protocol: "TCP", destination: { ports: [port] } },
-    { action: "Deny", protocol: "TCP", destination: { ports: MARKERS } },
+    { action: "Deny", protocol: "TCP", destination: { ports: markers } },
   ];
   const spec = { tier: "marker", selector: "all()", types: ["Ingress", "Egress"], ingress: rules, egress: rules };
   return { apiVersion: CRD_V1, kind: "GlobalNetworkPolicy", metadata: { name: "marker" }, spec };
@@ -138,7 +138,7 @@ const result = { differences: [] as object[], tables: [] as string[] };
 try {
   await felix.start();
   for (let i = 0; i < Number(cases); i++) {
-    const marker = MARKERS[i % MARKERS.length]!;
+    const marker = markers[i % markers.length]!;
     const objects = [...generate(Number(seed) + i), markerPolicy(marker)];
     for (const object of objects) await create(object);
     for (const [name, host] of Object.entries({ theirs, ours }))
@@ -149,7 +149,7 @@ try {
       return Bun.deepEquals(a, b);
     });
     const differing = cells.flatMap((cell, k) => (a[k] === b[k] ? [] : [`${cell}: upstream ${a[k] ? "allows" : "denies"}`]));
-    if (!agree) result.differences.push({ seed: Number(seed) + i, differing, objects: JSON.stringify(objects.slice(0, -1)) });
+    if (!agree) result.differences.push({ seed: Number(seed) + i, differing, objects: objects.slice(0, -1).map((o) => JSON.stringify(o)) });
     result.tables.push(a.map(Number).join(""));
     for (const object of objects.toReversed()) await transport.delete({ ...targetOf(object), name: object.metadata.name });
   }

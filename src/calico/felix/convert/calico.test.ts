@@ -9,3 +9,8 @@ test("a rule about requests, which only upstream's definitions let in, allows no
   const policy = { metadata: { name: "p", namespace: "x" }, spec: { ingress } } as unknown as CalicoPolicy;
   expect(calicoPolicy(policy).ingress?.map(({ path }) => path)).toEqual(["spec.ingress[1]"]);
 });
+
+test("in a global policy, notSelector alone does not ask for an endpoint", () => {
+  const spec = { ingress: [{ action: "Deny" as const, source: { notSelector: "has(trusted)" } }] };
+  expect(calicoPolicy({ metadata: { name: "p" }, spec }).ingress?.[0]?.source).toEqual({ notSelector: { op: "has", key: "trusted" } });
+});

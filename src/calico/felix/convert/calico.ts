@@ -121,13 +121,16 @@ function protocolOf(name: number | string): number {
 /** Any selector of a namespaced policy's rule is about its own namespace, unless it names others. */
 function entitySelector(e: CalicoEntity, namespace: string | undefined): Selector | undefined {
   const { selector, notSelector, namespaceSelector, serviceAccounts } = e;
-  if (!selector && !notSelector && !namespaceSelector && !serviceAccounts) return undefined;
+  // In a global policy, notSelector alone also matches addresses that belong to no endpoint.
+  if (!selector && !(notSelector && namespace) && !namespaceSelector && !serviceAccounts) return undefined;
   const own: Selector | undefined = namespace ? { op: "in", key: NAMESPACE, values: [namespace] } : undefined;
   return and(
     namespaceSelector ? ofNamespaces(namespaceSelector) : own,
     serviceAccounts?.selector ? ofAccounts(serviceAccounts.selector) : undefined,
     serviceAccounts?.names?.length ? { op: "in", key: SERVICE_ACCOUNT, values: [...serviceAccounts.names].sort() } : undefined,
     selector ? parseSelector(selector) : undefined,
+    // Both must hold for the same object, where a pod and a network set share an address.
+    notSelector ? { op: "not", term: parseSelector(notSelector) } : undefined,
   );
 }
 
@@ -144,7 +147,7 @@ function entity(e: CalicoEntity | undefined, namespace: string | undefined, isDe
     ...(e.nets?.length ? { nets: e.nets.map(network) } : {}),
     ...(e.notNets?.length ? { notNets: e.notNets.map(network) } : {}),
     ...(selector ? { selector } : {}),
-    ...(e.notSelector ? { notSelector: parseSelector(e.notSelector) } : {}),
+    ...(e.notSelector && !selector ? { notSelector: parseSelector(e.notSelector) } : {}),
     ...(e.ports?.length ? { ports: e.ports.map(portMatch) } : {}),
     ...(e.notPorts?.length ? { notPorts: e.notPorts.map(portMatch) } : {}),
   };

@@ -43,13 +43,14 @@ const portMatches = (port: PortMatch, { port: number, members, address }: End, p
 export function entityMatches(entity: EntityMatch | undefined, end: End, protocol: number): boolean {
   if (!entity) return true;
   const { nets, notNets, selector, notSelector, ports, notPorts } = entity;
+  const selected = selector ? { ...end, members: end.members.filter((m) => matches(selector, m.labels)) } : end;
   return (
     (!nets || nets.some((n) => contains(n, end.parsed))) &&
     !notNets?.some((n) => contains(n, end.parsed)) &&
-    (!selector || end.members.some((m) => matches(selector, m.labels))) &&
+    (!selector || selected.members.length > 0) &&
     !(notSelector && end.members.some((m) => matches(notSelector, m.labels))) &&
-    (!ports || ports.some((p) => portMatches(p, end, protocol))) &&
-    !notPorts?.some((p) => portMatches(p, end, protocol))
+    (!ports || ports.some((p) => portMatches(p, selected, protocol))) &&
+    !notPorts?.some((p) => portMatches(p, selected, protocol))
   );
 }
 

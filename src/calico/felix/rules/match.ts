@@ -40,13 +40,23 @@ function netWays({ nets, notNets = [] }: EntityMatch, family: Family, address: s
   ];
 }
 
-function selectorWays({ selector, notSelector }: EntityMatch, address: string): Ways {
-  const ways: Ways = selector
-    ? [[`${address} @${addressSet(selector)}`], ...(selectsNetworks(selector) ? [[`${address} @${networkSet(selector)}`]] : [])]
-    : always;
-  if (!notSelector) return ways;
+function notSelectorWays({ notSelector }: EntityMatch, address: string): Ways {
+  if (!notSelector) return always;
   const not = [addressSet(notSelector), ...(selectsNetworks(notSelector) ? [networkSet(notSelector)] : [])];
-  return both(ways, [not.map((set) => `${address} != @${set}`)]);
+  return [not.map((set) => `${address} != @${set}`)];
+}
+
+/** Named ports are those of the endpoints that the selector matches. A network set has none, even if it contains a pod's address. */
+function selectorAndPortWays(entity: EntityMatch, address: string, port: string): Ways {
+  const { selector, ports, notPorts = [] } = entity;
+  const all = portWays(entity, address, port);
+  if (!selector) return all;
+  const endpoints = both([[`${address} @${addressSet(selector)}`]], all);
+  if (!selectsNetworks(selector)) return endpoints;
+  const numbers = (list: typeof notPorts) => list.filter((p) => typeof p !== "string");
+  const noEndpoint = notPorts.some((p) => typeof p === "string") ? [`${address} != @${addressSet(selector)}`] : [];
+  const numbered = portWays({ ...(ports ? { ports: numbers(ports) } : {}), notPorts: numbers(notPorts) }, address, port);
+  return [...endpoints, ...both([[`${address} @${networkSet(selector)}`, ...noEndpoint]], numbered)];
 }
 
 function portWays({ ports, notPorts = [] }: EntityMatch, address: string, port: string): Ways {
@@ -105,8 +115,8 @@ export function matchLines(rule: Rule, family: Family): string[] {
     if (!entity) continue;
     const address = `${words[family].ip} ${end}addr`;
     ways = both(ways, netWays(entity, family, address));
-    ways = both(ways, selectorWays(entity, address));
-    ways = both(ways, portWays(entity, address, `th ${end}port`));
+    ways = both(ways, notSelectorWays(entity, address));
+    ways = both(ways, selectorAndPortWays(entity, address, `th ${end}port`));
   }
   return ways.map((way) => way.join(" "));
 }

@@ -1,4 +1,5 @@
 // What one family's table in the kernel has to have, following the calculation graph.
+import { deepEqual } from "../../../api/equal.ts";
 import { type Family, type Network, parseAddress } from "../../../api/rules/ip.ts";
 import { type NftPiece, NftTable } from "../../../network/table.ts";
 import { type Applied, type Changes, type Graph, portNamesOf, selectorsOf } from "../graph/graph.ts";
@@ -47,7 +48,7 @@ export class PolicyTable {
   }
 
   setGuards(guards: PodGuards): void {
-    if (Bun.deepEquals(guards, this.#base.guards ?? {})) return;
+    if (deepEqual(guards, this.#base.guards ?? {})) return;
     this.#base = { ...this.#base, guards };
     this.table.rebase(policyBase(this.family, this.#base, this.#hosts.size > 0));
   }

@@ -125,13 +125,14 @@ function isEntity(
   const there = world.ends.filter(({ nets }) => nets.some((net) => inNet(ip, net)));
   const { nets, notNets, selector, notSelector, namespaceSelector, accounts, ports, notPorts } = entity;
   const asksWho = selector ?? namespaceSelector ?? accounts ?? (own === undefined ? undefined : notSelector);
+  const meant = asksWho ? there.filter((end) => isMeant(entity, end, own, world) && !notSelector?.holds(end.labels)) : there;
   return (
     (!nets || nets.some((net) => inNet(ip, net))) &&
     !notNets?.some((net) => inNet(ip, net)) &&
-    (!asksWho || there.some((end) => isMeant(entity, end, own, world))) &&
-    !(notSelector && there.some((end) => notSelector.holds(end.labels))) &&
-    (!ports || ports.some((wanted) => isPort(wanted, port, protocol, there))) &&
-    !notPorts?.some((wanted) => isPort(wanted, port, protocol, there))
+    (!asksWho || meant.length > 0) &&
+    !(!asksWho && notSelector && there.some((end) => notSelector.holds(end.labels))) &&
+    (!ports || ports.some((wanted) => isPort(wanted, port, protocol, meant))) &&
+    !notPorts?.some((wanted) => isPort(wanted, port, protocol, meant))
   );
 }
 
