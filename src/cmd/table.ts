@@ -280,6 +280,26 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./calicoctl/apply.ts")).default,
       },
       {
+        name: "calicoctl create",
+        summary: "Creates Calico resources from a file",
+        load: async () => (await import("./calicoctl/write.ts")).create,
+      },
+      {
+        name: "calicoctl replace",
+        summary: "Replaces existing Calico resources from a file",
+        load: async () => (await import("./calicoctl/write.ts")).replace,
+      },
+      {
+        name: "calicoctl patch",
+        summary: "Changes fields of a Calico resource",
+        load: async () => (await import("./calicoctl/write.ts")).patch,
+      },
+      {
+        name: "calicoctl label",
+        summary: "Sets or removes a label of a Calico resource",
+        load: async () => (await import("./calicoctl/write.ts")).label,
+      },
+      {
         name: "calicoctl delete",
         summary: "Deletes Calico resources by name or from a file",
         load: async () => (await import("./calicoctl/delete.ts")).default,
@@ -293,6 +313,11 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         name: "calicoctl ipam check",
         summary: "Checks Calico IPAM for leaked and unallocated addresses",
         load: async () => (await import("./calicoctl/ipam-check.ts")).default,
+      },
+      {
+        name: "calicoctl ipam release",
+        summary: "Releases an IP address in Calico IPAM, even if a pod still uses it",
+        load: async () => (await import("./calicoctl/ipam-release.ts")).default,
       },
       {
         name: "calicoctl node status",

@@ -107,6 +107,9 @@ export const calicoKinds: readonly CalicoKind[] = [
   kind("KubeControllersConfiguration", "kubecontrollersconfigurations", "kubecontrollersconfig kubecontrollersconfigs kcc"),
   kind("NetworkPolicy", "networkpolicies", "policy np policies pol pols", [tier], policy, "Namespaced"),
   kind("NetworkSet", "networksets", "netsets", [], [field("NETS", "nets")], "Namespaced"),
+  kind("StagedGlobalNetworkPolicy", "stagedglobalnetworkpolicies", "sgnp sgnps", [tier], policy),
+  kind("StagedKubernetesNetworkPolicy", "stagedkubernetesnetworkpolicies", "sknp sknps", [], [], "Namespaced"),
+  kind("StagedNetworkPolicy", "stagednetworkpolicies", "snp snps", [tier], policy, "Namespaced"),
   kind("Tier", "tiers", "", [field("ORDER", "order")]),
 ];
 

@@ -1,31 +1,7 @@
 // `kubun calicoctl apply -f FILE`: each resource becomes as the file has it.
-import type { KubeObject } from "../../api/object.ts";
 import { isAlreadyExists } from "../../api/status.ts";
-import type { ApiTransport } from "../../client/transport.ts";
 import { command } from "../model/flags.ts";
-import { clusterFlags, filename, type Named, openCluster, placeOf, readResources, success } from "./common.ts";
-
-/** A field that the cluster doesn't know would be lost without a word. */
-const strict = { fieldValidation: "Strict" } as const;
-
-async function apply(api: ApiTransport, { kind, object }: Named, namespace: string): Promise<void> {
-  const { name, ...collection } = placeOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
-  try {
-    await api.create(collection, object, strict);
-  } catch (error) {
-    if (!isAlreadyExists(error)) throw error;
-    const { metadata } = await api.get<KubeObject>({ ...collection, name });
-    const { labels, annotations } = { ...metadata, ...object.metadata };
-    const resourceVersion = object.metadata.resourceVersion ?? metadata.resourceVersion;
-    const next = {
-      ...metadata,
-      ...(labels ? { labels } : {}),
-      ...(annotations ? { annotations } : {}),
-      ...(resourceVersion ? { resourceVersion } : {}),
-    };
-    await api.update({ ...collection, name }, { ...object, metadata: next }, strict);
-  }
-}
+import { clusterFlags, createResource, filename, openCluster, readResources, replaceResource, success } from "./common.ts";
 
 export default command({
   name: "calicoctl apply",
@@ -35,7 +11,11 @@ export default command({
   async run(o) {
     const resources = await readResources(o.filename);
     const api = await openCluster(o);
-    for (const named of resources) await apply(api, named, o.namespace);
+    for (const named of resources)
+      await createResource(api, named, o.namespace).catch((error: unknown) => {
+        if (!isAlreadyExists(error)) throw error;
+        return replaceResource(api, named, o.namespace);
+      });
     process.stdout.write(
       success(
         "applied",

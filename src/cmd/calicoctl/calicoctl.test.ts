@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { install } from "../../calico/install.ts";
 import { Ipam } from "../../calico/ipam/mod.ts";
+import { ipPools } from "../../calico/ipam/model/resources.ts";
 import { nodes } from "../../client/resources.ts";
 import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
@@ -49,6 +50,18 @@ test("calicoctl applies, lists and deletes resources, and tells of addresses", a
       `  ${text} leaked.\nFound 1 IPs that are allocated in IPAM but not actually in use.\n`,
     );
     expect(await calicoctl("delete", "ippool", "more")).toBe("Successfully deleted 1 'IPPool' resource(s)\n");
+    pool("disabled: false");
+    expect(await calicoctl("create", "-f", file)).toBe("Successfully created 1 'IPPool' resource(s)\n");
+    pool("natOutgoing: true");
+    await calicoctl("replace", "-f", file);
+    await calicoctl("patch", "ippool", "more", "-p", '{"spec":{"disabled":true}}');
+    await calicoctl("label", "ippool", "more", "zone=a");
+    expect(await api.get({ ...ipPools, name: "more" })).toMatchObject({
+      metadata: { labels: { zone: "a" } },
+      spec: { natOutgoing: true, disabled: true },
+    });
+    expect(await calicoctl("ipam", "release", "--ip", text)).toBe(`Successfully released IP address ${text}\n`);
+    expect(await ipam.addressesOf("k8s.one")).toEqual([]);
     expect(await calicoctl("get", "wep")).toContain("resource type 'wep' is not supported; supported types are");
   } finally {
     rmSync(dir, { recursive: true });

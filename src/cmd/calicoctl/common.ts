@@ -1,9 +1,11 @@
 // What calicoctl's commands share: the way to the cluster, and resources from files.
 import type { KubeObject } from "../../api/object.ts";
+import { CRD_V1, objectIn, V3_GROUP } from "../../api/rules/calico-groups.ts";
 import { type CalicoKind, calicoKinds } from "../../calico/ctl/kinds.ts";
+import { datastoreTransport } from "../../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { defaultConfig } from "../../client/kubeconfig.ts";
-import type { Target } from "../../client/transport.ts";
+import type { ApiTransport, Target } from "../../client/transport.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { text, UsageError } from "../model/flags.ts";
 import { clusterConfig } from "../model/shared-flags.ts";
@@ -15,8 +17,8 @@ export const clusterFlags = {
 
 export const filename = { ...text("FILE", "", "YAML or JSON file with Calico resources; - for standard input"), short: "f" };
 
-export const openCluster = async (o: { kubeconfig: string }): Promise<HttpTransport> =>
-  new HttpTransport(await defaultConfig(o.kubeconfig || undefined), { userAgent: "calicoctl" });
+export const openCluster = async (o: { kubeconfig: string }): Promise<ApiTransport> =>
+  datastoreTransport(new HttpTransport(await defaultConfig(o.kubeconfig || undefined), { userAgent: "calicoctl" }));
 
 export interface Named {
   kind: CalicoKind;
@@ -32,6 +34,10 @@ export async function readResources(file: string): Promise<Named[]> {
     if (item === null) return;
     if (item.items) {
       for (const inner of item.items) add(inner);
+      return;
+    }
+    if (item.apiVersion === CRD_V1) {
+      add(objectIn(V3_GROUP, item));
       return;
     }
     const kind = calicoKinds.find(({ of }) => of.kind === item.kind);
@@ -58,6 +64,28 @@ export const placeOf = ({ of }: CalicoKind, name: string, namespace: string): Ta
   ...{ group: of.group, version: of.version, resource: of.resource, name },
   ...(of.namespaced ? { namespace } : {}),
 });
+
+/** A field that the cluster doesn't know would be lost without a word. */
+export const strict = { fieldValidation: "Strict" } as const;
+
+export async function createResource(api: ApiTransport, { kind, object }: Named, namespace: string): Promise<void> {
+  const { name: _, ...collection } = placeOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
+  await api.create(collection, object, strict);
+}
+
+export async function replaceResource(api: ApiTransport, { kind, object }: Named, namespace: string): Promise<void> {
+  const place = placeOf(kind, object.metadata.name!, object.metadata.namespace ?? namespace);
+  const { metadata } = await api.get<KubeObject>(place);
+  const { labels, annotations } = { ...metadata, ...object.metadata };
+  const resourceVersion = object.metadata.resourceVersion ?? metadata.resourceVersion;
+  const next = {
+    ...metadata,
+    ...(labels ? { labels } : {}),
+    ...(annotations ? { annotations } : {}),
+    ...(resourceVersion ? { resourceVersion } : {}),
+  };
+  await api.update(place, { ...object, metadata: next }, strict);
+}
 
 /** "Successfully applied 2 'IPPool' resource(s)" */
 export function success(done: string, kinds: readonly CalicoKind[]): string {

@@ -1,0 +1,90 @@
+// kubun's Calico components speak projectcalico.org/v3. On a cluster that stores Calico's objects
+// only in crd.projectcalico.org/v1, as most do, this transport translates their requests.
+import type { KubeList, KubeObject } from "../../api/object.ts";
+import { CRD_V1, nameIn, objectIn, twinOf, unpackMetadata, V1_GROUP, V3_GROUP } from "../../api/rules/calico-groups.ts";
+import { isNotFound, StatusError } from "../../api/status.ts";
+import type { ApiTransport, Target, WatchEvent } from "../../client/transport.ts";
+
+const V3 = `${V3_GROUP}/v3`;
+
+async function hasIpam(api: ApiTransport, groupVersion: string): Promise<boolean> {
+  try {
+    const { resources = [] } = (await api.raw(`/apis/${groupVersion}`)) as { resources?: { name: string }[] };
+    return resources.some(({ name }) => name === "ipamblocks");
+  } catch (error) {
+    if (isNotFound(error)) return false;
+    throw error;
+  }
+}
+
+/** Calico's own API server serves v3 on top of v1, without IPAM's kinds. It is down (503) while the pod network is. */
+async function storesInV1(api: ApiTransport): Promise<boolean> {
+  if (!(await hasIpam(api, CRD_V1))) return false;
+  return !(await hasIpam(api, V3).catch((error: unknown) => (isUnavailable(error) ? false : Promise.reject(error))));
+}
+
+const isUnavailable = (error: unknown): boolean => error instanceof StatusError && error.code === 503;
+
+/** How requests for a target and their answers change. */
+interface Route<T> {
+  target: T;
+  sent(object: object): object;
+  received<O>(object: O): O;
+}
+
+const same = <O>(object: O): O => object;
+
+function fromV1<O>(received: O): O {
+  const object = received as KubeObject;
+  return object.apiVersion === CRD_V1 ? (objectIn(V3_GROUP, { ...object, metadata: unpackMetadata(object.metadata) }) as O) : received;
+}
+
+/** Components find the kinds that they can watch by the names of CRDs, so the two groups' CRDs swap names. */
+function renamed<O>(received: O): O {
+  const { metadata } = received as KubeObject;
+  const name = twinOf(metadata.name ?? "");
+  return name ? { ...received, metadata: { ...metadata, name } } : received;
+}
+
+function routeToV1<T extends Target>(target: T): Route<T> {
+  if (target.group !== V3_GROUP) return { target, sent: same, received: renamed };
+  const next: T = { ...target, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, target.resource) };
+  // Its v1 CRD has no status subresource.
+  if (target.resource === "caliconodestatuses") delete next.subresource;
+  return { target: next, sent: (object) => objectIn(V1_GROUP, object as KubeObject), received: fromV1 };
+}
+
+/** @param group upstream's CALICO_API_GROUP; without it, discovery decides at the first request */
+export function datastoreTransport(api: ApiTransport, group = process.env.CALICO_API_GROUP): ApiTransport {
+  if (group && ![V3, CRD_V1].includes(group.toLowerCase())) throw new Error(`CALICO_API_GROUP must be ${V3} or ${CRD_V1}, not ${group}`);
+  let isV1: boolean | undefined = group ? group.toLowerCase() === CRD_V1 : undefined;
+  async function routeOf<T extends Target>(target: T): Promise<Route<T>> {
+    const isAffected = target.group === V3_GROUP || target.resource === "customresourcedefinitions";
+    if (isAffected) isV1 ??= await storesInV1(api);
+    return isAffected && isV1 ? routeToV1(target) : { target, sent: same, received: same };
+  }
+  const through = async <T extends Target, O>(target: T, request: (route: Route<T>) => Promise<O>): Promise<O> => {
+    const route = await routeOf(target);
+    return route.received(await request(route));
+  };
+  return {
+    ...(api.host ? { host: api.host } : {}),
+    get: (target, options) => through(target, (r) => api.get(r.target, options)),
+    create: (target, object, options) => through(target, (r) => api.create(r.target, r.sent(object), options)),
+    update: (target, object, options) => through(target, (r) => api.update(r.target, r.sent(object), options)),
+    patch: (target, type, patch, options) => through(target, (r) => api.patch(r.target, type, patch, options)),
+    delete: (target, options) => through(target, (r) => api.delete(r.target, options)),
+    deleteCollection: async (target, options) => api.deleteCollection((await routeOf(target)).target, options),
+    async list<T>(target: Target, options?: object): Promise<KubeList<T>> {
+      const route = await routeOf(target);
+      const list = await api.list<T>(route.target, options);
+      return { ...list, items: list.items.map((item) => route.received(item)) };
+    },
+    async *watch<T>(target: Target, options: object, signal: AbortSignal): AsyncIterable<WatchEvent<T>> {
+      const route = await routeOf(target);
+      for await (const event of api.watch<T>(route.target, options, signal))
+        yield event.type === "BOOKMARK" ? event : { ...event, object: route.received(event.object) };
+    },
+    raw: (path) => api.raw(path),
+  };
+}
