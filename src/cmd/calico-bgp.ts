@@ -4,6 +4,7 @@ import { settingsOf } from "../api/options/settings.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import type { ResourceSource } from "../calico/bgp/mod.ts";
 import { bgpOptions } from "../calico/bgp/settings.ts";
+import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -18,7 +19,7 @@ async function openSource(o: { config: string; kubeconfig: string; master: strin
   if (o.config !== "") return new FileSource(o.config);
   const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
   return new ClusterSource({
-    transport: new HttpTransport(config, { userAgent: "calico-bgp" }),
+    transport: datastoreTransport(new HttpTransport(config, { userAgent: "calico-bgp" })),
     // As upstream, passwords are read beside the pod that this runs in.
     namespace: process.env.POD_NAMESPACE || "kube-system",
   });

@@ -4,6 +4,7 @@
 import { readFileSync } from "node:fs";
 import { text } from "../api/options/option.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
+import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import type { CniCall } from "../network/cni.ts";
@@ -88,7 +89,7 @@ async function answer(type: string, socket: string): Promise<object | undefined>
     throw new Failure("input", "the network configuration has no kubernetes.kubeconfig, which is needed to reach the API server");
   const { calicoPlugins } = await import("../calico/cni/plugin.ts");
   const plugins = calicoPlugins({
-    transport: new HttpTransport(await defaultConfig(kubeconfig), { userAgent: "calico-cni" }),
+    transport: datastoreTransport(new HttpTransport(await defaultConfig(kubeconfig), { userAgent: "calico-cni" })),
     nodeName: config.nodename || process.env.KUBERNETES_NODE_NAME || nodeNameOf(),
     linkPrefix: process.env.FELIX_INTERFACEPREFIX || "cali",
   });

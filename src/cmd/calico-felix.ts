@@ -7,6 +7,7 @@ import { contains, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { isNotFound } from "../api/status.ts";
 import { felixOptions } from "../calico/felix/settings.ts";
+import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { nodes } from "../client/resources.ts";
@@ -54,9 +55,11 @@ export default command({
       restoreMachineOf(tableName);
       return 0;
     }
-    const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
-      userAgent: "felix",
-    });
+    const transport = datastoreTransport(
+      new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
+        userAgent: "felix",
+      }),
+    );
     const nodeName = o["node-name"] || process.env.NODENAME || nodeNameOf();
     const node = await transport.get<coreV1.Node>({ ...nodes, name: nodeName }).catch((error: unknown) => {
       throw isNotFound(error) ? new UsageError(`node ${nodeName} not found in the cluster: set --node-name to this host's node`) : error;

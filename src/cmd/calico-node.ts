@@ -6,13 +6,15 @@ import type * as coreV1 from "../api/gen/core/v1.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { isNotFound } from "../api/status.ts";
 import { bgpOptions } from "../calico/bgp/settings.ts";
+import { annotate } from "../calico/model/annotations.ts";
+import { datastoreTransport } from "../calico/model/datastore-transport.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { nodes } from "../client/resources.ts";
 import { IpRoute } from "../network/iproute.ts";
 import type { ListedAddresses } from "../network/kernel/addresses.ts";
 import type { Component } from "../platform/component.ts";
-import { setVerbosity } from "../platform/log.ts";
+import { logger, setVerbosity } from "../platform/log.ts";
 import { serveHealth } from "./health-server.ts";
 import { command, integer, text, UsageError, verbosity } from "./model/flags.ts";
 import { calicoNodeFlags, cleanupFlag } from "./model/shared-flags.ts";
@@ -66,20 +68,31 @@ export default command({
       await cleanup({ protocol: PROTOCOL, links: Object.values(links), tables: [NAT_TABLE, POLICY_TABLE] });
       return 0;
     }
+    const [{ checkEnvironment, felixEnvironment }, { chosenAddress, createDefaultPools }] = await Promise.all([
+      import("../calico/node/environment.ts"),
+      import("../calico/node/startup.ts"),
+    ]);
+    const { env } = process;
+    checkEnvironment(env);
+    const { spec: overrides, ignored } = felixEnvironment(env);
+    if (ignored.length > 0) logger("calico").warn("Ignoring environment variables that have no effect in kubun", { names: ignored.join() });
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
-    const transport = new HttpTransport(config, { userAgent: "calico-node" });
+    const transport = datastoreTransport(new HttpTransport(config, { userAgent: "calico-node" }));
     const nodeName = o["node-name"] || process.env.NODENAME || nodeNameOf();
     const node = await transport.get<coreV1.Node>({ ...nodes, name: nodeName }).catch((error: unknown) => {
       throw isNotFound(error) ? new UsageError(`node ${nodeName} not found in the cluster: set --node-name to this host's node`) : error;
     });
-    const uplink = o.interface || (await uplinkOf(node));
+    const chosen = o.interface ? undefined : await chosenAddress(env, node);
+    if (env.AS) await annotate(transport, node, { ASNumber: env.AS });
+    await createDefaultPools(transport, env);
+    const uplink = o.interface || chosen?.link || (await uplinkOf(node));
     const [link] = await new IpRoute().list<{ mtu: number }>("ip", [`link show dev ${uplink}`]);
     const routes = new CalicoNode({
-      ...{ transport, nodeName, uplink, controlSocket: bgpOptions.controlSocket.fallback },
-      ...{ protocol: PROTOCOL, overlay: { links, tableName: NAT_TABLE, vni: VNI, uplinkMtu: link!.rows[0]?.mtu ?? 1500 } },
+      ...{ transport, nodeName, uplink, address: chosen?.address, controlSocket: bgpOptions.controlSocket.fallback },
+      ...{ protocol: PROTOCOL, overlay: { links, tableName: NAT_TABLE, vni: VNI, uplinkMtu: link!.rows[0]?.mtu ?? 1500, overrides } },
     });
     const felix = new Felix({
-      ...{ transport, nodeName, tableName: POLICY_TABLE, podNetworks: [], bridge: `${LINK_PREFIX}*` },
+      ...{ transport, nodeName, tableName: POLICY_TABLE, podNetworks: [], bridge: `${LINK_PREFIX}*`, overrides },
       setSysctl: (key, value) => writeFileSync(`/proc/sys/${key}`, value),
     });
     const both = together([routes, felix]);

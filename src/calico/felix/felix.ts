@@ -8,7 +8,7 @@ import { InformerFactory } from "../../client/informer.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
-import { type FelixConfiguration, felixSpecFor } from "../resources/felix.ts";
+import { type FelixConfiguration, type FelixSpec, felixSpecFor } from "../resources/felix.ts";
 import { type CalicoHostEndpoint, type CalicoNetworkSet, network } from "./convert/calico.ts";
 import { cleanup } from "./dataplane.ts";
 import { Enforcement } from "./enforcement.ts";
@@ -38,6 +38,8 @@ export interface FelixOptions extends Partial<FelixSettings> {
   commandPrefix?: readonly string[];
   /** This node's own addresses. */
   ownAddresses?: () => ReadonlySet<string>;
+  /** Take precedence over every FelixConfiguration. */
+  overrides?: FelixSpec;
   clock?: Clock;
   log?: Logger;
 }
@@ -136,10 +138,14 @@ export class Felix implements Component {
     await this.#enforcement?.admit(pod, addresses);
   }
 
+  #spec(): FelixSpec {
+    return { ...felixSpecFor(this.#configurations.values(), this.#options.nodeName), ...this.#options.overrides };
+  }
+
   /** As a FelixConfiguration has it, else as Felix was told at its start. */
   #failsafe(): Failsafe {
-    const { failsafeInboundHostPorts, failsafeOutboundHostPorts, nodeName } = this.#options;
-    const said = felixSpecFor(this.#configurations.values(), nodeName);
+    const { failsafeInboundHostPorts, failsafeOutboundHostPorts } = this.#options;
+    const said = this.#spec();
     const read = (ports: typeof said.failsafeInboundHostPorts) =>
       ports?.map(({ protocol = "TCP", port, net }) => ({
         ...{ protocol: protocol.toLowerCase() as FailsafePort["protocol"], port },
@@ -152,7 +158,7 @@ export class Felix implements Component {
   }
 
   #guards(): PodGuards {
-    const spec = felixSpecFor(this.#configurations.values(), this.#options.nodeName);
+    const spec = this.#spec();
     return {
       toHost: spec.defaultEndpointToHostAction?.toLowerCase() === "drop",
       ipip: spec.allowIPIPPacketsFromWorkloads === false,

@@ -35,6 +35,8 @@ export interface OverlayOptions {
   tableName: string;
   /** Number of the vxlan: the kernel takes one device of a number and port. */
   vni: number;
+  /** Take precedence over every FelixConfiguration. */
+  overrides?: FelixSpec;
   clock: Clock;
   log: Logger;
 }
@@ -125,7 +127,7 @@ export class Overlay {
   }
 
   get #felix(): FelixSpec {
-    return felixSpecFor(this.#informers.for(felixConfigurations).lister.list(), this.#o.nodeName);
+    return { ...felixSpecFor(this.#informers.for(felixConfigurations).lister.list(), this.#o.nodeName), ...this.#o.overrides };
   }
 
   /** Of the device that wraps a family's packets, or those of IPIP. */

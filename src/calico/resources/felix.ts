@@ -53,6 +53,7 @@ const arePorts = (ports: readonly ProtoPort[]): boolean =>
 
 /** For values that reach nft or ip: upstream's CRDs accept any text, and an MTU of 0 stands for the default. */
 const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[K]>) => boolean } = {
+  defaultEndpointToHostAction: (action) => /^(drop|accept|return)$/i.test(action),
   ...{ failsafeInboundHostPorts: arePorts, failsafeOutboundHostPorts: arePorts },
   natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
   natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
@@ -60,7 +61,7 @@ const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[
 };
 
 /** Without the fields whose values cannot be used, so that their defaults apply. */
-function parsed(spec: FelixSpec = {}): FelixSpec {
+export function usableFields(spec: FelixSpec = {}): FelixSpec {
   const all = { ...spec, ...(spec.natPortRange ? { natPortRange: String(spec.natPortRange) } : {}) };
   return Object.fromEntries(Object.entries(all).filter(([name, value]) => usable[name as keyof FelixSpec]?.(value as never) ?? true));
 }
@@ -68,5 +69,5 @@ function parsed(spec: FelixSpec = {}): FelixSpec {
 /** What holds for a node: what is said of it, else of all. */
 export function felixSpecFor(all: Iterable<FelixConfiguration>, node: string): FelixSpec {
   const specs = new Map([...all].map(({ metadata, spec }) => [metadata.name, spec]));
-  return { ...parsed(specs.get("default")), ...parsed(specs.get(`node.${node}`)) };
+  return { ...usableFields(specs.get("default")), ...usableFields(specs.get(`node.${node}`)) };
 }

@@ -1,13 +1,18 @@
 // A host in a network namespace of its own, started by a test with `unshare --net`:
-// `kubun calico node` on it, beside an API that has two nodes. Prints what came of it.
+// `kubun calico node` on it, beside an API that has two nodes and, as most clusters,
+// only the CRDs of crd.projectcalico.org. Prints what came of it.
 import { join } from "node:path";
 import { formatAddress } from "../../../api/rules/ip.ts";
-import { nodes, resource } from "../../../client/resources.ts";
+import { impliedTwin } from "../../../apiserver/customresources/kind/calico.ts";
+import { builtin, nodes, resource } from "../../../client/resources.ts";
 import { run } from "../../../platform/process.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
-import { install } from "../../install.ts";
+import { untilTrue } from "../../../testing/until.ts";
 import { Ipam } from "../../ipam/mod.ts";
 import { ipPools } from "../../ipam/model/resources.ts";
+import { datastoreTransport } from "../../model/datastore-transport.ts";
+import { allDefinitions } from "../../resources/all.ts";
+import { createDefaultPools } from "../startup.ts";
 
 const main = join(import.meta.dir, "../../../main.ts");
 const ip = async (line: string) => (await run(["ip", ...line.split(" ")])).stdout.trim();
@@ -22,8 +27,21 @@ for (const line of [
   await ip(line);
 
 await using server = await startApiServer();
-const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
-await install(api, { podNetworks: ["10.8.0.0/16"], reserved: [] });
+const direct = server.api.transport({ name: "admin", groups: ["system:masters"] });
+for (const definition of allDefinitions) {
+  const twin = impliedTwin(definition as never);
+  if (!twin) continue;
+  const { apiVersion, kind, metadata, spec } = twin;
+  await direct.create(builtin("apiextensions.k8s.io/v1/CustomResourceDefinition"), {
+    apiVersion,
+    kind,
+    metadata: { name: metadata.name },
+    spec,
+  });
+  await untilTrue(async () => (await server.call("GET", `/apis/${spec.group}/v1/${spec.names.plural}`)).code === 200);
+}
+const api = datastoreTransport(direct, "crd.projectcalico.org/v1");
+await createDefaultPools(api, { CALICO_IPV4POOL_CIDR: "10.8.0.0/16" });
 for (const n of [1, 2]) {
   const annotations = {
     "projectcalico.org/IPv4Address": `192.0.2.${n}/24`,
@@ -43,7 +61,14 @@ const own = formatAddress(await ipam.assign({ family: "IPv4", node: "n1", handle
 const other = formatAddress(await ipam.assign({ family: "IPv4", node: "n2", handle: "b" }));
 await resource(api, ipPools).patch("default-ipv4-ippool", "merge", { spec: { vxlanMode: "Always" } });
 
-const child = Bun.spawn([process.execPath, main, "calico", "node", "--node-name=n1", `--kubeconfig=${server.kubeconfig}`], {
+const child = Bun.spawn([process.execPath, main, "calico", "node", `--kubeconfig=${server.kubeconfig}`], {
+  env: {
+    ...process.env,
+    NODENAME: "n1",
+    IP: "autodetect",
+    IP_AUTODETECTION_METHOD: "can-reach=192.0.2.2",
+    FELIX_DEFAULTENDPOINTTOHOSTACTION: "DROP",
+  },
   ...{ stdin: "ignore", stdout: "ignore", stderr: "inherit" },
 });
 /** Until it prints something. */
@@ -61,6 +86,7 @@ const nat = await until(async () => (await run(["nft", "list", "table", "ip", "c
 const ready = await until(async () =>
   (await fetch("http://127.0.0.1:9091/readyz").catch(() => undefined))?.status === 200 ? "ready" : "",
 );
+await until(async () => (await run(["nft", "list", "chain", "ip", "calico", "pods-to-host"])).stdout);
 const { metadata } = await resource(api, nodes).get("n1");
 // Without a pool that wraps there is nothing of it, and its address is free again.
 await resource(api, ipPools).patch("default-ipv4-ippool", "merge", { spec: { vxlanMode: "Never" } });

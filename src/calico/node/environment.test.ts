@@ -1,0 +1,36 @@
+import { expect, test } from "bun:test";
+import { checkEnvironment, detect, felixEnvironment } from "./environment.ts";
+
+test("the variables of calico.yaml are accepted, and those of missing features are rejected by name", () => {
+  const env = {
+    ...{ DATASTORE_TYPE: "kubernetes", CALICO_NETWORKING_BACKEND: "bird", FELIX_IPINIPMTU: "0", FELIX_VXLANMTU: "1400" },
+    ...{ FELIX_DEFAULTENDPOINTTOHOSTACTION: "ACCEPT", FELIX_HEALTHENABLED: "true", FELIX_FAILSAFEINBOUNDHOSTPORTS: "22,udp:10.0.0.0/8:68" },
+  };
+  checkEnvironment(env);
+  const failsafeInboundHostPorts = [
+    { protocol: "tcp", port: 22 },
+    { protocol: "udp", port: 68, net: "10.0.0.0/8" },
+  ];
+  expect(felixEnvironment(env)).toEqual({
+    spec: { vxlanMTU: 1400, defaultEndpointToHostAction: "ACCEPT", failsafeInboundHostPorts },
+    ignored: ["FELIX_HEALTHENABLED"],
+  });
+  expect(() => checkEnvironment({ DATASTORE_TYPE: "etcdv3" })).toThrow("DATASTORE_TYPE=etcdv3 is not supported");
+  expect(() => felixEnvironment({ FELIX_BPFENABLED: "true" })).toThrow("FELIX_BPFENABLED=true: kubun does not support the eBPF");
+  expect(() => felixEnvironment({ FELIX_NATPORTRANGE: "many" })).toThrow("FELIX_NATPORTRANGE=many is not valid");
+});
+
+test.each([
+  ["first-found", "eth0"],
+  ["kubernetes-internal-ip", "eth1"],
+  ["interface=wlan.*,eth1", "eth1"],
+  ["skip-interface=eth0", "eth1"],
+  ["cidr=192.0.2.0/24", "eth0"],
+])("IP_AUTODETECTION_METHOD=%s chooses %s", (method, link) => {
+  const all = [
+    { link: "docker0", address: "172.17.0.1" },
+    { link: "eth0", address: "192.0.2.1" },
+    { link: "eth1", address: "198.51.100.1" },
+  ];
+  expect(detect(method, all, ["198.51.100.1"])?.link).toBe(link);
+});

@@ -1,0 +1,95 @@
+// calico-node's environment variables, as its DaemonSet sets them. Pure.
+import { contains, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { type FelixSpec, usableFields } from "../resources/felix.ts";
+import { felixFields } from "../resources/felix-schema.ts";
+import { isIgnored, isUnsupported } from "../resources/schema.ts";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Variables that must have one of these values, if they are set. */
+const fixed: Readonly<Record<string, readonly string[]>> = {
+  DATASTORE_TYPE: ["kubernetes"],
+  FELIX_DATASTORETYPE: ["kubernetes"],
+  CALICO_NETWORKING_BACKEND: ["bird"],
+  CALICO_ROUTER_ID: [],
+  USE_POD_CIDR: ["false"],
+  IP6: ["autodetect", "none"],
+  IP6_AUTODETECTION_METHOD: ["first-found", "kubernetes-internal-ip"],
+};
+
+/** Throws an Error that names a variable that kubun cannot follow. */
+export function checkEnvironment(env: Environment): void {
+  for (const [name, values] of Object.entries(fixed)) {
+    const value = env[name];
+    if (value && !values.includes(value.toLowerCase()))
+      throw new Error(`${name}=${value} is not supported: unset it${values.length > 0 ? ` or use ${values.join(" or ")}` : ""}`);
+  }
+  if (env.AS && !(/^[1-9]\d*$/.test(env.AS) && Number(env.AS) < 2 ** 32)) throw new Error(`AS=${env.AS} is not an AS number`);
+}
+
+const fieldNames = new Map([
+  ...Object.keys(felixFields).map((name) => [name.toUpperCase(), name] as const),
+  ["IPINIPMTU", "ipipMTU"],
+  ["IPINIPENABLED", "ipipEnabled"],
+]);
+
+function failsafePort(text: string): object {
+  const [, protocol = "tcp", net, port] = /^(?:(tcp|udp):)?(?:\[?([^[\]]+)\]?:)?(\d+)$/i.exec(text.trim()) ?? [];
+  return { protocol, port: Number(port), ...(net ? { net } : {}) };
+}
+
+function parseValue(type: unknown, text: string): unknown {
+  if (type === "boolean") return /^(true|1|yes|y|t)$/i.test(text) ? true : /^(false|0|no|n|f)$/i.test(text) ? false : undefined;
+  if (type === "integer") return /^\d+$/.test(text) ? Number(text) : undefined;
+  if (type === "array") return text.toLowerCase() === "none" ? [] : text.split(",").map(failsafePort);
+  return text;
+}
+
+/** The FELIX_ variables as fields, and the names of those without effect. Throws an Error for an unsupported or invalid one. */
+export function felixEnvironment(env: Environment): { spec: FelixSpec; ignored: string[] } {
+  const spec: Record<string, unknown> = {};
+  const ignored: string[] = [];
+  for (const [name, text] of Object.entries(env)) {
+    if (!text || !name.toUpperCase().startsWith("FELIX_") || name in fixed) continue;
+    const field = fieldNames.get(name.slice("FELIX_".length).toUpperCase());
+    const schema = felixFields[field ?? ""];
+    if (!field || !schema || isIgnored(schema)) {
+      ignored.push(name);
+      continue;
+    }
+    const value = parseValue(schema.type, text);
+    if (value === 0 && field.includes("MTU")) continue;
+    if (value === undefined || !(field in usableFields({ [field]: value }))) throw new Error(`${name}=${text} is not valid`);
+    if (isUnsupported(schema, value)) throw new Error(`${name}=${text}: ${schema.description}`);
+    spec[field] = value;
+  }
+  return { spec, ignored };
+}
+
+export interface HostAddress {
+  link: string;
+  /** IPv4. */
+  address: string;
+}
+
+/** Interfaces of container networks and tunnels, which `first-found` skips. */
+const VIRTUAL =
+  /^(docker|br-|cbr|dummy|virbr|lxcbr|veth|lo$|cali|tunl|flannel|kube-ipvs|cni|podman|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns)/;
+
+/**
+ * The address that IP_AUTODETECTION_METHOD chooses, for the methods that need only the host's addresses.
+ * @param internal the Node's InternalIPs
+ */
+export function detect(method: string, all: readonly HostAddress[], internal: readonly string[]): HostAddress | undefined {
+  const at = method.indexOf("=");
+  const [name, list] = at < 0 ? [method, []] : [method.slice(0, at), method.slice(at + 1).split(",")];
+  const isNamed = ({ link }: HostAddress) => list.some((pattern) => new RegExp(pattern.trim()).test(link));
+  if (name === "kubernetes-internal-ip") return all.find(({ address }) => internal.includes(address));
+  if (name === "first-found") return all.find(({ link }) => !VIRTUAL.test(link));
+  if (name === "interface") return all.find(isNamed);
+  if (name === "skip-interface") return all.find((one) => !isNamed(one) && !VIRTUAL.test(one.link));
+  if (name === "cidr") return all.find(({ address }) => list.some((cidr) => contains(parseNetwork(cidr.trim()), parseAddress(address)!)));
+  throw new Error(
+    `IP_AUTODETECTION_METHOD=${method} is not supported: use first-found, kubernetes-internal-ip, can-reach=, interface=, skip-interface= or cidr=`,
+  );
+}
