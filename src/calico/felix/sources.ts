@@ -6,10 +6,8 @@ import { type Collection, collection, keyOf, networkPolicies } from "../../clien
 import type { Logger } from "../../platform/log.ts";
 import { followServed } from "../model/served-kinds.ts";
 import { type ClusterNetworkPolicy, clusterPolicyDefinition } from "../resources/cluster-policy.ts";
-import type { FelixConfiguration } from "../resources/felix.ts";
-import { felixDefinition } from "../resources/felix-schema.ts";
+import { type FelixConfiguration, felixConfigurations } from "../resources/felix.ts";
 import { policyDefinitions } from "../resources/policies.ts";
-import { unheeded } from "../resources/unheeded.ts";
 import {
   type CalicoHostEndpoint,
   type CalicoNetworkSet,
@@ -32,9 +30,10 @@ export interface PolicySink {
   configuration(name: string, configuration: FelixConfiguration | undefined): void;
 }
 
-const kinds = [...policyDefinitions, felixDefinition, clusterPolicyDefinition].map(({ spec: { group, versions, names, scope } }) =>
+const policyKinds = [...policyDefinitions, clusterPolicyDefinition].map(({ spec: { group, versions, names, scope } }) =>
   collection(group, versions[0]!.name, names.plural, names.kind, scope as "Namespaced" | "Cluster"),
 );
+const kinds: readonly Collection[] = [...policyKinds, felixConfigurations];
 
 export class PolicySources {
   readonly #informers: InformerFactory;
@@ -73,7 +72,9 @@ export class PolicySources {
   }
 
   /** Tells people once of what an object asks for in vain. */
-  #name(object: KubeObject): void {
+  async #name(object: KubeObject): Promise<void> {
+    // It loads all of Calico's schemas, which clusters without such objects do not need.
+    const { unheeded } = await import("../resources/unheeded.ts");
     const fields = unheeded(object).join(", ");
     const key = `${object.kind} ${keyOf(object)}`;
     if (fields !== "" && this.#vain.get(key) !== fields) this.#log.warn("Ignoring unsupported fields", { object: key, fields });
@@ -120,7 +121,7 @@ export class PolicySources {
     const { put, remove } = this.#handlerOf(of);
     const informer = this.#informers.for(of);
     const take = (o: KubeObject) => {
-      this.#name({ apiVersion: `${of.group}/${of.version}`, kind: of.kind, ...o });
+      void this.#name({ apiVersion: `${of.group}/${of.version}`, kind: of.kind, ...o });
       put(o);
     };
     informer.on({ add: take, update: (_, o) => take(o), delete: remove });
