@@ -9,7 +9,7 @@ import { run } from "../../platform/process.ts";
 import { startApiServer } from "../../testing/api-server.ts";
 import { Felix } from "../felix/mod.ts";
 import { install } from "../install.ts";
-import { type Generated, generate, teams, OUTSIDE, workloads } from "./generate.ts";
+import { type Generated, generate, OUTSIDE, teams, workloads } from "./generate.ts";
 import type { Target } from "./probe.ts";
 
 const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
