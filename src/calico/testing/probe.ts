@@ -1,12 +1,12 @@
 // A pod: answers on some ports, and for each line of targets on its standard input prints which of them it reaches.
 export type Target = readonly [protocol: "tcp" | "udp", address: string, port: number];
 
-/** Milliseconds. */
-const TIMEOUT = 700;
+/** The timeout is in milliseconds. */
+export type Request = readonly [timeout: number, targets: readonly Target[]];
 
-function reaches([protocol, hostname, port]: Target): Promise<boolean> {
+function reaches([protocol, hostname, port]: Target, timeout: number): Promise<boolean> {
   const { promise, resolve } = Promise.withResolvers<boolean>();
-  setTimeout(resolve, TIMEOUT, false);
+  setTimeout(resolve, timeout, false);
   const socket = { data: () => resolve(true), error: () => resolve(false) };
   const opened =
     protocol === "tcp"
@@ -31,6 +31,9 @@ for (const port of process.argv.slice(2).map(Number)) {
   });
 }
 process.stdout.write("[]\n");
-for await (const line of console)
-  if (line) process.stdout.write(`${JSON.stringify(await Promise.all((JSON.parse(line) as Target[]).map(reaches)))}\n`);
+for await (const line of console) {
+  if (!line) continue;
+  const [timeout, targets] = JSON.parse(line) as Request;
+  process.stdout.write(`${JSON.stringify(await Promise.all(targets.map((target) => reaches(target, timeout))))}\n`);
+}
 process.exit(0);

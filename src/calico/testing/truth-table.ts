@@ -13,8 +13,10 @@ import { type Generated, generate, OUTSIDE, teams, workloads } from "./generate.
 import type { Target } from "./probe.ts";
 
 const [programs, dir, seed, cases] = process.argv.slice(2) as [string, string, string, string];
-/** Milliseconds for both to enforce a set of policies, and then for their tables to agree. */
-const [SYNC_TIMEOUT, AGREE_TIMEOUT] = [120_000, 8000];
+/** Milliseconds for a Felix to enforce a set of policies. */
+const SYNC_TIMEOUT = 120_000;
+/** Milliseconds. On a busy machine a late answer looks like a denial, so tables that differ are probed again with the next. */
+const probeTimeouts = [700, 2000, 5000, 15_000] as const;
 const MAC = "ee:ee:ee:ee:ee:ee";
 /** Each set of policies opens the next of these ports between the first two pods, which shows that a Felix has got to it. */
 const markers = [9000, 9001];
@@ -30,8 +32,8 @@ async function startProbe() {
   const reader = child.stdout.getReader();
   const answer = async (): Promise<boolean[]> => JSON.parse(Buffer.from((await reader.read()).value!).toString());
   await answer();
-  const reaches = (targets: readonly Target[]) => {
-    child.stdin.write(`${JSON.stringify(targets)}\n`);
+  const reaches = (targets: readonly Target[], timeout: number = probeTimeouts[0]) => {
+    child.stdin.write(`${JSON.stringify([timeout, targets])}\n`);
     void child.stdin.flush();
     return answer();
   };
@@ -63,7 +65,8 @@ async function buildHost(enter: readonly string[]) {
     }),
   );
   return {
-    table: async () => (await Promise.all(probes.map((probe, i) => probe.reaches(targetsOf(ends[i]!.address))))).flat(),
+    table: async (timeout: number) =>
+      (await Promise.all(probes.map((probe, i) => probe.reaches(targetsOf(ends[i]!.address), timeout)))).flat(),
     async hasOnly(marker: number) {
       const open = await probes[0]!.reaches(markers.map((port) => ["tcp", workloads[1].address, port]));
       return markers.every((port, i) => open[i] === (port === marker));
@@ -141,15 +144,16 @@ try {
     const marker = markers[i % markers.length]!;
     const objects = [...generate(Number(seed) + i), markerPolicy(marker)];
     for (const object of objects) await create(object);
-    for (const [name, host] of Object.entries({ theirs, ours }))
-      if (!(await within(SYNC_TIMEOUT, () => host.hasOnly(marker)))) throw new Error(`${name} did not enforce the policies`);
+    const synced = await Promise.all([theirs, ours].map((host) => within(SYNC_TIMEOUT, () => host.hasOnly(marker))));
+    if (synced.includes(false)) throw new Error(`${synced[0] ? "kubun's" : "upstream's"} Felix did not enforce the policies`);
     let [a, b]: [boolean[], boolean[]] = [[], []];
-    const agree = await within(AGREE_TIMEOUT, async () => {
-      [a, b] = await Promise.all([theirs.table(), ours.table()]);
-      return Bun.deepEquals(a, b);
-    });
+    for (const timeout of probeTimeouts) {
+      [a, b] = await Promise.all([theirs.table(timeout), ours.table(timeout)]);
+      if (Bun.deepEquals(a, b)) break;
+    }
     const differing = cells.flatMap((cell, k) => (a[k] === b[k] ? [] : [`${cell}: upstream ${a[k] ? "allows" : "denies"}`]));
-    if (!agree) result.differences.push({ seed: Number(seed) + i, differing, objects: objects.slice(0, -1).map((o) => JSON.stringify(o)) });
+    if (differing.length > 0)
+      result.differences.push({ seed: Number(seed) + i, differing, objects: objects.slice(0, -1).map((o) => JSON.stringify(o)) });
     result.tables.push(a.map(Number).join(""));
     for (const object of objects.toReversed()) await transport.delete({ ...targetOf(object), name: object.metadata.name });
   }
