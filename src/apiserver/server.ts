@@ -1,5 +1,6 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { withDefaults } from "../api/options/settings.ts";
+import { joinHostPort } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
 import { HttpTransport } from "../client/http.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -161,7 +162,7 @@ export class ApiServer implements Component {
 
   get #reachable(): string {
     const { host, port } = new URL(this.#url);
-    return this.#options.advertiseAddress ? `${this.#options.advertiseAddress}:${port}` : host;
+    return this.#options.advertiseAddress ? joinHostPort(this.#options.advertiseAddress, port) : host;
   }
 
   notReady(): string | undefined {

@@ -2,7 +2,7 @@
 // routes over BGP. All that it makes carries the cluster's id, so that another Calico
 // of the machine is left alone.
 import { join } from "node:path";
-import { contains, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+import { contains, familyOf, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { Nft } from "../network/nft.ts";
 import type { NetworkCluster, PodNetwork, Uplink } from "../network/pod-network.ts";
@@ -92,10 +92,12 @@ export const calicoNetwork: PodNetwork = {
       });
       return current;
     };
+    const families =
+      familyOf(node.podCidr) === "IPv4" ? { assign_ipv6: String(podCidrV6 !== undefined) } : { assign_ipv4: "false", assign_ipv6: "true" };
     const linkPrefix = prefixOf(clusterId);
     return {
       daemon,
-      plugins: () => [{ type: "calico", ipam: { type: "calico-ipam", assign_ipv6: String(podCidrV6 !== undefined) } }],
+      plugins: () => [{ type: "calico", ipam: { type: "calico-ipam", ...families } }],
       programs: calicoPlugins({ transport, nodeName: name, linkPrefix, mtu: () => current?.mtu ?? node.mtu }),
       translates: true,
       podLinks: `${linkPrefix}*`,

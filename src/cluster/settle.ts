@@ -3,6 +3,7 @@
 
 import { existsSync } from "node:fs";
 import { UsageError } from "../api/options/usage-error.ts";
+import { familyOf } from "../api/rules/ip.ts";
 import { bridgeName } from "../network/bridge.ts";
 import { isLinux } from "../platform/system.ts";
 import { reservedBy } from "./catalog/catalog.ts";
@@ -48,7 +49,11 @@ function portHolder(
 function settleNetworks(options: UpOptions, stored: ClusterFile | undefined, given: ReadonlySet<string>, claims: readonly Claim[]) {
   const { podCidr, serviceCidr, nodes } = options;
   if (!stored) {
-    return chooseNetworks({ ...(given.has("pod-cidr") ? { podCidr } : {}), ...(given.has("service-cidr") ? { serviceCidr } : {}) }, claims);
+    return chooseNetworks(
+      { ...(given.has("pod-cidr") ? { podCidr } : {}), ...(given.has("service-cidr") ? { serviceCidr } : {}) },
+      claims,
+      familyOf(podCidr),
+    );
   }
   const own = { podCidr: stored.podCidr, serviceCidr: stored.serviceCidr };
   const ofNodes = Array.from({ length: nodes }, (_, i) => podCidrOf(own.podCidr, i));
@@ -74,7 +79,7 @@ export function settle(options: UpOptions, dir: DataDir, given: ReadonlySet<stri
     const others = neighbours().filter((n) => n.id !== stored?.id);
     checkIPv6(
       ipv6 ?? {},
-      others.flatMap((n) => n.ipv6 ?? []),
+      others.map((n) => n.ipv6 ?? n),
     );
     checkNodesV6(ipv6 ?? {}, options.nodes);
     // All API servers of a cluster have the same port.

@@ -6,7 +6,8 @@ import { checkMemberOptions } from "../cluster/control-plane/machines/membership
 import { LOCAL } from "../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
-import { rangesOf } from "../cluster/model/dual-stack.ts";
+import { hasIPv6, rangesOf } from "../cluster/model/dual-stack.ts";
+import { checkFamily } from "../cluster/model/ip-family.ts";
 import { checkRunning, checkRuntime, chooseRuntime, keepSettings } from "../cluster/model/kept-settings.ts";
 import { checkNetwork, networkSettings } from "../cluster/model/network-choice.ts";
 import { isRoot } from "../cluster/model/owner.ts";
@@ -14,6 +15,7 @@ import { checkChanges } from "../cluster/model/setting-changes.ts";
 import { isEnabled } from "../cluster/model/spec.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
+import { isRootless } from "../cluster/model/user.ts";
 import { isReleased } from "../cluster/processes/launch.ts";
 import { preloadProcesses } from "../cluster/processes/preload.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
@@ -68,7 +70,7 @@ function checkRuntimeAndUser(options: UpOptions): void {
 /** Throws UsageError, before anything is created, if the node could not run pods here. */
 async function checkMachine(options: UpOptions, dir: DataDir, stored: ClusterFile | undefined): Promise<NodeFacts> {
   const { preflight } = await import("./doctor/preflight.ts");
-  const facts = await preflight(dir, { runtime: chooseRuntime(options), dualStack: (stored ?? options).ipv6 !== undefined });
+  const facts = await preflight(dir, { runtime: chooseRuntime(options), dualStack: hasIPv6(stored ?? options) });
   await checkNetwork(options.network, options.containerRuntimeEndpoint);
   return facts;
 }
@@ -105,7 +107,7 @@ async function up(
   setVerbosity(values.v);
   const { dir, name } = clusterToStart({ name: values.name, "data-dir": given.has("data-dir") ? values["data-dir"] : undefined });
   if (values.preload) await redirectErrorsToLog(dir);
-  const checkedValues = { ...checked({ ...values, "data-dir": dir.path }), name };
+  const checkedValues = { ...checked({ ...values, "data-dir": dir.path }, given), name };
   const stored = dir.read();
   const settings = await settingsToStore(values, given, dir);
   if (name && !stored) {
@@ -128,6 +130,7 @@ async function up(
   if (values["detached-child"]) return runAsDetachedChild(mainProcess(options, said));
   checkRuntimeAndUser(options);
   checkMayChange(stored);
+  checkFamily(options, stored, given.has("ipv6-only") ? values["ipv6-only"] : undefined, isRoot() && !isRootless());
   // Containers that outlived the main process are in its namespaces, also for a start without a node.
   const rootless = !isRoot() && (!options.controlPlaneOnly || stored?.rootless?.cgroup) ? await import("./up/rootless.ts") : undefined;
   rootless?.checkRootless(options, stored);

@@ -4,7 +4,7 @@
 // flannel of the machine is left alone.
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
-import { parseNetwork } from "../api/rules/ip.ts";
+import { familyOf, parseNetwork } from "../api/rules/ip.ts";
 import { bridge, bridgePlugin, prepareBridge } from "../network/bridge.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
@@ -82,7 +82,11 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
       const subnetFile = join(runDir, "flannel/subnet.env");
       const Backend = { Type: backend, ...(backend === "vxlan" ? { VNI: vniOf(node.networkId) } : {}) };
       const ipv6 = clusterPodCidrV6 ? { EnableIPv6: true, IPv6Network: clusterPodCidrV6 } : {};
-      const netConf = { text: JSON.stringify({ Network: clusterPodCidr, ...ipv6, Backend }) };
+      const networks =
+        familyOf(clusterPodCidr) === "IPv4"
+          ? { Network: clusterPodCidr, ...ipv6 }
+          : { EnableIPv4: false, EnableIPv6: true, IPv6Network: clusterPodCidr };
+      const netConf = { text: JSON.stringify({ ...networks, Backend }) };
       const daemon = ({ link, address }: Uplink) =>
         new Flannel({
           subnets: new NodeSubnetManager({ transport: transport(), nodeName: name, netConf }),
@@ -110,7 +114,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
       await ip.apply("ip", [...routeChanges([], routes!.rows, scope), ...devices.map((device) => `link del ${device}`)]);
       const tables = tablesOf(cluster.clusterId);
       await new Nft().delete({ family: "ip", name: tables.IPv4 });
-      if (cluster.clusterPodCidrV6) await new Nft().delete({ family: "ip6", name: tables.IPv6 });
+      if (networks.some(({ family }) => family === "IPv6")) await new Nft().delete({ family: "ip6", name: tables.IPv6 });
       await bridge.remove(cluster);
     },
   };

@@ -3,7 +3,7 @@
 import { gatesOf } from "../api/features/gates.ts";
 import { DEFAULT_VERSION, parseKubernetesVersion } from "../api/version.ts";
 import { checkPair } from "../cluster/model/cidr.ts";
-import { readPair } from "../cluster/model/dual-stack.ts";
+import { isIPv6Only, readPair } from "../cluster/model/dual-stack.ts";
 import type { ClusterSpec } from "../cluster/model/spec.ts";
 
 const addons = ["load-balancers", "console"] as const;
@@ -32,11 +32,13 @@ export interface SpecOptions {
 /** Throws for a CIDR, a version, a feature gate or an add-on that is not valid. */
 export function specOf({ podCidr = "10.244.0.0/16", serviceCidr = "10.96.0.0/16", ...rest }: SpecOptions): ClusterSpec {
   const [pods, services] = [readPair(podCidr), readPair(serviceCidr)];
-  checkPair(pods.ipv4, services.ipv4);
+  if (isIPv6Only({ podCidr: pods.primary }))
+    throw new RangeError("podCidr must begin with an IPv4 CIDR: simulated pods have IPv4 addresses");
+  checkPair(pods.primary, services.primary);
   const kubernetesVersion = parseKubernetesVersion(rest.kubernetesVersion ?? DEFAULT_VERSION);
   gatesOf({ ...rest, kubernetesVersion });
   const unknown = rest.disable?.find((name) => !addons.includes(name));
   if (unknown !== undefined) throw new RangeError(`disable must be among ${addons.join(", ")}: got ${unknown}`);
   const ipv6 = pods.ipv6 || services.ipv6 ? { podCidr: pods.ipv6, serviceCidr: services.ipv6 } : undefined;
-  return { ...rest, kubernetesVersion, podCidr: pods.ipv4, serviceCidr: services.ipv4, ipv6, clusterDomain: "cluster.local" };
+  return { ...rest, kubernetesVersion, podCidr: pods.primary, serviceCidr: services.primary, ipv6, clusterDomain: "cluster.local" };
 }

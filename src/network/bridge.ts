@@ -1,10 +1,12 @@
 // The network of a cluster whose hosts share a link: pods of a node hang on its
 // bridge, and hosts have routes to each other's pods. Between machines those lead through an overlay.
+
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
+import { familyOf } from "../api/rules/ip.ts";
 import type { CniPlugin } from "./cni.ts";
 import { IpRoute } from "./iproute.ts";
-import { OVERLAY_OVERHEAD, OVERLAY_PORT, overlayLink, removeOverlay, syncOverlay } from "./machine-overlay.ts";
+import { OVERLAY_PORT, overlayLink, overlayOverhead, removeOverlay, syncOverlay } from "./machine-overlay.ts";
 import { type NetworkNode, overUdp, type PodNetwork } from "./pod-network.ts";
 
 /** On each node. The machine has the first node's address there, too, and makes it before there is a pod. */
@@ -20,7 +22,7 @@ interface Route {
 
 /** Commands that delete the unreachable routes of a cluster's nodes. */
 async function leaving(ip: IpRoute, clusterPodCidr: string): Promise<string[]> {
-  const [routes] = await ip.list<Route>("ip", [`route show type unreachable root ${clusterPodCidr}`]);
+  const [routes] = await ip.list<Route>("ip", [`route show table all type unreachable root ${clusterPodCidr}`]);
   return routes!.rows.filter((r) => r.metric === METRIC).map((r) => `route del unreachable ${r.dst} metric ${METRIC}`);
 }
 
@@ -40,7 +42,7 @@ export const bridgePlugin = ({ clusterId, podCidr, podCidrV6, ipamDir, mtu }: Br
     type: "host-local",
     dataDir: ipamDir,
     ranges: [[{ subnet: podCidr }], ...(podCidrV6 ? [[{ subnet: podCidrV6 }]] : [])],
-    routes: [{ dst: "0.0.0.0/0" }, ...(podCidrV6 ? [{ dst: "::/0" }] : [])],
+    routes: [{ dst: familyOf(podCidr) === "IPv4" ? "0.0.0.0/0" : "::/0" }, ...(podCidrV6 ? [{ dst: "::/0" }] : [])],
   },
 });
 
@@ -66,7 +68,7 @@ export const bridge: PodNetwork = {
   async join(node) {
     await prepareBridge(node);
     // Pods of the first machine may be older than the overlay. Their host reports its smaller MTU to them.
-    const mtu = node.mtu - (node.hasJoined ? OVERLAY_OVERHEAD : 0);
+    const mtu = node.mtu - (node.hasJoined ? overlayOverhead(node) : 0);
     return { plugins: () => [bridgePlugin({ ...node, mtu })], connect: (uplink, peers) => syncOverlay(node, uplink, peers) };
   },
   async remove({ clusterId, clusterPodCidr }) {

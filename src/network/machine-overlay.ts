@@ -1,6 +1,6 @@
 // Carries the bridge network between machines in VXLAN. Plain routes would need one subnet, and
 // most clouds drop packets with pod addresses even there.
-import { formatAddress, type Network, parseNetwork } from "../api/rules/ip.ts";
+import { familyOf, formatAddress, type Network, parseNetwork } from "../api/rules/ip.ts";
 import { carryOut } from "./host.ts";
 import { IpRoute } from "./iproute.ts";
 import { addressChanges } from "./kernel/addresses.ts";
@@ -12,8 +12,8 @@ import type { NetworkNode, PeerMachine, Uplink } from "./pod-network.ts";
 
 /** Linux's default, which Flannel uses too. */
 export const OVERLAY_PORT = 8472;
-/** Bytes of the Ethernet, VXLAN, UDP and IPv4 headers. */
-export const OVERLAY_OVERHEAD = 50;
+/** Bytes of the Ethernet, VXLAN, UDP and IP headers. */
+export const overlayOverhead = ({ podCidr }: Pick<NetworkNode, "podCidr">): number => (familyOf(podCidr) === "IPv4" ? 50 : 70);
 /** Marks the routes (rtm_protocol); a number that no routing daemon has in iproute2's rt_protos. */
 const PROTOCOL = "106";
 
@@ -47,7 +47,7 @@ async function syncDevice(ip: IpRoute, node: NetworkNode, { link, address }: Upl
   const wanted = {
     name,
     mac: macOf(node.name),
-    mtu: Math.min(node.mtu, lower!.rows[0]?.mtu ?? node.mtu) - OVERLAY_OVERHEAD,
+    mtu: Math.min(node.mtu, lower!.rows[0]?.mtu ?? node.mtu) - overlayOverhead(node),
     vni: 1 + (Number.parseInt(node.networkId, 16) % 0xfffffe),
     port: OVERLAY_PORT,
     gbp: false,

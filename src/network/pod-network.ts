@@ -10,6 +10,7 @@ export interface Uplink {
   link: string;
   /** Set if it leads to other machines, and not only to network namespaces of this one. */
   address?: string | undefined;
+  /** Only beside an IPv4 `address`. */
   addressV6?: string | undefined;
 }
 
@@ -19,7 +20,7 @@ export interface NetworkNode {
   name: string;
   /** Eight hex digits, which all carries that is made on the machine. */
   clusterId: string;
-  /** This node's share of the cluster's pod network. */
+  /** This node's share of the cluster's pod network; IPv6 in an IPv6-only cluster. */
   podCidr: string;
   /** The same of IPv6, with dual stack. */
   podCidrV6?: string | undefined;
@@ -73,7 +74,7 @@ export interface PodRoute {
 export interface PeerMachine {
   /** Of its Node. */
   name: string;
-  /** The IPv4 address at which this machine reaches it. */
+  /** The address at which this machine reaches it. */
   address: string;
   podCidrs: readonly string[];
   /** Other networks that it forwards to. */

@@ -1,8 +1,9 @@
-// A cluster with networks of both families.
+// Dual-stack and IPv6-only clusters.
 import { expect, test } from "bun:test";
+import { isIP } from "node:net";
 import { join } from "node:path";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
-import { TestCluster } from "./support/cluster.ts";
+import { TestCluster, until } from "./support/cluster.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { root } from "./support/tools.ts";
 
@@ -60,6 +61,49 @@ async function checkCluster(_title: string, flags: readonly string[]): Promise<v
     expect(answers.slice(2)).toEqual(Array(2).fill(`Hello from ${other!.metadata.name}`));
     // From the machine, which has no other way to IPv6.
     expect(await machine.ok(["curl", "-gsS", "--max-time", "5", `http://[${spec.clusterIPs[1]}]/`])).toStartWith("Hello from hello-");
+  }
+  expect(await look()).toBe(before);
+}
+
+const ONLY = "an IPv6-only cluster on %s has DNS, Services, the API and policies, and down leaves IPv6 as it was";
+
+test.each([["the default network", []]])(ONLY, checkIPv6Only);
+
+test.skipIf(lacks(exhaustive)).each([
+  ["Flannel's vxlan", ["--network=flannel"]],
+  ["Flannel's host-gw", ["--network=flannel", "--flannel-backend=host-gw"]],
+  ["Flannel's udp", ["--network=flannel", "--flannel-backend=udp"]],
+  ["Calico", ["--network=calico"]],
+])(`in test:all, ${ONLY}`, checkIPv6Only);
+
+async function checkIPv6Only(_title: string, flags: readonly string[]): Promise<void> {
+  await using machine = await OwnMachine.boot();
+  const look = () => machine.ok(["sh", "-c", "ip -6 route; nft list tables; grep -H . /proc/sys/net/ipv6/conf/*/forwarding"]);
+  const before = await look();
+  {
+    await using cluster = await TestCluster.up(["--ipv6-only", "--nodes=2", ...flags], { machine });
+    await cluster.kubectl(["apply", "-f", join(root, "examples/hello")]);
+    await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
+    const addresses = "{.items[*].status.podIPs[*].ip} {.items[*].status.hostIPs[*].ip} {.items[*].spec.clusterIPs[*]}";
+    const all = (await cluster.kubectl(["get", "pods,services", "-o", `jsonpath=${addresses}`])).split(" ");
+    expect(all.map((address) => isIP(address))).toEqual(Array(8).fill(6));
+    const { items } = await cluster.json<{
+      items: { metadata: { name: string }; spec: { nodeName: string }; status: { podIP: string } }[];
+    }>(["get", "pods"]);
+    const client = items.find(({ spec }) => spec.nodeName.endsWith("-2"))!;
+    const other = items.find(({ spec }) => spec.nodeName !== client.spec.nodeName)!;
+    const get = async (url: string): Promise<string> => {
+      const options = `{ signal: AbortSignal.timeout(3000), tls: { ca: Bun.file("/var/run/secrets/kubernetes.io/serviceaccount/ca.crt") } }`;
+      const program = `console.log(await fetch("${url}", ${options}).then((r) => r.text(), (e) => e.name))`;
+      return (await cluster.kubectl(["exec", client.metadata.name, "--", "bun", "-e", program], { timeout: 20_000 })).trim();
+    };
+    const direct = `http://[${other.status.podIP}]:8080/`;
+    await until("a route between the nodes", async () => (await get(direct)) === `Hello from ${other.metadata.name}`);
+    expect(await get("http://hello/")).toStartWith("Hello from hello-");
+    expect(await get("https://[fd00:10:96::1]/livez")).toBe("ok");
+    const policy = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "deny" }, spec: { podSelector: {} } };
+    await cluster.kubectl(["apply", "-f", "-"], { input: JSON.stringify(policy) });
+    await until("the policy to deny the connection", async () => (await get(direct)) === "TimeoutError");
   }
   expect(await look()).toBe(before);
 }

@@ -18,6 +18,12 @@ export interface Network {
 
 export const widthOf = (family: Family): 32 | 128 => (family === "IPv4" ? 32 : 128);
 
+/** Of an address or a CIDR that is known to be valid. */
+export const familyOf = (text: string): Family => (text.includes(":") ? "IPv6" : "IPv4");
+
+/** "192.0.2.1:443" or "[2001:db8::1]:443". */
+export const joinHostPort = (host: string, port: number | string): string => (host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`);
+
 const V4 = /^(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})\.(0|[1-9]\d{0,2})$/;
 
 /** Below 2^32. */

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { isAbsolute } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { familyOf, formatNetwork, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { checkNetworks, chooseNetworks } from "../machine/choose-networks.ts";
 import { claimsOfNeighbours, machineClaims } from "../machine/claims.ts";
 import { type Neighbour, neighbours } from "../machine/neighbours.ts";
@@ -13,7 +13,7 @@ import { boundAddress } from "../model/bind-address.ts";
 import { checkPair } from "../model/cidr.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { runDirOf } from "../model/data-dir.ts";
-import { checkIPv6, readPair } from "../model/dual-stack.ts";
+import { checkIPv6, isIPv6Only, readPair } from "../model/dual-stack.ts";
 import { podCidrOf } from "../model/node-layout.ts";
 import { checkSupported } from "../model/upgrade.ts";
 import { isRootless } from "../model/user.ts";
@@ -73,7 +73,7 @@ function freeNetworks(
   const claims = [...machineClaims(undefined), ...claimsOfNeighbours(reserved)];
   const ofNodes = Array.from({ length: cluster.nodes ?? 1 }, (_, i) => podCidrOf(cluster.podCidr, i));
   const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr };
-  let ipv4 = own;
+  let primary = own;
   try {
     checkNetworks(own, given.podCidr ? [] : ofNodes, claims);
   } catch (error) {
@@ -82,13 +82,17 @@ function freeNetworks(
     const staying = kinds.filter(stays);
     // What the user chose may overlap a cluster that is stopped before this one starts.
     const others = claims.filter(({ cidr }) => !staying.some((kind) => overlaps(cidr, parseNetwork(own[kind]))));
-    const { podCidr, serviceCidr } = chooseNetworks(Object.fromEntries(staying.map((kind) => [kind, own[kind]])), others);
-    ipv4 = { podCidr, serviceCidr };
+    const { podCidr, serviceCidr } = chooseNetworks(
+      Object.fromEntries(staying.map((kind) => [kind, own[kind]])),
+      others,
+      familyOf(own.podCidr),
+    );
+    primary = { podCidr, serviceCidr };
   }
-  if (!cluster.ipv6) return ipv4;
-  const used = [...neighbours(), ...reserved].flatMap(({ ipv6 }) => kinds.flatMap((kind) => ipv6?.[kind] ?? []));
+  if (!cluster.ipv6) return primary;
+  const used = [...neighbours(), ...reserved].flatMap((other) => kinds.flatMap((kind) => (other.ipv6 ?? other)[kind] ?? []));
   const free = (cidr = "") => (used.some((other) => overlaps(parseNetwork(other), parseNetwork(cidr))) ? otherV6(cidr) : cidr);
-  return { ...ipv4, ipv6: { podCidr: free(cluster.ipv6.podCidr), serviceCidr: free(cluster.ipv6.serviceCidr) } };
+  return { ...primary, ipv6: { podCidr: free(cluster.ipv6.podCidr), serviceCidr: free(cluster.ipv6.serviceCidr) } };
 }
 
 /**
@@ -102,9 +106,13 @@ export function networksFor(
   reserved: readonly Neighbour[] = [],
 ): Networks {
   const [pods, services] = kinds.map((kind) => (flags[kind] ? readPair(flags[kind]) : undefined));
+  if (isIPv6Only(cluster) && [pods, services].some((pair) => pair && familyOf(pair.primary) === "IPv4"))
+    throw new UsageError("the backup is of an IPv6-only cluster: give only IPv6 CIDRs");
+  if (!isIPv6Only(cluster) && [pods, services].some((pair) => pair && familyOf(pair.primary) === "IPv6"))
+    throw new UsageError("the backup is of a cluster with IPv4: give an IPv4 CIDR first");
   if ((pods?.ipv6 || services?.ipv6) && !cluster.ipv6)
     throw new UsageError("the backup is of a cluster without IPv6: give only IPv4 CIDRs");
-  const given = { podCidr: pods?.ipv4, serviceCidr: services?.ipv4 };
+  const given = { podCidr: pods?.primary, serviceCidr: services?.primary };
   // Without a node it has its networks in name only.
   const own = { podCidr: given.podCidr ?? cluster.podCidr, serviceCidr: given.serviceCidr ?? cluster.serviceCidr, ipv6: cluster.ipv6 };
   const networks = cluster.runtime === "none" ? own : freeNetworks(cluster, given, reserved);

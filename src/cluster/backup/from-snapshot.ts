@@ -13,7 +13,7 @@ import { currentVersions } from "../../store/backup/create.ts";
 import { openSnapshot } from "../../store/backup/file.ts";
 import { loadBackend } from "../../store/backup/load.ts";
 import { StateMachine } from "../../store/state/machine.ts";
-import { defaultNetworks } from "../machine/choose-networks.ts";
+import { defaultNetworks, defaultNetworksV6 } from "../machine/choose-networks.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { objectsOf } from "./read-objects.ts";
 import { headerOf, readFiles } from "./read-state.ts";
@@ -39,7 +39,9 @@ function inferCluster(state: StateMachine): ClusterFile {
   const [serviceCidr = defaultNetworks.serviceCidr, serviceCidrV6] = services?.spec.cidrs ?? [];
   if (serviceCidrV6)
     throw new UsageError("the snapshot is of a dual-stack cluster: add --files with a directory that has its cluster.json");
-  const podCidr = podAddress ? formatNetwork(networkOf(podAddress, 16)) : defaultNetworks.podCidr;
+  const podCidr = podAddress
+    ? formatNetwork(networkOf(podAddress, podAddress.family === "IPv4" ? 16 : 56))
+    : (serviceCidr.includes(":") ? defaultNetworksV6 : defaultNetworks).podCidr;
   const shape = first ? { nodeName: first, nodes: nodes.length } : { runtime: "none" as const };
   return {
     format: 1,

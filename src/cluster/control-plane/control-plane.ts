@@ -2,6 +2,7 @@
 // `up`, each high-availability replica and the library all start this one.
 
 import { featuresOf } from "../../api/features/gates.ts";
+import { familyOf } from "../../api/rules/ip.ts";
 import type { ApiServer, ApiServerOptions } from "../../apiserver/mod.ts";
 import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
@@ -136,7 +137,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       admitsNodes: true,
       clusterCidr: rangesOf(spec, "podCidr").join(),
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
-      loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress() : spec.loadBalancerAddress) ?? "",
+      loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
       components: monitoredComponents(spec, place),
       ...featuresOf(spec),
       clock: place.clock,

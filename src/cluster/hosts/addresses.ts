@@ -1,8 +1,10 @@
 // Which network the hosts of a cluster's further nodes share, and who has which
 // address in it.
+
 import { addressIn, formatNetwork, type Network, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { type Claim, machineClaims } from "../machine/claims.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
+import { isIPv6Only } from "../model/dual-stack.ts";
 
 export interface HostNetwork {
   cidr: string;
@@ -41,6 +43,8 @@ export function chooseHostNetwork(clusterId: string, stored: string | undefined,
 
 /** The network of the nodes' hosts, which this machine must not use for anything else. */
 export function hostCidrOf(cluster: ClusterFile): string {
+  // The ID makes it a unique local network (RFC 4193) that nobody else has.
+  if (isIPv6Only(cluster)) return formatNetwork(parseNetwork(`fd6b:${cluster.id.slice(0, 4)}:${cluster.id.slice(4)}::/64`));
   const own = [cluster.podCidr, cluster.serviceCidr].map((text) => ({ link: "", cidr: parseNetwork(text), by: "", cluster: cluster.id }));
   return chooseHostNetwork(cluster.id, cluster.hostCidr, [...machineClaims(cluster.id), ...own]);
 }

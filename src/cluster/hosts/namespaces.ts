@@ -1,7 +1,9 @@
 // Nodes after the first, and control planes where there are several, live on
 // hosts of their own: a network namespace each, joined to the machine by a
 // bridge. Every host routes to the pods of the others.
+
 import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { familyOf } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { mustRun } from "../../platform/process.ts";
@@ -29,6 +31,9 @@ const namespaceExists = (name: string) => existsSync(`/run/netns/${name}`);
 /** The interface of host `index` that leads to the others. */
 export const uplinkOf = (clusterId: string, index: number) => (index === 0 ? hostBridge(clusterId) : "eth0");
 
+const addressCommand = (address: string, link: string): string =>
+  familyOf(address) === "IPv4" ? `addr replace ${address}/24 dev ${link}` : `addr replace ${address}/64 dev ${link} nodad`;
+
 export interface NamespaceHost {
   index: number;
   /** The network of its node's pods, where it has a node. */
@@ -46,6 +51,7 @@ export async function makeHosts(
   if (hosts.length > 0 && which("nsenter") === undefined)
     throw new Error("nsenter not found, which --nodes and --control-planes need: install the package util-linux");
   const bridge = hostBridge(clusterId);
+  const nets = net.v6 ? [net, net.v6] : [net];
   const there = new Set(links());
   const routesTo = (others: readonly NamespaceHost[]) => {
     const withPods = others.flatMap(({ index, podCidr, podCidrV6 }) => [
@@ -63,8 +69,7 @@ export async function makeHosts(
   await new IpRoute().must("ip", [
     ...(there.has(bridge) ? [] : [`link add ${bridge} address ${macAddress(clusterId, 0)} type bridge`]),
     `link set ${bridge} mtu ${linkMtu}`,
-    `addr replace ${net.gateway}/24 dev ${bridge}`,
-    ...(net.v6 ? [`addr replace ${net.v6.gateway}/64 dev ${bridge} nodad`] : []),
+    ...nets.map(({ gateway }) => addressCommand(gateway, bridge)),
     `link set ${bridge} up`,
     ...fresh.flatMap(({ index }) => {
       const link = outsideLink(clusterId, index);
@@ -82,11 +87,9 @@ export async function makeHosts(
     await new IpRoute(insideHost(clusterId, index)).must("ip", [
       "link set lo up",
       `link set eth0 mtu ${linkMtu}`,
-      `addr replace ${net.address(index)}/24 dev eth0`,
-      ...(net.v6 ? [`addr replace ${net.v6.address(index)}/64 dev eth0 nodad`] : []),
+      ...nets.map(({ address }) => addressCommand(address(index), "eth0")),
       "link set eth0 up",
-      `route replace default via ${net.gateway}`,
-      ...(net.v6 ? [`route replace ::/0 via ${net.v6.gateway}`] : []),
+      ...nets.map(({ gateway }) => `route replace ${familyOf(gateway) === "IPv4" ? "default" : "::/0"} via ${gateway}`),
       ...routesTo(hosts.filter((h) => h.index !== index)),
     ]);
   }

@@ -2,7 +2,7 @@
 
 import { mkdirSync } from "node:fs";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { type Family, familyOf, overlaps, parseNetwork } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { isAlreadyExists } from "../../api/status.ts";
 import { nodes, resource } from "../../client/resources.ts";
@@ -36,11 +36,13 @@ export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims
   return `the cluster's ${overlaps(clash.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${clash.by}: ${remedy}`;
 }
 
-export async function addressOf(server: string, nodeIp: string | undefined): Promise<string> {
+export async function addressOf(server: string, nodeIp: string | undefined, family: Family = "IPv4"): Promise<string> {
+  if (nodeIp !== undefined && familyOf(nodeIp) !== family)
+    throw new UsageError(`--node-ip ${nodeIp}: the nodes of this cluster need an ${family} address`);
   if (nodeIp !== undefined && !(await uplinkWith(nodeIp)))
-    throw new UsageError(`--node-ip ${nodeIp}: no interface of this machine has this IPv4 address`);
-  const address = nodeIp ?? (await chooseAddress(server));
-  if (address === undefined) throw new UsageError("this machine has no IPv4 address besides loopback, and a node needs one");
+    throw new UsageError(`--node-ip ${nodeIp}: no interface of this machine has this ${family} address`);
+  const address = nodeIp ?? (await chooseAddress(server, family));
+  if (address === undefined) throw new UsageError(`this machine has no ${family} address besides loopback, and a node needs one`);
   return address;
 }
 
@@ -55,7 +57,7 @@ export async function enroll(
   const { ca, settings } = found;
   const problem = machinesProblem(settings) ?? networkProblem(settings, machineClaims(undefined));
   if (problem) throw new UsageError(problem);
-  const worker = { ca, settings, address: await addressOf(server, choices.nodeIp) };
+  const worker = { ca, settings, address: await addressOf(server, choices.nodeIp, familyOf(settings.podCidr)) };
   const name = choices.nodeName ?? found.nodeName ?? nodeNameOf();
   const { podCidr, serviceCidr, clusterDomain } = settings;
   const created = dir.open({ podCidr, serviceCidr, clusterDomain, settings: { worker } }, new Set());

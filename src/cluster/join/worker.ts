@@ -2,6 +2,7 @@
 
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
+import { familyOf } from "../../api/rules/ip.ts";
 import { nodes, pods } from "../../client/resources.ts";
 import { waitFor } from "../../client/wait-for.ts";
 import type { Component } from "../../platform/component.ts";
@@ -48,8 +49,9 @@ class Unobserved extends Progress {
 
 /** The machine may have another address than at its last start. */
 async function recordStart(dir: DataDir, stored: WorkerFile): Promise<WorkerFile> {
-  const address = stored.nodeIp ?? (await chooseAddress(stored.server, stored.worker.address));
-  if (address === undefined) throw new Error("this machine has no IPv4 address besides loopback, and a node needs one");
+  const family = familyOf(stored.podCidr);
+  const address = stored.nodeIp ?? (await chooseAddress(stored.server, family, stored.worker.address));
+  if (address === undefined) throw new Error(`this machine has no ${family} address besides loopback, and a node needs one`);
   const cluster = { ...stored, worker: { ...stored.worker, address }, pid: process.pid, startTime: processStartTime(process.pid)! };
   // Before the first component starts, so that `down` finds everything after a crash.
   dir.write(cluster);

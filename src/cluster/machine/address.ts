@@ -1,15 +1,28 @@
 import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
+import type { Family } from "../../api/rules/ip.ts";
+
+const CLUSTER_LINK = /^(k[bnfx]|cv)6?-[0-9a-f]{8}$/;
+
+const rowsOf = (file: string): string[][] =>
+  existsSync(file)
+    ? readFileSync(file, "utf8")
+        .split("\n")
+        .map((line) => line.split(/\s+/))
+    : [];
+
+const defaultRouteLink = (family: Family): string | undefined =>
+  family === "IPv4"
+    ? rowsOf("/proc/net/route").find((c) => c[1] === "00000000" && c[7] === "00000000")?.[0]
+    : rowsOf("/proc/net/ipv6_route").find((c) => c[1] === "00" && c[9] !== "lo")?.[9];
 
 /** The address that other machines know this one by: that of the interface with the default route, else the first that is not loopback. */
-export function nodeAddress(): string | undefined {
+export function nodeAddress(family: Family = "IPv4"): string | undefined {
   const all = networkInterfaces();
-  const route = existsSync("/proc/net/route")
-    ? readFileSync("/proc/net/route", "utf8")
-        .split("\n")
-        .map((l) => l.split("\t"))
-        .find((c) => c[1] === "00000000" && c[7] === "00000000")?.[0]
-    : undefined;
-  const candidates = [...(route ? (all[route] ?? []) : []), ...Object.values(all).flatMap((a) => a ?? [])];
-  return candidates.find((a) => a.family === "IPv4" && !a.internal)?.address;
+  const route = defaultRouteLink(family);
+  const candidates = [
+    ...(route ? (all[route] ?? []) : []),
+    ...Object.entries(all).flatMap(([link, a = []]) => (family === "IPv6" && CLUSTER_LINK.test(link) ? [] : a)),
+  ];
+  return candidates.find((a) => a.family === family && !a.internal && !a.address.startsWith("fe80:"))?.address;
 }

@@ -1,11 +1,11 @@
 // The bridge of a machine's pods, which has an address of the node that stays.
 
 import { existsSync, readFileSync } from "node:fs";
-import { addressIn } from "../../api/rules/ip.ts";
+import { addressIn, familyOf, parseAddress } from "../../api/rules/ip.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { forwarding, procFile, type Sysctls, setSysctl } from "./sysctls.ts";
+import { forwarding, forwardingV6, procFile, type Sysctls, setSysctl } from "./sysctls.ts";
 
 /** The routing table of a cluster, out of the range of those that people number. */
 const tableOf = (clusterId: string) => String((Number.parseInt(clusterId, 16) | 0x1000_0000) >>> 0);
@@ -40,29 +40,39 @@ export async function makeBridge(
   const ip = new IpRoute();
   const bridge = bridgeName(clusterId);
   const table = tableOf(clusterId);
+  const isV6 = familyOf(serviceCidr) === "IPv6";
+  const servicesV6 = isV6 ? serviceCidr : ipv6?.serviceCidr;
   // With an address of its own a bridge keeps it, whatever links it has.
   const mac = ["02", "ff", ...clusterId.match(/../g)!].join(":");
   await ip.must("ip", [
     ...(existsSync(procFile(`net/ipv4/conf/${bridge}`)) ? [] : [`link add ${bridge} address ${mac} type bridge`]),
     ...podCidrs.map((cidr) => `addr replace ${gatewayOf(cidr, network)} dev ${bridge}${cidr.includes(":") ? " nodad" : ""}`),
     `link set ${bridge} up`,
-    `route replace ${serviceCidr} dev ${bridge} src ${address} table ${table}`,
-    ...(await withoutRules(ip, clusterId)),
-    `rule add priority ${LAST} to ${serviceCidr} lookup ${table}`,
+    ...(isV6
+      ? []
+      : [
+          `route replace ${serviceCidr} dev ${bridge} src ${address} table ${table}`,
+          ...(await withoutRules(ip, clusterId)),
+          `rule add priority ${LAST} to ${serviceCidr} lookup ${table}`,
+        ]),
     // It goes with the bridge, and every other route to a part of it wins.
-    ...(ipv6?.serviceCidr ? [`route replace ${ipv6.serviceCidr} dev ${bridge}`] : []),
+    ...(servicesV6 ? [`route replace ${servicesV6} dev ${bridge}`] : []),
   ]);
 }
 
 /** Whether the machine takes in packets for this address: not where its link is down. */
-const isLocal = (address: string): boolean => readFileSync("/proc/net/fib_trie", "latin1").includes(`|-- ${address}\n`);
+const isLocal = (address: string): boolean =>
+  familyOf(address) === "IPv4"
+    ? readFileSync("/proc/net/fib_trie", "latin1").includes(`|-- ${address}\n`)
+    : readFileSync("/proc/net/if_inet6", "latin1").includes(parseAddress(address)!.value.toString(16).padStart(32, "0"));
 
 /**
  * Does again what scripts of VPNs and managers of networks undo: kernel settings,
  * and the bridge's address, if the machine has a node. Returns what was undone.
  */
 export async function mendNetwork(cluster: Cluster, node: (BridgedNode & { sysctls: Sysctls }) | undefined): Promise<string[]> {
-  const undone = Object.entries({ ...forwarding, ...node?.sysctls }).flatMap(([key, value]) => (setSysctl(key, value) ? [key] : []));
+  const v6 = node && familyOf(cluster.serviceCidr) === "IPv6" ? forwardingV6() : {};
+  const undone = Object.entries({ ...forwarding, ...v6, ...node?.sysctls }).flatMap(([key, value]) => (setSysctl(key, value) ? [key] : []));
   const gateway = node?.podCidrs[0] && addressIn(node.podCidrs[0], 1);
   if (!node || !gateway || isLocal(gateway)) return undone;
   await makeBridge(cluster, node);

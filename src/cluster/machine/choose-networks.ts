@@ -2,7 +2,7 @@
 // already. A core: what is taken comes in, and what is said to the user goes out.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { formatNetwork, type Network, nthSubnet, overlaps } from "../../api/rules/ip.ts";
+import { type Family, formatNetwork, type Network, nthSubnet, overlaps } from "../../api/rules/ip.ts";
 import { parseCidr } from "../model/cidr.ts";
 import type { Claim } from "./claims.ts";
 
@@ -19,6 +19,15 @@ interface Range {
   bits: number;
 }
 
+interface Source {
+  flag: string;
+  what: string;
+  usual: string;
+  /** The index in a range at which the search begins. */
+  first: number;
+  ranges: readonly Range[];
+}
+
 const range = (within: string, bits: number): Range => ({ within: parseCidr(within), bits });
 
 /**
@@ -27,7 +36,7 @@ const range = (within: string, bits: number): Range => ({ within: parseCidr(with
  * Docker keeps away from networks that have a route, as pods' do, and not from
  * services', so these leave the ones that it takes to the last.
  */
-const networkKinds: Record<Kind, { flag: string; what: string; usual: string; first: number; ranges: readonly Range[] }> = {
+const networkKinds: Record<Kind, Source> = {
   podCidr: {
     flag: "pod-cidr",
     what: "pods",
@@ -57,6 +66,24 @@ const networkKinds: Record<Kind, { flag: string; what: string; usual: string; fi
   },
 };
 
+/** Unique local addresses (RFC 4193). */
+const networkKindsV6: Record<Kind, Source> = {
+  podCidr: {
+    ...networkKinds.podCidr,
+    usual: "fd00:10:244::/56",
+    first: 0,
+    ranges: [range("fd00:10:245::/48", 56), range("fd6b:7562:6e01::/48", 56)],
+  },
+  serviceCidr: {
+    ...networkKinds.serviceCidr,
+    usual: "fd00:10:96::/112",
+    first: 0,
+    ranges: [range("fd00:10:97::/104", 112), range("fd6b:7562:6e02::/104", 112)],
+  },
+};
+
+export const defaultNetworksV6: Networks = { podCidr: networkKindsV6.podCidr.usual, serviceCidr: networkKindsV6.serviceCidr.usual };
+
 export const defaultNetworks: Networks = { podCidr: networkKinds.podCidr.usual, serviceCidr: networkKinds.serviceCidr.usual };
 
 const clashOf = (cidr: Network, claims: readonly Claim[]) => claims.find((c) => overlaps(c.cidr, cidr));
@@ -68,8 +95,7 @@ function wordsOf(cidr: Network, { cidr: other, by }: Claim): string {
 }
 
 /** The usual network, else a free one; undefined where all is taken. */
-function freeNetwork(kind: Kind, claims: readonly Claim[]): string | undefined {
-  const { usual, first, ranges } = networkKinds[kind];
+function freeNetwork({ usual, first, ranges }: Source, claims: readonly Claim[]): string | undefined {
   const wanted = parseCidr(usual);
   if (!clashOf(wanted, claims)) return usual;
   // Who uses a part of a range, such as a company, may use more of it than this machine knows. Other clusters say all.
@@ -91,7 +117,8 @@ export interface Choice extends Networks {
 }
 
 /** The networks of a new cluster. `given` are the user's own; one that clashes throws a UsageError with a free one. */
-export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[]): Choice {
+export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[], family: Family = "IPv4"): Choice {
+  const sources = family === "IPv4" ? networkKinds : networkKindsV6;
   const taken = [...claims];
   const notes: string[] = [];
   const chosen: Partial<Networks> = {};
@@ -106,15 +133,15 @@ export function chooseNetworks(given: Partial<Networks>, claims: readonly Claim[
     const cidr = parseCidr(text);
     const clash = clashOf(cidr, taken);
     if (clash) {
-      const free = freeNetwork(kind, taken);
+      const free = freeNetwork(sources[kind], taken);
       const flag = networkKinds[kind].flag;
       throw new UsageError(`--${flag} ${text} ${wordsOf(cidr, clash)}: choose another CIDR${free ? `, such as ${free}` : ""}`);
     }
     take(kind, text);
   }
   for (const kind of kinds.filter((k) => given[k] === undefined)) {
-    const { flag, what, usual } = networkKinds[kind];
-    const text = freeNetwork(kind, taken);
+    const { flag, what, usual } = sources[kind];
+    const text = freeNetwork(sources[kind], taken);
     if (text === undefined)
       throw new UsageError(`no private network is free for ${what}: set --${flag} to a CIDR that this machine does not need`);
     if (text !== usual) {

@@ -1,7 +1,7 @@
-// What this machine uses already of the IPv4 networks that a cluster might take:
+// What this machine uses already of the networks that a cluster might take:
 // addresses, routes of every table, name servers, proxies, other clusters.
 import { existsSync, readFileSync } from "node:fs";
-import { formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { familyOf, formatNetwork, type Network, networkOf, overlaps, parseAddress, parseNetwork, widthOf } from "../../api/rules/ip.ts";
 import { runSync } from "../../platform/process.ts";
 import { which } from "../../platform/runtime/which.ts";
 import { isLinux } from "../../platform/system.ts";
@@ -35,10 +35,11 @@ const CLUSTER_LINK = /^k[bnfx]\d*-([0-9a-f]{8})$/;
 export function claimsOfRoutes(routes: readonly Route[]): Claim[] {
   return routes.flatMap(({ dst, dev, type = "unicast" }) => {
     if (dst === "default" || dev === undefined || !["unicast", "local"].includes(type)) return [];
-    const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/32`);
+    const cidr = parseNetwork(dst.includes("/") ? dst : `${dst}/${widthOf(familyOf(dst))}`);
     if (cidr.prefix < WIDEST) return [];
     const cluster = CLUSTER_LINK.exec(dev)?.[1];
-    const by = type === "local" && cidr.prefix === 32 ? `an address of ${dev}` : `a network that ${dev} of this machine leads to`;
+    const by =
+      type === "local" && cidr.prefix === widthOf(cidr.family) ? `an address of ${dev}` : `a network that ${dev} of this machine leads to`;
     return [{ cidr, link: dev, by, ...(cluster ? { cluster } : {}) }];
   });
 }
@@ -52,11 +53,13 @@ const proxyAddress = (url: string | undefined): string | undefined =>
   /^(?:[a-z0-9]+:\/\/)?(?:[^@/]*@)?(\d+\.\d+\.\d+\.\d+)(?::|\/|$)/i.exec(url ?? "")?.[1];
 
 export function claimsOfNeighbours(clusters: readonly Neighbour[]): Claim[] {
-  return clusters.flatMap(({ id, dataDir, podCidr, serviceCidr }) => {
+  return clusters.flatMap(({ id, dataDir, podCidr, serviceCidr, ipv6 }) => {
     const where = dataDir ? `the kubun cluster in ${dataDir}` : `the kubun cluster ${id}`;
     return [
       { cidr: podCidr, by: `the pods' network of ${where}` },
       { cidr: serviceCidr, by: `the services' network of ${where}` },
+      { cidr: ipv6?.podCidr, by: `the pods' network of ${where}` },
+      { cidr: ipv6?.serviceCidr, by: `the services' network of ${where}` },
     ].flatMap(({ cidr, by }) => (cidr ? [{ cidr: parseNetwork(cidr), link: "", by, cluster: id }] : []));
   });
 }
@@ -64,7 +67,7 @@ export function claimsOfNeighbours(clusters: readonly Neighbour[]): Claim[] {
 /** Routes of every table; of the main one where there is no `ip` of iproute2, which only a node needs. */
 export function readRoutes(): Route[] {
   if (isLinux && which("ip")) {
-    const { code, stdout } = runSync(["ip", "-4", "-json", "route", "show", "table", "all"]);
+    const { code, stdout } = runSync(["ip", "-json", "route", "show", "table", "all"]);
     if (code === 0) return JSON.parse(stdout || "[]") as Route[];
   }
   if (!existsSync("/proc/net/route")) return [];

@@ -1,10 +1,12 @@
 // The MTU of a cluster's links. With more than the machine's uplink has, large
 // downloads hang in pods wherever ICMP "fragmentation needed" is dropped on the way.
+
 import { UsageError } from "../../api/options/usage-error.ts";
 import { removeCniConfig } from "../../network/cni.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { type ClusterFile, DEFAULT_MTU } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { hasIPv6 } from "../model/dual-stack.ts";
 import { cniConfDirOf, nodeHomes } from "../model/node-layout.ts";
 import type { UpOptions } from "../model/up-options.ts";
 
@@ -36,8 +38,8 @@ export async function uplinkMtu(ip = new IpRoute()): Promise<number | undefined>
  *
  * @throws UsageError if the user's MTU is too small
  */
-export function chooseMtu({ mtu, ipv6, network }: Pick<ClusterFile, "mtu" | "ipv6" | "network">, uplink: number | undefined): number {
-  const min = (ipv6 ? 1280 : 576) + (network ? MAX_OVERHEAD : 0);
+export function chooseMtu({ mtu, ipv6, network, podCidr = "" }: Partial<ClusterFile>, uplink: number | undefined): number {
+  const min = (hasIPv6({ podCidr, ipv6 }) ? 1280 : 576) + (network ? MAX_OVERHEAD : 0);
   if (mtu && mtu < min) throw new UsageError(`--mtu ${mtu}: this cluster's network needs at least ${min}; 0 uses the uplink's MTU`);
   return mtu || Math.max(min, uplink ?? DEFAULT_MTU);
 }

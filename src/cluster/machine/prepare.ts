@@ -1,9 +1,11 @@
 // Prepares a machine for the pods of a node, whether `up` or `join` starts it.
+
 import { mkdirSync } from "node:fs";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { hasIPv6 } from "../model/dual-stack.ts";
 import { nodeHome, proxyTable } from "../model/node-layout.ts";
 import type { Progress } from "../progress/progress.ts";
 import { type BridgedNode, mendNetwork } from "./bridge.ts";
@@ -31,6 +33,6 @@ export async function firewallKeeper(
   const { FirewallKeeper } = await import("../../network/firewall/keeper.ts");
   return new FirewallKeeper(proxyTable(cluster.id), links, {
     mend: () => mendNetwork(cluster, node),
-    tables: transitTables(cluster.ipv6 !== undefined),
+    tables: transitTables(hasIPv6(cluster)),
   });
 }

@@ -18,7 +18,7 @@ export const forwarding: Sysctls = { "net/ipv4/ip_forward": "1" };
  */
 export function forwardingV6(): Sysctls {
   const dir = procFile("net/ipv6/conf");
-  if (!existsSync(dir)) throw new Error("a dual-stack cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1");
+  if (!existsSync(dir)) throw new Error("this cluster needs IPv6, which the kernel does not have: boot without ipv6.disable=1");
   const listening = readdirSync(dir).filter((link) => readFileSync(join(dir, link, "accept_ra"), "utf8").trim() === "1");
   return {
     ...Object.fromEntries(listening.map((link) => [`net/ipv6/conf/${link}/accept_ra`, "2"])),

@@ -59,8 +59,8 @@ const transitBase = (links: readonly string[]): NftBase => ({
 });
 
 /** The tables for a cluster that starts: none for a family that the machine forwarded before kubun. */
-export function transitTables(isDualStack: boolean): KeptTables {
-  const used = isDualStack ? (["ip", "ip6"] as const) : (["ip"] as const);
+export function transitTables(hasIPv6: boolean): KeptTables {
+  const used = hasIPv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
   // Control planes without a node can run without nft.
   const families = which("nft") ? used.filter((family) => valueBeforeKubun(switches[family]) === "0") : [];
   guarded.add(Object.fromEntries(families.map((family) => [family, connectedLinks().join(" ")])));

@@ -34,7 +34,9 @@ export const boundAddress = ({ bindAddress = LOCAL }: Bound): string | undefined
  */
 export function listenHosts(spec: Bound, hasNode: boolean, links: readonly string[]): string[] {
   const { bindAddress = hasNode ? "0.0.0.0" : LOCAL } = spec;
-  return isWildcard(bindAddress) ? [bindAddress] : [...new Set([LOOPBACK, ...links, boundAddress(spec) ?? LOOPBACK])];
+  // A socket on :: accepts IPv4 too.
+  if (isWildcard(bindAddress)) return [links.some((ip) => isIP(ip) === 6) ? "::" : bindAddress];
+  return [...new Set([LOOPBACK, ...links, boundAddress(spec) ?? LOOPBACK])];
 }
 
 /** What `up` prints after the server's URL on 127.0.0.1. */

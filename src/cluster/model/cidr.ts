@@ -1,24 +1,31 @@
-// IPv4 networks as `up` takes them from its user.
+// CIDRs as `up` takes them from its user.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { formatNetwork, type Network, networkOf, overlaps, parseAddress } from "../../api/rules/ip.ts";
+import { formatNetwork, type Network, networkOf, overlaps, parseAddress, widthOf } from "../../api/rules/ip.ts";
 
-/** Reads "10.244.0.0/16". Throws a RangeError, also for an address in a network. */
+/** Reads "10.244.0.0/16" or "fd00:10:244::/56". Throws a RangeError, also for an address in a network. */
 export function parseCidr(text: string): Network {
   const [ip = "", prefix = "", rest] = text.split("/");
   const address = parseAddress(ip);
-  if (address?.family !== "IPv4" || rest !== undefined || !/^\d+$/.test(prefix) || Number(prefix) > 32)
+  if (!address || rest !== undefined || !/^\d+$/.test(prefix) || Number(prefix) > widthOf(address.family))
     throw new RangeError('must be a network such as "10.244.0.0/16"');
   const network = networkOf(address, Number(prefix));
   const meant = formatNetwork(network);
-  if (meant !== text) throw new RangeError(`has bits set after its /${network.prefix} prefix; did you mean ${meant}?`);
+  if (network.base !== address.value || prefix !== String(network.prefix))
+    throw new RangeError(`has bits set after its /${network.prefix} prefix; did you mean ${meant}?`);
   return network;
 }
 
 /** Throws UsageError for a network of the wrong size, and for two that overlap. */
 export function checkPair(podCidr: string, serviceCidr: string): void {
   const [pods, services] = [parseCidr(podCidr), parseCidr(serviceCidr)];
-  if (pods.prefix > 24) throw new UsageError(`--pod-cidr ${podCidr}: must be a /24 or larger, each node gets a /24 of it`);
-  if (services.prefix > 28 || services.prefix < 8) throw new UsageError(`--service-cidr ${serviceCidr}: must be from a /8 to a /28`);
+  if (pods.family !== services.family)
+    throw new UsageError(`--pod-cidr ${podCidr} and --service-cidr ${serviceCidr} must be of the same IP family`);
+  if (pods.family === "IPv6") {
+    if (pods.prefix > 64 || pods.prefix < 48)
+      throw new UsageError(`--pod-cidr ${podCidr}: must be from a /48 to a /64, each node gets a /64 of it`);
+    if (services.prefix > 124 || services.prefix < 64) throw new UsageError(`--service-cidr ${serviceCidr}: must be from a /64 to a /124`);
+  } else if (pods.prefix > 24) throw new UsageError(`--pod-cidr ${podCidr}: must be a /24 or larger, each node gets a /24 of it`);
+  else if (services.prefix > 28 || services.prefix < 8) throw new UsageError(`--service-cidr ${serviceCidr}: must be from a /8 to a /28`);
   if (overlaps(pods, services)) throw new UsageError(`--pod-cidr ${podCidr} and --service-cidr ${serviceCidr} overlap`);
 }

@@ -1,6 +1,7 @@
 // The endpoints of the Service kube-dns.
 
 import type * as discovery from "../../api/gen/discovery/v1.ts";
+import { familyOf } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
 import { SERVICE_NAME_LABEL } from "../../api/rules/well-known.ts";
 
@@ -26,7 +27,7 @@ export const dnsSlice = (name: string, { host, port }: DnsEndpoint, ready: boole
   apiVersion: "discovery.k8s.io/v1",
   kind: "EndpointSlice",
   metadata: { namespace: "kube-system", name, labels: { [SERVICE_NAME_LABEL]: DNS, [MANAGED_BY]: MANAGER } },
-  addressType: "IPv4",
+  addressType: familyOf(host),
   endpoints: [{ addresses: [host], conditions: { ready, serving: ready, terminating: false } }],
   ports: dnsPorts(port),
 });

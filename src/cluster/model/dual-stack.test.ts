@@ -4,10 +4,12 @@ import { checkIPv6, checkNodesV6, hostsV6, nodeV6, rangesOf, readPair } from "./
 const own = { podCidr: "fd00:10:244::/56", serviceCidr: "fd00:10:96::/112" };
 
 test("a flag has a network of IPv4, and one of IPv6 behind a comma", () => {
-  expect(readPair("10.244.0.0/16")).toEqual({ ipv4: "10.244.0.0/16" });
-  expect(readPair("10.244.0.0/16,fd00:10:0244::/56")).toEqual({ ipv4: "10.244.0.0/16", ipv6: "fd00:10:244::/56" });
+  expect(readPair("10.244.0.0/16")).toEqual({ primary: "10.244.0.0/16" });
+  expect(readPair("10.244.0.0/16,fd00:10:0244::/56")).toEqual({ primary: "10.244.0.0/16", ipv6: "fd00:10:244::/56" });
+  expect(readPair("FD00:0::/56")).toEqual({ primary: "fd00::/56" });
   for (const text of [
-    "fd00::/56",
+    "fd00::1/56",
+    "fd00::/56,fd01::/56",
     "fd00::/56,10.244.0.0/16",
     "10.244.0.0/16,",
     "10.244.0.0/16,10.1.0.0/16",

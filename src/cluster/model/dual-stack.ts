@@ -2,8 +2,8 @@
 // take behind the first ones.
 
 import { UsageError } from "../../api/options/usage-error.ts";
-import { addressIn, formatNetwork, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
-import { parseCidr } from "./cidr.ts";
+import { addressIn, familyOf, formatNetwork, nthSubnet, overlaps, parseNetwork } from "../../api/rules/ip.ts";
+import { checkPair, parseCidr } from "./cidr.ts";
 
 /** Both where a cluster has dual stack. */
 export interface NetworksV6 {
@@ -19,16 +19,21 @@ interface Ranges {
 
 const EXAMPLE = "10.244.0.0/16,fd00:10:244::/56";
 
-/** Reads "10.244.0.0/16", and with dual stack "10.244.0.0/16,fd00:10:244::/56". Throws a RangeError. */
-export function readPair(text: string): { ipv4: string; ipv6?: string } {
-  const [ipv4 = "", ipv6, more] = text.split(",");
-  parseCidr(ipv4);
-  if (ipv6 === undefined) return { ipv4 };
+/** Reads one CIDR of either family, and with dual stack "10.244.0.0/16,fd00:10:244::/56". Throws a RangeError. */
+export function readPair(text: string): { primary: string; ipv6?: string } {
+  const [first = "", ipv6, more] = text.split(",");
+  const primary = formatNetwork(parseCidr(first));
+  if (ipv6 === undefined) return { primary };
   const network = parseNetwork(ipv6);
-  if (network.family !== "IPv6" || more !== undefined)
-    throw new RangeError(`must be an IPv4 CIDR, or an IPv4 and an IPv6 CIDR such as "${EXAMPLE}"`);
-  return { ipv4, ipv6: formatNetwork(network) };
+  if (familyOf(primary) !== "IPv4" || network.family !== "IPv6" || more !== undefined)
+    throw new RangeError(`must be one CIDR, or an IPv4 and an IPv6 CIDR such as "${EXAMPLE}"`);
+  return { primary, ipv6: formatNetwork(network) };
 }
+
+export const isIPv6Only = ({ podCidr }: Pick<Ranges, "podCidr">): boolean => familyOf(podCidr) === "IPv6";
+
+/** Whether the cluster is dual-stack or IPv6-only. */
+export const hasIPv6 = (cluster: Pick<Ranges, "podCidr" | "ipv6">): boolean => cluster.ipv6 !== undefined || isIPv6Only(cluster);
 
 /** The networks of all families, as the cluster's components take them. */
 export const rangesOf = (cluster: Ranges, kind: keyof NetworksV6): string[] =>
@@ -39,11 +44,7 @@ export function checkIPv6({ podCidr, serviceCidr }: NetworksV6, others: readonly
   if (podCidr === undefined && serviceCidr === undefined) return;
   if (podCidr === undefined || serviceCidr === undefined)
     throw new UsageError("dual stack needs an IPv6 CIDR in both --pod-cidr and --service-cidr");
-  const [pods, services] = [parseNetwork(podCidr), parseNetwork(serviceCidr)];
-  if (pods.prefix > 64 || pods.prefix < 48)
-    throw new UsageError(`--pod-cidr ${podCidr}: must be from a /48 to a /64, each node gets a /64 of it`);
-  if (services.prefix > 124 || services.prefix < 64) throw new UsageError(`--service-cidr ${serviceCidr}: must be from a /64 to a /124`);
-  if (overlaps(pods, services)) throw new UsageError(`--pod-cidr ${podCidr} and --service-cidr ${serviceCidr} overlap`);
+  checkPair(podCidr, serviceCidr);
   for (const other of others.flatMap((o) => [o.podCidr, o.serviceCidr]))
     for (const own of [podCidr, serviceCidr])
       if (other !== undefined && overlaps(parseNetwork(other), parseNetwork(own)))

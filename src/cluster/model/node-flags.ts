@@ -1,10 +1,11 @@
 // Settings of the nodes of one machine, which `up` and `join` share.
 
-import { isIPv4 } from "node:net";
+import { isIP } from "node:net";
 import type * as core from "../../api/gen/core/v1.ts";
 import { dns1123Subdomain, labelValue, qualifiedName } from "../../api/names.ts";
 import { list, optionalText } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
+import { formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { isReservedNodeLabel } from "../../api/rules/node-labels.ts";
 import { MAX_NODE_NAME } from "../../api/rules/node-name.ts";
 import { setting } from "./setting.ts";
@@ -43,9 +44,9 @@ export const nodeFlags = {
   nodeIp: setting("nodes.ip", "restart", {
     ...optionalText("IP", "address of this machine at which other machines reach its node (default: chosen by its routes)"),
     parse(ip): string | undefined {
-      if (ip !== "" && (!isIPv4(ip) || ip.startsWith("127.")))
-        throw new Error("must be an IPv4 address of this machine, and not a loopback one");
-      return ip || undefined;
+      if (ip !== "" && (!isIP(ip) || ip.startsWith("127.") || ip === "::1"))
+        throw new Error("must be an IP address of this machine, and not a loopback one");
+      return ip ? formatAddress(parseAddress(ip.split("%")[0]!)!) : undefined;
     },
   }),
   nodeLabels: setting("nodes.labels", "restart", {

@@ -21,11 +21,12 @@ export function nodeName({ nodeName: first = nodeNameOf() }: Pick<ClusterFile, "
   return shortened(first, MAX_NODE_NAME - suffix.length) + suffix;
 }
 
-/** The n-th /24 of the pod network. */
+/** The n-th /24 of the pod CIDR; with IPv6, the n-th /64. */
 export function podCidrOf(clusterPodCidr: string, index: number): string {
   const all = parseNetwork(clusterPodCidr);
-  if (index >= 2 ** (24 - all.prefix)) throw new UsageError(`--pod-cidr ${clusterPodCidr} has no /24 left for node ${index + 1}`);
-  return formatNetwork(nthSubnet(all, 24, index));
+  const bits = all.family === "IPv4" ? 24 : 64;
+  if (index >= 2 ** (bits - all.prefix)) throw new UsageError(`--pod-cidr ${clusterPodCidr} has no /${bits} left for node ${index + 1}`);
+  return formatNetwork(nthSubnet(all, bits, index));
 }
 
 /** The first node's pod CIDRs. The node IPAM controller assigns all others. */

@@ -93,6 +93,7 @@ export interface EtcdSettings {
 
 /** The fields beside the table's rows are those that several flags, or the machine, decide together. */
 export interface ClusterSpec extends SpecSettings {
+  /** This and `serviceCidr` are IPv6 in an IPv6-only cluster, and IPv4 in all others. */
   podCidr: string;
   serviceCidr: string;
   /** With dual stack. */

@@ -10,7 +10,7 @@ import { type Host, hostBase } from "./host.ts";
 
 /**
  * A machine that joined the cluster, after `prepareForPods`.
- * @param address its IPv4 address at which the other machines reach it
+ * @param address its address at which the other machines reach it
  */
 export async function machineHost(dir: DataDir, cluster: ClusterFile, address: string): Promise<Host> {
   const uplink = await uplinkWith(address);

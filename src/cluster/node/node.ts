@@ -17,7 +17,7 @@ import type { ProxyOptions } from "../../proxy/mod.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { claimsWithin } from "../machine/claims.ts";
 import { forwarding, forwardingV6 } from "../machine/sysctls.ts";
-import { rangesOf } from "../model/dual-stack.ts";
+import { hasIPv6, rangesOf } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { cniConfDirOf, policyTable, proxyTable } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
@@ -82,7 +82,7 @@ async function startComponents(
   const podCidrs = host.podCidrs ?? (await obtainPodCidrs(credentials, host, settings));
   const [podCidr = "", podCidrV6] = podCidrs;
   const podNet = await podNetwork(cluster);
-  for (const [key, value] of Object.entries({ ...forwarding, ...podNet.sysctls, ...(podCidrV6 ? forwardingV6() : {}) }))
+  for (const [key, value] of Object.entries({ ...forwarding, ...podNet.sysctls, ...(hasIPv6(cluster) ? forwardingV6() : {}) }))
     host.setSysctl(key, value);
   const keepers = await host.prepare({ name: nodeName, podCidrs, network: podNet });
   const network = await podNet.join({
@@ -129,7 +129,7 @@ async function startComponents(
     tableName: policyTable(host.id),
     podNetworks: network.podLinks ? [] : podCidrs,
     bridge: network.podLinks ?? bridgeName(host.id),
-    ipv4Only: podCidrV6 === undefined,
+    ipv4Only: !hasIPv6(cluster),
     setSysctl: host.setSysctl,
   });
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({

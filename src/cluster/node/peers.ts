@@ -6,7 +6,7 @@ import { MACHINE_ADDRESS } from "../../api/rules/node-join.ts";
 import { incoming } from "../../network/firewall/chains.ts";
 import type { BetweenMachines, PeerMachine } from "../../network/pod-network.ts";
 import type { ClusterSettings } from "../model/cluster-settings.ts";
-import { rangesOf } from "../model/dual-stack.ts";
+import { isIPv6Only, rangesOf } from "../model/dual-stack.ts";
 import { podCidrsOf } from "./registration.ts";
 
 export interface Peer extends PeerMachine {
@@ -36,7 +36,8 @@ export function peersOf(
     ranges.map(parseNetwork).some((range) => overlaps(range, cidr) && range.prefix <= cidr.prefix) &&
     !taken.some((other) => overlaps(other, cidr));
   return nodes.toSorted(byAge).flatMap((node): Peer[] => {
-    const { IPv4: address, IPv6: addressV6 } = addressesOf(node);
+    const { IPv4, IPv6 } = addressesOf(node);
+    const [address, addressV6] = isIPv6Only(cluster) ? [IPv6] : [IPv4, IPv6];
     const name = node.metadata.name!;
     if (name === self.name || address === undefined) return [];
     const own = podCidrsOf(node).map(parseNetwork).filter(isFree);

@@ -1,5 +1,7 @@
 // The processes of the nodes of `up`: each runs `kubun node`, all but the first in a network namespace.
+
 import { mkdirSync } from "node:fs";
+import { joinHostPort } from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { hostNetwork } from "../hosts/addresses.ts";
@@ -110,7 +112,12 @@ export class NodeProcesses implements Component {
     const { hostCidr } = settings.cluster;
     if (index === 0) return { ip: firstNodeAddress(this.#cluster), server, settings, hostNetworks: hostCidr ? [hostCidr] : [] };
     const { address, gateway } = hostNetwork(hostCidr!);
-    return { ip: address(index), server: `https://${gateway}:${new URL(server).port}`, settings, token: this.#tokens.get(index) };
+    return {
+      ip: address(index),
+      server: `https://${joinHostPort(gateway, new URL(server).port)}`,
+      settings,
+      token: this.#tokens.get(index),
+    };
   }
 }
 

@@ -1,4 +1,5 @@
 // Starts the control plane in this process, or its replicas in processes of their own.
+import { familyOf } from "../../api/rules/ip.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";
@@ -11,10 +12,11 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   // Replicas are hosts that have to reach each other.
   if (several) await firewall;
   // The first is the one that pods are given, and stays.
-  const ips = [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(), hosts?.gateway].filter((ip) => ip !== undefined);
+  const family = familyOf(cluster.podCidr);
+  const ips = [nodeIp, cluster.nodeIp, boundAddress(cluster), nodeAddress(family), hosts?.gateway].filter((ip) => ip !== undefined);
   const links = [nodeIp, hosts?.gateway].filter((ip) => ip !== undefined);
   const listen = listenHosts(cluster, runtime !== "none", links);
-  const address = cluster.joinedControlPlane?.address ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress() ?? "127.0.0.1";
+  const address = cluster.joinedControlPlane?.address ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const starting =
     several && hosts
       ? (await import("../control-plane/several.ts")).startControlPlanes(
@@ -35,7 +37,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   if (plane.listenAlso && (cluster.bindAddress ?? LOCAL) === LOCAL && !listen.some(isWildcard)) {
     const { JoinListener } = await import("../control-plane/join-listener.ts");
     const api = plane.transport("system:kubun", "system:masters");
-    const listener = new JoinListener(api, listen, () => cluster.nodeIp ?? nodeAddress(), plane.listenAlso);
+    const listener = new JoinListener(api, listen, () => cluster.nodeIp ?? nodeAddress(family), plane.listenAlso);
     start.group.adopt(listener);
     await listener.start();
   }

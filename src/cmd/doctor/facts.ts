@@ -8,6 +8,7 @@ import { machineClaims, nameServers } from "../../cluster/machine/claims.ts";
 import { clockBehind, clockProblem, ownAge, validitiesOf } from "../../cluster/machine/clock-check.ts";
 import { holderOf, listeners, processOf } from "../../cluster/machine/listeners.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { hasIPv6 } from "../../cluster/model/dual-stack.ts";
 import { portOf } from "../../cluster/model/kept-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
 import { versionOf } from "../../cluster/model/upgrade.ts";
@@ -74,7 +75,7 @@ export async function gather(dir: DataDir): Promise<Facts> {
   const running = isRunning(stored) ? stored.server : undefined;
   const runtime = stored?.runtime === undefined || stored.runtime === "none" ? "embedded" : stored.runtime;
   const [node, firewall] = await Promise.all([
-    gatherNodeFacts(dir, { runtime, dualStack: stored?.ipv6 !== undefined }),
+    gatherNodeFacts(dir, { runtime, dualStack: stored !== undefined && hasIPv6(stored) }),
     isRoot() && which("nft") ? closedChains().catch((e: unknown) => ({ error: messageOf(e) })) : [],
   ]);
   const openFiles = /^Max open files\s+\d+\s+(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1];

@@ -2,6 +2,7 @@
 
 import { setTimeout as delay } from "node:timers/promises";
 import { duration } from "../../api/options/option.ts";
+import { familyOf, joinHostPort } from "../../api/rules/ip.ts";
 import { nodeNameOf } from "../../api/rules/node-name.ts";
 import { HttpTransport, type RestConfig } from "../../client/http.ts";
 import { CONTROL_PLANE_GROUP, newBundleKey, uploadBundle } from "../../cluster/control-plane/machines/bundle.ts";
@@ -33,9 +34,11 @@ const note = (line: string): void => void process.stderr.write(`${line}\n`);
 function ownServer(cluster: ClusterFile, { server }: RestConfig): string {
   if (cluster.bindAddress === "127.0.0.1")
     throw new UsageError("this cluster was started with --bind-address 127.0.0.1, so no other machine can reach it: start it with another");
-  const address = boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress();
-  if (address === undefined) throw new UsageError("this machine has no IPv4 address besides loopback, so no other machine can reach it");
-  return `https://${address.includes(":") ? `[${address}]` : address}:${new URL(server).port}`;
+  const family = familyOf(cluster.podCidr);
+  const address = boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family);
+  if (address === undefined)
+    throw new UsageError(`this machine has no ${family} address besides loopback, so no other machine can reach it`);
+  return `https://${joinHostPort(address, new URL(server).port)}`;
 }
 
 const answers = (config: RestConfig, server: string): Promise<boolean> =>

@@ -1,7 +1,7 @@
 // The fields of a ClusterSpec file. Each stands for one flag of `kubun up`.
 import { dashed, flagsOf } from "../../api/options/settings.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
-import { rangesOf } from "../../cluster/model/dual-stack.ts";
+import { isIPv6Only, rangesOf } from "../../cluster/model/dual-stack.ts";
 import { portOf } from "../../cluster/model/kept-settings.ts";
 import type { Setting } from "../../cluster/model/setting.ts";
 import type { SettingTable } from "../../cluster/model/setting-changes.ts";
@@ -43,6 +43,7 @@ const combined: readonly Field[] = [
   }),
   field("pod-cidr", "networking.podCIDR", (c) => rangesOf(c, "podCidr").join()),
   field("service-cidr", "networking.serviceCIDR", (c) => rangesOf(c, "serviceCidr").join()),
+  field("ipv6-only", "networking.ipv6Only", (c) => isIPv6Only(c) || undefined),
   field("cluster-domain", "networking.clusterDomain", (c) => c.clusterDomain),
   field("network", "networking.network", (c) => c.network?.name ?? "bridge"),
   field("flannel-backend", "networking.flannelBackend", ({ network }) => (network?.name === "flannel" ? network.backend : undefined)),

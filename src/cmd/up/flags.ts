@@ -1,7 +1,9 @@
 // The flags of `kubun up` other than the rows of `settingRows`.
+
 import { resolve } from "node:path";
 import { type GivenGates, planeGates } from "../../api/features/option.ts";
-import { defaultNetworks } from "../../cluster/machine/choose-networks.ts";
+import { familyOf } from "../../api/rules/ip.ts";
+import { defaultNetworks, defaultNetworksV6 } from "../../cluster/machine/choose-networks.ts";
 import { checkPair } from "../../cluster/model/cidr.ts";
 import { DataDir } from "../../cluster/model/data-dir.ts";
 import { readPair } from "../../cluster/model/dual-stack.ts";
@@ -73,9 +75,10 @@ export const flags = {
   },
   "pod-cidr": network(
     defaultNetworks.podCidr,
-    "CIDR of pod IPs, of which each node gets a /24; for dual stack, add a comma and an IPv6 CIDR",
+    "CIDR of pod IPs, of which each node gets a /24 (IPv6: a /64); for dual stack, add a comma and an IPv6 CIDR",
   ),
   "service-cidr": network(defaultNetworks.serviceCidr, "CIDR of Service cluster IPs; for dual stack, add a comma and an IPv6 CIDR"),
+  "ipv6-only": bool(false, "give nodes, pods and Services only IPv6 addresses; an IPv6 --pod-cidr or --service-cidr implies it"),
   "cluster-domain": clusterDomain("DNS domain of services and pods"),
   "load-balancers": bool(
     true,
@@ -113,7 +116,23 @@ export const flags = {
   preload: { ...bool(false, ""), hidden: true },
 };
 
-export function checked(values: FlagValues<typeof flags>): Omit<UpOptions, "network"> {
+/** An IPv6 CIDR in one flag selects IPv6 for the default of the other. */
+function cidrsOf(values: FlagValues<typeof flags>, given: ReadonlySet<string>): [pods: string, services: string] {
+  const [pods, services] = [values["pod-cidr"], values["service-cidr"]];
+  const isV6 = (text: string) => familyOf(readPair(text).primary) === "IPv6";
+  if (!values["ipv6-only"] && !isV6(pods) && !isV6(services)) return [pods, services];
+  const choose = (flag: "pod-cidr" | "service-cidr", fallback: string): string => {
+    if (isV6(values[flag])) return values[flag];
+    if (given.has(flag))
+      throw new UsageError(
+        `--${flag} ${values[flag]}: an IPv6-only cluster needs one IPv6 CIDR, such as ${fallback}; for dual stack, give both flags an IPv4 CIDR, a comma and an IPv6 CIDR`,
+      );
+    return fallback;
+  };
+  return [choose("pod-cidr", defaultNetworksV6.podCidr), choose("service-cidr", defaultNetworksV6.serviceCidr)];
+}
+
+export function checked(values: FlagValues<typeof flags>, given: ReadonlySet<string>): Omit<UpOptions, "network"> {
   const dataDir = new DataDir(values["data-dir"]).path;
   const endpoint = values["container-runtime-endpoint"].replace(/^unix:\/\//, "");
   if (endpoint !== "" && !endpoint.startsWith("/")) {
@@ -123,8 +142,9 @@ export function checked(values: FlagValues<typeof flags>): Omit<UpOptions, "netw
   }
   if (endpoint !== "" && values.runtime === "embedded")
     throw new UsageError("--container-runtime-endpoint and --runtime embedded exclude each other");
-  const [pods, services] = [readPair(values["pod-cidr"]), readPair(values["service-cidr"])];
-  checkPair(pods.ipv4, services.ipv4);
+  const [podCidrs, serviceCidrs] = cidrsOf(values, given);
+  const [pods, services] = [readPair(podCidrs), readPair(serviceCidrs)];
+  checkPair(pods.primary, services.primary);
   return {
     dataDir,
     kubeconfig: resolve(values.kubeconfig || `${dataDir}/admin.kubeconfig`),
@@ -132,8 +152,8 @@ export function checked(values: FlagValues<typeof flags>): Omit<UpOptions, "netw
     port: values.port,
     nodes: values.nodes,
     simulatedNodes: values["simulated-nodes"],
-    podCidr: pods.ipv4,
-    serviceCidr: services.ipv4,
+    podCidr: pods.primary,
+    serviceCidr: services.primary,
     ...(pods.ipv6 || services.ipv6 ? { ipv6: { podCidr: pods.ipv6, serviceCidr: services.ipv6 } } : {}),
     clusterDomain: values["cluster-domain"],
     loadBalancers: values["load-balancers"],
