@@ -102,7 +102,7 @@ async function checkIPv6Only(_title: string, flags: readonly string[]): Promise<
     expect(await get("http://hello/")).toStartWith("Hello from hello-");
     expect(await get("https://[fd00:10:96::1]/livez")).toBe("ok");
     const policy = { apiVersion: "networking.k8s.io/v1", kind: "NetworkPolicy", metadata: { name: "deny" }, spec: { podSelector: {} } };
-    await cluster.kubectl(["apply", "-f", "-"], { input: JSON.stringify(policy) });
+    await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(policy) });
     await until("the policy to deny the connection", async () => (await get(direct)) === "TimeoutError");
   }
   expect(await look()).toBe(before);

@@ -1,4 +1,5 @@
 // The part of `kubun token create --control-plane` that a worker's token lacks.
+
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
@@ -10,6 +11,7 @@ import { newMembership, readMembership, writeMembership } from "../control-plane
 import { readRecords } from "../control-plane/machines/records.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { isIPv6Only } from "../model/dual-stack.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { type ClusterSpec, ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
 import { settingRows } from "../spec/table.ts";
@@ -27,7 +29,8 @@ const machineSettings: readonly string[] = ["nodeName", "nodeIp", "nodeLabels", 
 const isLocalUrl = (url: string): boolean => /^unixs?:|^https?:\/\/(localhost|127\.[\d.]+|\[::1\])(:|\/|$)/.test(url);
 
 /** Throws UsageError if no other machine can be a control plane of this cluster. */
-export function checkGrowable({ controlPlanes = 1, etcd }: ClusterFile): void {
+export function checkGrowable({ controlPlanes = 1, etcd, podCidr }: ClusterFile): void {
+  if (isIPv6Only({ podCidr })) throw new UsageError("an IPv6-only cluster does not support high availability: use IPv4 or dual stack");
   if (controlPlanes > 1)
     throw new UsageError("the control planes of --control-planes are network namespaces of this machine, which no other machine can join");
   const local = etcd?.servers.find(isLocalUrl);
