@@ -4,6 +4,8 @@ import { isIP } from "node:net";
 import { join } from "node:path";
 import { exhaustive, lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
+import { TestNetwork } from "./support/hosts.ts";
+import { Admin, buildBoxOn, webPod } from "./support/joined.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { root } from "./support/tools.ts";
 
@@ -107,3 +109,29 @@ async function checkIPv6Only(_title: string, flags: readonly string[]): Promise<
   }
   expect(await look()).toBe(before);
 }
+
+test.skipIf(lacks(exhaustive)).each([
+  ["the default network", ""],
+  ["Flannel", "--network flannel"],
+  ["Calico", "--network calico"],
+])(
+  "in test:all, a machine without IPv4 joins an IPv6-only cluster on %s",
+  async (_title, flags) => {
+    await using network = await TestNetwork.create();
+    const [one, two] = [await network.host("one"), await network.host("two")];
+    for (const host of [one, two]) await host.sh("ip -4 address flush dev eth0");
+    const admin = new Admin(one);
+    await one.sh(`kubun up --name test --detach --service-cidr fd00:96::/112 ${flags}`);
+    await buildBoxOn(one);
+    await two.sh(await admin.joinLine());
+    await admin.apply(webPod("a", "one"), webPod("b", "two"));
+    await admin.untilPodsReady();
+    for (const pod of ["a", "b"]) await admin.kubectl("expose", "pod", pod, `--name=to-${pod}`, "--port=80", "--target-port=8080");
+    expect(await admin.kubectl("get", "pod", "b", "-o", "jsonpath={.status.hostIP}")).toBe(two.addressV6);
+    for (const pod of ["a", "b"]) expect(await admin.fetchFrom(pod, "http://to-a", "http://to-b")).toEqual(["a", "b"]);
+    expect((await admin.kubectl("exec", "b", "--", "sh", "-c", "timeout 20 wget -qO- http://to-a/large | wc -c")).trim()).toBe("1000000");
+    await two.sh("kubun leave");
+    await one.sh("kubun down --name test --purge");
+  },
+  300_000,
+);

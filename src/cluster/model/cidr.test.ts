@@ -6,7 +6,7 @@ test("a network with host bits set is refused with the one that was meant", () =
   expect(parseCidr("10.96.0.0/12")).toEqual({ family: "IPv4", base: 0x0a600000n, prefix: 12 });
 });
 
-test.each(["10.244.1", "10.244.0.0", "fd00::/64", "x/8", "10.0.0.0/33", "10.0.0.256/8"])("%s is refused with an example", (text) => {
+test.each(["10.244.1", "10.244.0.0", "fd00::/129", "x/8", "10.0.0.0/33", "10.0.0.256/8"])("%s is refused with an example", (text) => {
   expect(() => parseCidr(text)).toThrow('must be a network such as "10.244.0.0/16"');
 });
 
