@@ -215,12 +215,19 @@ export function containerStatuses(pod: coreV1.Pod, rt: RuntimePod, view: Contain
  * For a pod that has ended (upstream's TerminatePod): a container whose turn had come counts as terminated
  * even if it never ran. Those behind an init container that did not finish keep waiting.
  */
-export function finalStatuses(pod: coreV1.Pod, { init, regular, ephemeral }: ContainerStatuses): ContainerStatuses {
+export function finalStatuses(
+  pod: coreV1.Pod,
+  { init, regular, ephemeral }: ContainerStatuses,
+  wasInitialized: boolean,
+): ContainerStatuses {
   const hasRun = (s: coreV1.ContainerStatus) => !s.state?.waiting || s.lastState?.terminated !== undefined;
   const ended = (s: coreV1.ContainerStatus) => (s.state?.terminated ? s : { ...s, state: { terminated: notLocated } });
   const last = init.at(-1);
   const isInitialized =
-    !last || regular.some(hasRun) || (!isSidecar(pod.spec.initContainers!.at(-1)!) && last.state?.terminated?.exitCode === 0);
+    wasInitialized ||
+    !last ||
+    regular.some(hasRun) ||
+    (!isSidecar(pod.spec.initContainers!.at(-1)!) && last.state?.terminated?.exitCode === 0);
   const reached = Math.max(0, init.findLastIndex(hasRun));
   return { init: init.map((s, i) => (i <= reached ? ended(s) : s)), regular: isInitialized ? regular.map(ended) : regular, ephemeral };
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
-import { defaultGates } from "../../api/features/gates.ts";
+import { defaultGates, FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { RuntimePod } from "../model/runtime-pod.ts";
 import { container, exited, makePod, runtimePod, sandbox, verdicts } from "../testing/pods.ts";
@@ -331,4 +331,12 @@ test("a container that never restarts is waiting, not terminated, while it is re
     { state: { waiting: { reason: "ContainerCreating" } }, lastState: { terminated: { exitCode: 143 } } },
     { state: { terminated: { exitCode: 1 } } },
   ]);
+});
+
+test("a pod whose sidecars had started stays initialized, and its containers that never ran end with it", () => {
+  const status = { conditions: [{ type: "Initialized", status: "True" }] };
+  const pod = { ...makePod({ initContainers: [{ name: "side", restartPolicy: "Always" }] }), status };
+  const last = podStatus(pod, runtimePod(up, [exited("side", 143)]), input({ terminal: true, gates: new FeatureGates({}, "1.36") }));
+  expect(last.conditions?.find(({ type }) => type === "Initialized")?.status).toBe("True");
+  expect(last.containerStatuses?.[0]?.state?.terminated?.reason).toBe("ContainerStatusUnknown");
 });

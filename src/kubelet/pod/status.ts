@@ -102,7 +102,13 @@ type Draft = Pick<coreV1.PodCondition, "type" | "status" | "reason" | "message">
 const ok = (type: string): Draft => ({ type, status: "True" });
 const no = (type: string, reason: string, message?: string): Draft => ({ type, status: "False", reason, ...(message ? { message } : {}) });
 
-function initializedCondition(pod: coreV1.Pod, init: coreV1.ContainerStatus[], regular: coreV1.ContainerStatus[], phase: string): Draft {
+function initializedCondition(
+  pod: coreV1.Pod,
+  init: coreV1.ContainerStatus[],
+  regular: coreV1.ContainerStatus[],
+  phase: string,
+  staysTrue: boolean,
+): Draft {
   const specs = pod.spec.initContainers ?? [];
   if (phase === "Succeeded") return { ...ok("Initialized"), reason: "PodCompleted" };
   const incomplete = specs.filter((c) => {
@@ -111,7 +117,7 @@ function initializedCondition(pod: coreV1.Pod, init: coreV1.ContainerStatus[], r
   });
   // Sidecars that restart later don't take it back, nor does a restart of all containers.
   const begun = regular.some((s) => s.state?.running || s.state?.terminated || s.lastState?.terminated);
-  if (incomplete.length === 0 || begun) return ok("Initialized");
+  if (incomplete.length === 0 || begun || staysTrue) return ok("Initialized");
   return no("Initialized", "ContainersNotInitialized", `containers with incomplete status: [${incomplete.map((c) => c.name).join(" ")}]`);
 }
 
@@ -219,9 +225,11 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
   const sandbox = rt.sandboxes[0];
   const sandboxUp = sandbox?.ready === true && (sandbox.hostNetwork || sandbox.ips.length > 0);
   const ready = containersReady(pod, [...statuses.init, ...statuses.regular], phase);
+  // Since 1.36 it stays so when its sidecars stop before any regular container has run.
+  const wasInitialized = input.gates.atLeast("1.36") && (old.conditions ?? []).some((c) => c.type === "Initialized" && c.status === "True");
   const drafts: Draft[] = [
     sandboxCondition(sandboxProblem(pod, rt), input.gates),
-    initializedCondition(pod, statuses.init, statuses.regular, phase),
+    initializedCondition(pod, statuses.init, statuses.regular, phase, wasInitialized),
     readyCondition(pod, ready),
     ready,
     ok("PodScheduled"),
@@ -249,7 +257,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
 
   const hostIP = input.hostIPs[0];
   const ips = pod.spec.hostNetwork ? input.hostIPs : sandboxUp ? sandbox.ips : (old.podIPs ?? []).map((p) => p.ip);
-  const { init, regular, ephemeral } = input.terminal ? finalStatuses(pod, statuses) : statuses;
+  const { init, regular, ephemeral } = input.terminal ? finalStatuses(pod, statuses, wasInitialized) : statuses;
   return {
     ...common,
     // One that is ended before all of its containers have run has failed. As upstream, its conditions stay those of a pending pod.
