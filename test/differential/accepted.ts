@@ -223,6 +223,11 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream collects changes of pods for a second, which delays every Job.",
   },
   {
+    difference: "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",
+    reason:
+      "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",
+  },
+  {
     difference: "A StatefulSet that is being deleted in the foreground gets no new ControllerRevision.",
     reason: "Upstream recreates the one that the garbage collector has just deleted.",
   },

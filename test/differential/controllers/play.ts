@@ -78,6 +78,9 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
     for (let left = step.times; left > 0 && found.length === 0 && (await onBoth((side) => side.runKubelets())).includes(true); left--)
       found = await settle(sides, scenario, versions);
   }
+  // See the accepted differences. The scenario ends here, because the garbage collectors would go on from different owners.
+  if (sides[1].hasWaitingStatefulSet && found.every(({ path }) => path.startsWith("PersistentVolumeClaim.metadata.ownerReferences")))
+    found = [];
   // The schedulers would try them again after every change in other scenarios.
   await onBoth((side) => side.take({ do: "deletePendingPods" }));
   return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;

@@ -1,6 +1,8 @@
 // One scenario in one cluster: takes its steps, and keeps what became of its objects.
+import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
 import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type { KubeObject } from "../../../src/api/object.ts";
+import { isReady } from "../../../src/api/rules/conditions.ts";
 import { isTerminal } from "../../../src/api/rules/pods.ts";
 import { StatusError } from "../../../src/api/status.ts";
 import { builtin } from "../../../src/client/resources.ts";
@@ -68,6 +70,12 @@ export class Side {
   /** On a busy machine, a pod of low priority can wait long behind those of other scenarios. */
   get awaitsScheduler(): boolean {
     return this.#pods().some(({ spec, status }) => !spec.nodeName && !status?.conditions?.length);
+  }
+
+  /** Whether an ordered StatefulSet waits for one of its pods. */
+  get hasWaitingStatefulSet(): boolean {
+    const isOrdered = (object: KubeObject) => (object as Partial<appsV1.StatefulSet>).spec?.podManagementPolicy === "OrderedReady";
+    return this.#objects.values().some(isOrdered) && this.#pods().some((pod) => !isReady(pod) || pod.metadata.deletionTimestamp);
   }
 
   /** Has the controller look at the DaemonSets again, by a change that is not compared. */

@@ -67,7 +67,7 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
   const name = "side-two";
   await using cleanUp = new AsyncDisposableStack();
   const { dir, runtime, settings, rootDir } = await prepare(parent, name, cleanUp);
-  // It collects sandboxes once a minute, and a last status that it writes afterwards would lack the pod's IP.
+  // It removes what is left of a pod while it writes the last status, which would depend on what goes first.
   runtime.keepsSandboxes = true;
   const configuration = {
     apiVersion: "kubelet.config.k8s.io/v1beta1",

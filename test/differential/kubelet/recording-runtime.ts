@@ -50,7 +50,7 @@ export class RecordingRuntime {
   readonly #sandboxes = new Map<string, Sandbox>();
   readonly #containers = new Map<string, Container>();
   #count = 0;
-  /** Whether sandboxes stay until `forget`, although the kubelet removes them. */
+  /** Whether stopped sandboxes and their containers stay until `forget`, although the kubelet removes them. */
   keepsSandboxes = false;
   /** The number of changes, by pod UID. */
   readonly #changes = new Map<string, number>();
@@ -203,7 +203,8 @@ export class RecordingRuntime {
       },
       removeContainer: ({ containerId }) => {
         const container = this.#containers.get(containerId);
-        if (container) container.isRemoved = true;
+        if (container && !(this.keepsSandboxes && container.sandbox.state === pb.PodSandboxState.SANDBOX_NOTREADY))
+          container.isRemoved = true;
         return {};
       },
       listContainers: ({ filter }) => {
