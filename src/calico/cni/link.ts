@@ -5,6 +5,7 @@ import { existsSync, writeFileSync } from "node:fs";
 import { type Address, formatAddress, widthOf } from "../../api/rules/ip.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { inNamespace } from "../../platform/linux/netns.ts";
+import { type Limits, shape } from "./bandwidth.ts";
 
 /** Of the host's end of every link, so that nobody has to look for it. */
 const HOST_MAC = "ee:ee:ee:ee:ee:ee";
@@ -31,6 +32,7 @@ export interface PodLink {
   mtu: number;
   /** The pod's; any without it. */
   mac?: string;
+  limits?: Limits;
 }
 
 const alone = (address: Address) => `${formatAddress(address)}/${widthOf(address.family)}`;
@@ -77,7 +79,7 @@ const isThere = (link: string) => existsSync(`/proc/sys/net/ipv4/conf/${link}`);
 const within = (netns: string) => ["nsenter", `--net=${netns}`, "--"];
 
 export async function connect(link: PodLink): Promise<{ mac: string }> {
-  const { host, ifName, netns, mtu, addresses } = link;
+  const { host, ifName, netns, mtu, addresses, limits = {} } = link;
   const ip = new IpRoute();
   await ip.must("ip", [
     // Of an earlier sandbox of this pod, which still ends.
@@ -91,6 +93,8 @@ export async function connect(link: PodLink): Promise<{ mac: string }> {
     });
   const inside = new IpRoute(within(netns));
   await inside.must("ip", insidePod(link));
+  if (limits.ingress) await ip.must("tc", [shape(host, limits.ingress)]);
+  if (limits.egress) await inside.must("tc", [shape(ifName, limits.egress)]);
   await ip.must("ip", [`link set ${host} up`, ...addresses.map((a) => `route replace ${alone(a)} dev ${host} scope link`)]);
   const [shown] = await inside.list<{ address: string }>("ip", [`link show dev ${ifName}`]);
   return { mac: shown!.rows[0]!.address };

@@ -30,6 +30,7 @@ test.skipIf(lacks("root", "ip", "unshare", "busybox"))(
       });
       expect(found.two.result).toMatchObject({ interfaces: [{}, { mac: "02:00:00:00:00:07" }], ips: [{ address: "10.7.9.9/32" }] });
       expect(found.bad).toMatchObject({ code: 1, result: { code: 999, msg: "10.7.9.9 is already assigned" } });
+      expect(found.rates).toEqual(["10Mbit", "2Mbit"]);
       expect(found.reached).toEqual([true, true, true]);
       expect([found.checked, found.ended]).toEqual([{ code: 0 }, { code: 0 }]);
       expect(found.lacks).toMatchObject({ code: 1, result: { msg: `link ${hostLink("cali", "default", "one")} not found` } });

@@ -90,7 +90,8 @@ class Plugins {
     const addresses = await this.#assign(call, request);
     try {
       const mtu = typeof config.mtu === "number" && config.mtu > 0 ? config.mtu : (this.#o.mtu?.() ?? MTU);
-      const { mac } = await connect({ ...{ host, ifName, netns, addresses, mtu }, ...(request.mac ? { mac: request.mac } : {}) });
+      const limits = request.limits ?? {};
+      const { mac } = await connect({ ...{ host, ifName, netns, addresses, mtu, limits }, ...(request.mac ? { mac: request.mac } : {}) });
       const { ips = [], ...result } = resultOf(addresses, config.cniVersion);
       const interfaces = [{ name: host }, { name: ifName, mac, sandbox: netns }];
       return { ...result, interfaces, ips: ips.map((ip) => ({ ...ip, interface: 1 })) };

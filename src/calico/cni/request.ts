@@ -2,6 +2,7 @@
 // as the plugin's configuration has it. Pure.
 import { type Address, type Family, parseAddress } from "../../api/rules/ip.ts";
 import type { CniPlugin } from "../../network/cni.ts";
+import { type Limits, limitsOf } from "./bandwidth.ts";
 
 const PREFIX = "cni.projectcalico.org/";
 
@@ -26,6 +27,7 @@ export interface PodRequest {
   pools: Readonly<Record<Family, readonly string[]>>;
   /** Of the pod's interface. */
   mac?: string;
+  limits?: Limits;
 }
 
 /** Reads a list of texts as annotations have it. Throws an Error that names the annotation. */
@@ -65,7 +67,9 @@ export function podRequest(pod: Annotations, namespace: Annotations, config: Cni
   const mac = pod[`${PREFIX}hwAddr`];
   if (mac && !/^([0-9a-f]{2}:){5}[0-9a-f]{2}$/i.test(mac))
     throw new Error(`annotation ${PREFIX}hwAddr: ${JSON.stringify(mac)} is not a MAC address`);
+  const limits = limitsOf(pod);
   return {
+    ...(limits.ingress || limits.egress ? { limits } : {}),
     ...{ addresses, families: families as Family[] },
     pools: { IPv4: said("ipv4pools") ?? ipam.ipv4_pools ?? [], IPv6: said("ipv6pools") ?? ipam.ipv6_pools ?? [] },
     ...(mac ? { mac } : {}),

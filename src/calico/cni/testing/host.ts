@@ -59,7 +59,9 @@ const start = async (name: string, annotations: Record<string, string> = {}) => 
   return plugin("calico", "ADD", name);
 };
 
-const one = await start("one");
+const one = await start("one", { "qos.projectcalico.org/ingressBandwidth": "10M", "qos.projectcalico.org/egressBandwidth": "2M" });
+const qdiscs = async (inside: readonly string[]) => (await run([...inside, "tc", "qdisc", "show"])).stdout.match(/tbf .* rate (\S+)/)?.[1];
+const rates = [await qdiscs([]), await qdiscs(["nsenter", `--net=${join(dir, "one")}`, "--"])];
 const two = await start("two", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]', "cni.projectcalico.org/hwAddr": "02:00:00:00:00:07" });
 const bad = await start("bad", { "cni.projectcalico.org/ipAddrs": '["10.7.9.9"]' });
 const answers = async (from: string | undefined, address: string) => {
@@ -76,5 +78,5 @@ const left = blocks.items.flatMap(({ spec }) => spec.allocations).filter((a) => 
 const ipam = await plugin("calico-ipam", "ADD", "alone");
 const version = await plugin("calico", "VERSION", "none");
 for (const pod of ["one", "two", "bad"]) removeNamespace(join(dir, pod));
-process.stdout.write(JSON.stringify({ one, two, bad, reached, checked, ended, lacks, left, ipam, version }));
+process.stdout.write(JSON.stringify({ one, two, bad, rates, reached, checked, ended, lacks, left, ipam, version }));
 process.exit(0);
