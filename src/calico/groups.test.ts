@@ -32,7 +32,7 @@ const sets = (apiVersion: string) => `/apis/${apiVersion}/globalnetworksets`;
 
 test("both groups serve one object, with their own forms, and reject or warn of what kubun lacks", async () => {
   await using s = await startApiServer();
-  for (const kind of ["GlobalNetworkSet", "BlockAffinity", "IPAMConfiguration", "FelixConfiguration"])
+  for (const kind of ["GlobalNetworkSet", "BlockAffinity", "IPAMBlock", "IPAMConfiguration", "FelixConfiguration"])
     expect((await s.call("POST", CRDS, ours(kind))).code).toBe(201);
   const annotations = { "projectcalico.org/metadata": '{"labels":{"role":"db"}}' };
   const created = await s.call("POST", sets(V1), set(V1, "a", { annotations }));
@@ -56,6 +56,9 @@ test("both groups serve one object, with their own forms, and reject or warn of 
     s.call("POST", `/apis/${V1}/${plural}`, { apiVersion: V1, kind, metadata: { name: "default" }, spec });
   await post("blockaffinities", "BlockAffinity", { cidr: "10.0.0.0/26", node: "n", state: "confirmed", deleted: "false" });
   expect((await s.call("GET", `/apis/${V3}/blockaffinities/default`)).body.spec.deleted).toBe(false);
+  // Upstream starts a block's sequence number at the time in nanoseconds.
+  const block = { cidr: "10.0.0.0/32", allocations: [null], attributes: [], strictAffinity: false, unallocated: [0] };
+  expect((await post("ipamblocks", "IPAMBlock", { ...block, sequenceNumber: 1.766e18 })).code).toBe(201);
   await post("ipamconfigs", "IPAMConfig", { autoAllocateBlocks: true, strictAffinity: true });
   expect((await s.call("GET", `/apis/${V3}/ipamconfigurations/default`)).body.kind).toBe("IPAMConfiguration");
 

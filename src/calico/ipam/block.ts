@@ -52,7 +52,8 @@ export const freeAddresses = (block: BlockSpec, reserved: readonly Network[]): A
   block.unallocated.map((ordinal) => addressOf(block, ordinal)).filter((address) => !isReserved(address, reserved));
 
 const next = (sequence: number | undefined) => {
-  const now = sequence ?? 0;
+  // The API server in this process hands over a bigint where upstream wrote one.
+  const now = Number(sequence ?? 0);
   return now + (Number.isSafeInteger(now + 1) ? 1 : COARSE);
 };
 

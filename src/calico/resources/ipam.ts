@@ -48,9 +48,8 @@ const block = object(
         ...{ secondary: mapOf(text()), alternateOwnerAttrs: mapOf(text()) },
       }),
     ),
-    // Upstream starts them at the time in nanoseconds, which is more than the API server accepts as an integer.
-    sequenceNumber: { type: "number", default: 0 },
-    sequenceNumberForAllocation: mapOf({ type: "number" }),
+    sequenceNumber: { ...integer(), default: 0 },
+    sequenceNumberForAllocation: mapOf(integer()),
   },
   { required: ["allocations", "attributes", "cidr", "strictAffinity", "unallocated"] },
 );

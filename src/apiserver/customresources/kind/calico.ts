@@ -46,16 +46,8 @@ export function impliedTwin(definition: CustomResourceDefinition): CustomResourc
   };
 }
 
-/** Upstream starts a block's sequence numbers at the time in nanoseconds, where adding 1 to a double changes nothing. They are only compared for equality. */
-const countable = (n: number): number => (n > Number.MAX_SAFE_INTEGER ? n % 2 ** 48 : n);
-
 function prepare(object: KubeObject): void {
   object.metadata = unpackMetadata(object.metadata);
-  const { spec } = object as { spec?: { sequenceNumber?: number; sequenceNumberForAllocation?: Record<string, number> } };
-  if (object.kind !== "IPAMBlock" || !spec) return;
-  if (spec.sequenceNumber) spec.sequenceNumber = countable(spec.sequenceNumber);
-  const numbers = spec.sequenceNumberForAllocation;
-  if (numbers) spec.sequenceNumberForAllocation = Object.fromEntries(Object.entries(numbers).map(([i, n]) => [i, countable(n)]));
 }
 
 export function sharedStrategy(definition: CustomResourceDefinition, schema: JSONSchemaProps | undefined): Strategy {
