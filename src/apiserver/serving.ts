@@ -133,6 +133,7 @@ export class Serving {
           recorder,
           testing: this.#options.testing,
           history: this.history,
+          kubeletTls: this.#parts.clientTls.kubelet,
         }),
     });
     const bound = await listener.listen();

@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { connect, createClient } from "../rpc/client.ts";
 import { Cluster, Objects, Pods } from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+import { FlowLogs } from "../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 import { ObjectHistory } from "../rpc/gen/kubun/cluster/v1/history_pb.ts";
 import { Clock, Faults } from "../rpc/gen/kubun/test/v1/test_pb.ts";
 import type { Client } from "../rpc/model/types.ts";
@@ -11,6 +12,7 @@ import type { RestConfig } from "./http.ts";
 import { defaultConfig } from "./kubeconfig.ts";
 
 export * from "../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
+export * from "../rpc/gen/kubun/cluster/v1/flows_pb.ts";
 export * from "../rpc/gen/kubun/cluster/v1/history_pb.ts";
 export { type CallOptions, Code, RpcError } from "../rpc/model/types.ts";
 
@@ -24,6 +26,8 @@ export interface Services extends Disposable {
   readonly cluster: Client<typeof Cluster>;
   /** How objects changed, when, and who changed them. */
   readonly history: Client<typeof ObjectHistory>;
+  /** The connections of pods, and what network policies said of them. */
+  readonly flows: Client<typeof FlowLogs>;
   /** The time of a cluster that was started for testing. */
   readonly clock: Client<typeof Clock>;
   /** Fault injection on a cluster that was started for testing. */
@@ -61,6 +65,7 @@ export function servicesOf(config: RestConfig): Services {
     pods: createClient(Pods, channel),
     cluster: createClient(Cluster, channel),
     history: createClient(ObjectHistory, channel),
+    flows: createClient(FlowLogs, channel),
     clock: createClient(Clock, channel),
     faults: createClient(Faults, channel),
     [Symbol.dispose]: () => channel[Symbol.dispose](),

@@ -14,7 +14,7 @@ import { removeShutdownUnit } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { podNetwork } from "./model/network-choice.ts";
-import { cgroupRootOf, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
+import { cgroupRootOf, flowTable, machinesTag, nodeHomes, policyTable, proxyTable } from "./model/node-layout.ts";
 import { isRootless } from "./model/owner.ts";
 import { type Ending, endPrograms } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
@@ -50,7 +50,7 @@ export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boole
     ]);
     await proxy.cleanup(proxyTable(cluster.id));
     await new Firewall(machinesTag(cluster.id)).close();
-    await felix.cleanup(policyTable(cluster.id));
+    for (const table of [policyTable, flowTable]) await felix.cleanup(table(cluster.id));
     await removeBridge(cluster.id);
     await (await podNetwork(cluster)).remove({
       clusterId: cluster.id,

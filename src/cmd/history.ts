@@ -1,11 +1,10 @@
 // `kubun history`: what changed, when, and who changed it.
 import type { RestConfig } from "../client/http.ts";
-import { defaultConfig } from "../client/kubeconfig.ts";
 import { type Change, Code, type Gap, type ListChangesRequest, RpcError, servicesOf } from "../client/services.ts";
 import { changesAsDiffs, changesAsJson, changesAsTable, describeGap } from "./history/output.ts";
-import { apiConfig } from "./model/api-config.ts";
-import { type ClusterChoice, clusterFlags } from "./model/find-cluster.ts";
-import { bool, command, integer, optionalText, text, UsageError } from "./model/flags.ts";
+import { userConfig, userKubeconfig } from "./model/api-config.ts";
+import { clusterFlags } from "./model/find-cluster.ts";
+import { bool, command, integer, optionalText, UsageError } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 import { timeFlag } from "./model/time.ts";
 
@@ -44,12 +43,6 @@ function explain(error: unknown, server: string): unknown {
   return error.code === Code.Unavailable ? new Error(`cannot read the history at ${server}: ${error.message}`) : error;
 }
 
-/** $KUBECONFIG comes before a cluster that was not named, since it says who the user is. */
-function configOf(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
-  const isChosen = kubeconfig || choice.name || choice["data-dir"] || process.env.KUBUN_CLUSTER;
-  return !isChosen && process.env.KUBECONFIG ? defaultConfig() : apiConfig(kubeconfig, choice);
-}
-
 export default command({
   name: "history",
   summary: "Shows how objects changed, when, and who changed them",
@@ -62,7 +55,7 @@ export default command({
   ],
   flags: {
     ...clusterFlags,
-    kubeconfig: text("FILE", "", "kubeconfig file, whose user's permissions apply (default: $KUBECONFIG, or the cluster's admin)"),
+    kubeconfig: userKubeconfig,
     namespace: { ...optionalText("NAME", "namespace (default: that of the context for one object, otherwise all)"), short: "n" },
     since: timeFlag("leave out earlier changes: a duration before now, or a time"),
     limit: integer(
@@ -80,7 +73,7 @@ export default command({
     const [resource = "", name = "", ...more] = args.flatMap((word) => word.split("/"));
     if (more.length > 0 || args.some((word) => /^\/|\/$|^$/.test(word)))
       throw new UsageError(`${JSON.stringify(args.join(" "))} is not an object: use KIND/NAME, and --namespace for its namespace`);
-    const config = await configOf(values.kubeconfig, values);
+    const config = await userConfig(values.kubeconfig, values);
     const question: Question = {
       resource,
       name,

@@ -270,6 +270,11 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./reach.ts")).default,
       },
       {
+        name: "flows",
+        summary: "Shows the connections of pods, and which network policy allowed or denied them",
+        load: async () => (await import("./flows.ts")).default,
+      },
+      {
         name: "calicoctl get",
         summary: "Lists Calico resources of a kind",
         load: async () => (await import("./calicoctl/get.ts")).default,

@@ -417,6 +417,7 @@ export class Kubelet implements Component {
       requests: this.#requests,
       logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),
       imageCalls: this.#options.imageCalls,
+      listFlows: this.#options.listFlows,
       figures: () => ({
         evictions: this.#eviction?.evictions ?? new Map(),
         shutdown: this.#shutdown?.times ?? { start: 0, end: 0 },

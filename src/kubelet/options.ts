@@ -17,6 +17,8 @@ export interface KubeletOptions extends Partial<Omit<KubeletSettings, Needed>>, 
   aroundPull?: AroundPull;
   /** Answers POST /images/METHOD of the kubelet's API, which takes and returns JSON. Without it there is no such endpoint. */
   imageCalls?: (method: string, args: unknown) => Promise<object>;
+  /** Answers GET /flows, with the messages of proto/kubun/cluster/v1/flows.proto. */
+  listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
   nodeName: string;
   /** Folder of the containers' logs; by default <rootDir>/logs. */
   podLogsDir?: string;

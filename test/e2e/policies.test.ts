@@ -1,6 +1,6 @@
 // Random network policies, Kubernetes' and Calico's, on a cluster of two nodes: every
 // pod tries every other over TCP, UDP and SCTP, and gets through where the
-// specification says so.
+// specification says so. Before that, flow logs record some of the pods, and policies are made from them.
 import { expect, test } from "bun:test";
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -15,6 +15,7 @@ import { HttpTransport } from "../../src/client/http.ts";
 import { defaultConfig } from "../../src/client/kubeconfig.ts";
 import { type Collection, collection, configMaps, namespaces, networkPolicies, pods } from "../../src/client/resources.ts";
 import { TestCluster, until } from "./support/cluster.ts";
+import { checkFlowLogs } from "./support/flow-logs.ts";
 import type { Asked, Target } from "./testdata/policy-pod.ts";
 
 const teams: World["namespaces"] = { x: { team: "red" }, y: { team: "blue" }, z: {} };
@@ -126,7 +127,7 @@ const rows: [network: string, seed: number, roundsOf: typeof calicoRounds][] = [
 ];
 
 test.each(rows)(
-  "with --network %s pods get through to each other exactly where random policies allow it",
+  "with --network %s pods get through to each other exactly where suggested and random policies allow it",
   async (network, seed, roundsOf) => {
     await using cluster = await TestCluster.up(["--nodes=2", `--network=${network}`]);
     const api = new HttpTransport(await defaultConfig(cluster.kubeconfig));
@@ -161,15 +162,20 @@ test.each(rows)(
     /** What each pod reaches, in the order of `attemptsOf`. */
     const attemptsOf = (from: PlainPod): Attempt[] =>
       all.flatMap((to) => (["TCP", "UDP", "SCTP"] as const).flatMap((protocol) => [80, 81].map((port) => ({ from, to, protocol, port }))));
-    const ask = async (from: PlainPod, patience: number): Promise<boolean[]> => {
-      const targets = attemptsOf(from).map(({ to, protocol, port }): Target => ({ ip: (to as PlainPod).ip, protocol, port }));
+    const connect = async (from: PlainPod, targets: readonly Target[], patience: number): Promise<boolean[]> => {
       const unix = join(folder, `${from.namespace}-${from.name}.sock`);
       return (
         await fetch("http://pod/", { unix, method: "POST", body: JSON.stringify({ targets, patience } satisfies Asked) })
       ).json() as Promise<boolean[]>;
     };
+    const ask = (from: PlainPod, patience: number): Promise<boolean[]> => {
+      const targets = attemptsOf(from).map(({ to, protocol, port }): Target => ({ ip: (to as PlainPod).ip, protocol, port }));
+      return connect(from, targets, patience);
+    };
     const wordsOf = ({ from, to, protocol, port }: Attempt, says: boolean) =>
       `${(from as PlainPod).namespace}/${(from as PlainPod).name} ${says ? "→" : "✗"} ${(to as PlainPod).namespace}/${(to as PlainPod).name} ${protocol}/${port}`;
+
+    await checkFlowLogs(cluster, api, all, connect, network);
 
     if (network === "calico") {
       const { name, ...spec } = tiers[0]!;

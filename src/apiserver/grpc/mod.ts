@@ -1,6 +1,7 @@
 // The services of proto/kubun/cluster and proto/kubun/test, beside the REST API on its port.
 
 import type { StoreClient } from "../../client/etcd.ts";
+import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { createRpcHandler, type RpcHandler } from "../../rpc/server.ts";
 import type { TestControls } from "../faults/controls.ts";
 import type { HistorySource } from "../history/query.ts";
@@ -10,6 +11,7 @@ import type { Explainers } from "../model/explainers.ts";
 import type { Recorder } from "../usage/recorder.ts";
 import type { Api } from "../verbs/api.ts";
 import { cluster } from "./cluster.ts";
+import { flows } from "./flows.ts";
 import { history } from "./history.ts";
 import { objects } from "./objects.ts";
 import { Paths } from "./paths.ts";
@@ -32,6 +34,7 @@ export interface CallsOptions {
   recorder: Pick<Recorder, "samples">;
   testing?: TestControls | undefined;
   history: HistorySource | undefined;
+  kubeletTls: TlsClientOptions;
 }
 
 export function createCalls({ rest: handler, api, documents, timeout, port, testing, ...inside }: CallsOptions): RpcHandler {
@@ -41,6 +44,7 @@ export function createCalls({ rest: handler, api, documents, timeout, port, test
     pods(rest),
     cluster(rest, inside),
     history(rest, api.registry.resources, inside.history),
+    flows(rest, api.registry.resources, inside.kubeletTls),
     ...testControls(rest, testing),
   ];
   return createRpcHandler({ services, compressFrom: GZIP_FROM });

@@ -13,7 +13,7 @@ const memberKey = (pod: coreV1.Pod) => `pod ${keyOf(pod)}`;
 export class Endpoints {
   readonly #informers: InformerFactory;
   readonly #graph: Graph;
-  readonly #nodeName: string;
+  readonly #nodeName: string | undefined;
   readonly #changed: () => void;
   readonly #undo: (() => void)[] = [];
   readonly #namespaces = new Map<string, Readonly<Record<string, string>>>();
@@ -23,7 +23,8 @@ export class Endpoints {
   /** Addresses that the runtime has told of, until the pod's status has them. */
   readonly #early = new Map<string, readonly string[]>();
 
-  constructor(informers: InformerFactory, graph: Graph, nodeName: string, changed: () => void) {
+  /** @param nodeName the node whose pods are the graph's endpoints; undefined for all nodes */
+  constructor(informers: InformerFactory, graph: Graph, nodeName: string | undefined, changed: () => void) {
     this.#informers = informers;
     this.#graph = graph;
     this.#nodeName = nodeName;
@@ -102,7 +103,8 @@ export class Endpoints {
     if (early && (early.every((a) => told.includes(a)) || pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed"))
       this.#early.delete(key);
     const addresses = this.#early.get(key) ?? told;
-    this.#graph.setMember(memberKey(pod), memberOfPod(pod, this.#inherited(pod), addresses), pod.spec.nodeName === this.#nodeName);
+    const isLocal = this.#nodeName === undefined || pod.spec.nodeName === this.#nodeName;
+    this.#graph.setMember(memberKey(pod), memberOfPod(pod, this.#inherited(pod), addresses), isLocal);
   }
 
   #remove(pod: coreV1.Pod): void {

@@ -46,7 +46,7 @@ export interface FelixOptions extends Partial<FelixSettings> {
 
 const VXLAN_PORT = 4789;
 
-const ownAddresses = (): ReadonlySet<string> =>
+export const ownAddresses = (): ReadonlySet<string> =>
   new Set(Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)));
 
 function keep<T>(map: Map<string, T>, key: string, value: T | undefined): void {

@@ -53,6 +53,7 @@ export const machinesTag = (clusterId: string) => `kubun-machines-${clusterId}`;
 
 /** The tables of network policies. */
 export const policyTable = (clusterId: string) => `kubun-felix-${clusterId}`;
+export const flowTable = (clusterId: string) => `kubun-flows-${clusterId}`;
 
 export const cgroupRootOf = (clusterId: string) => `/kubun-${clusterId}`;
 

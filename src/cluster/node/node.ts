@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { featuresOf } from "../../api/features/gates.ts";
 import { addressIn } from "../../api/rules/ip.ts";
 import { metricsPorts } from "../../api/rules/metrics-ports.ts";
+import { FlowsOnDemand } from "../../calico/flow-logs/on-demand.ts";
 import { bridgeName } from "../../network/bridge.ts";
 import { writeCniConfig } from "../../network/cni.ts";
 import { PortClaims } from "../../network/port-claims.ts";
@@ -19,7 +20,7 @@ import { claimsWithin } from "../machine/claims.ts";
 import { forwarding, forwardingV6 } from "../machine/sysctls.ts";
 import { hasIPv6, rangesOf } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
-import { cniConfDirOf, policyTable, proxyTable } from "../model/node-layout.ts";
+import { cniConfDirOf, flowTable, policyTable, proxyTable } from "../model/node-layout.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { Access, share } from "../model/owner.ts";
 import { hasNodeArguments, isEnabled } from "../model/spec.ts";
@@ -63,7 +64,7 @@ export async function startNode(
     name: credentials.nodeName,
     runtimeEndpoint,
     get components() {
-      return group.members.filter((member) => member !== links || links.isActive);
+      return group.members.filter((member) => !(member instanceof FlowsOnDemand) && (member !== links || links.isActive));
     },
     checkNetwork: async () => links?.check(),
     stop: () => group.stop(),
@@ -123,13 +124,21 @@ async function startComponents(
       (containerId) => kubelet.expectEnd(containerId),
     ),
   ]);
+  const podLinks = network.podLinks ?? bridgeName(host.id);
+  const ipv4Only = !hasIPv6(cluster);
+  const flows = new FlowsOnDemand({ transport: agent, nodeName, tableName: flowTable(host.id), links: podLinks, ipv4Only });
+  group.adopt(flows);
+  const admit: InstanceType<typeof Felix>["admit"] = (pod, addresses) => {
+    flows.admit(pod, addresses);
+    return felix.admit(pod, addresses);
+  };
   const felix = new Felix({
     transport: agent,
     nodeName,
     tableName: policyTable(host.id),
     podNetworks: network.podLinks ? [] : podCidrs,
-    bridge: network.podLinks ?? bridgeName(host.id),
-    ipv4Only: !hasIPv6(cluster),
+    bridge: podLinks,
+    ipv4Only,
     setSysctl: host.setSysctl,
   });
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
@@ -156,7 +165,8 @@ async function startComponents(
     // The disk is the user's, who may keep it as full as they like: no pod and no image of theirs goes for that.
     evictionHard: { "memory.available": "100Mi" },
     imageGCHighThresholdPercent: 100,
-    connected: isOurs ? (pod, addresses) => felix.admit(pod, addresses) : undefined,
+    connected: isOurs ? admit : undefined,
+    listFlows: isOurs ? (request) => flows.list(request) : undefined,
     ...own?.kubelet.options,
     nodeLabels: { ...own?.kubelet.options.nodeLabels, ...settings.labels },
   });

@@ -4,7 +4,7 @@ import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import { readableKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { type ClusterChoice, chosenCluster, locateCluster } from "./find-cluster.ts";
-import { UsageError } from "./flags.ts";
+import { text, UsageError } from "./flags.ts";
 
 /** A flag decides. Without one it is the cluster that `kubun status` shows if that runs, and otherwise kubectl's. */
 export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
@@ -23,4 +23,16 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
   return defaultConfig().catch((error: Error) => {
     throw new Error(`${notRunning}, and ${error.message}; start a cluster with 'kubun up', or choose one with --data-dir or --kubeconfig`);
   });
+}
+
+export const userKubeconfig = text(
+  "FILE",
+  "",
+  "kubeconfig file, whose user's permissions apply (default: $KUBECONFIG, or the cluster's admin)",
+);
+
+/** $KUBECONFIG comes before a cluster that was not named, since it says who the user is. */
+export function userConfig(kubeconfig: string, choice: ClusterChoice): Promise<RestConfig> {
+  const isChosen = kubeconfig || choice.name || choice["data-dir"] || process.env.KUBUN_CLUSTER;
+  return !isChosen && process.env.KUBECONFIG ? defaultConfig() : apiConfig(kubeconfig, choice);
 }

@@ -9,6 +9,7 @@ import { NamespaceField } from "./namespace-field.tsx";
 import { networkViews, Sidebar } from "./sidebar.tsx";
 import { Icon } from "./ui/icons.tsx";
 import { linkTo, listLink, Namespace, type Route, setQuery, useRoute } from "./ui/route.ts";
+import { Flows } from "./views/flows.tsx";
 import { HistoryView } from "./views/history.tsx";
 import { Network } from "./views/network.tsx";
 import { NewView } from "./views/new-view.tsx";
@@ -58,6 +59,7 @@ function View({ route, kind }: { route: Route; kind: Kind | undefined }) {
     );
   if (!route.kind) return <Overview />;
   if (route.kind === "history") return <HistoryView />;
+  if (route.kind === "flows") return <Flows query={route.query} />;
   if (route.kind === "network") return <Network />;
   if (route.kind === "reachability") return <Reachability key={route.query.toString()} query={route.query} />;
   if (!kind) return <p role="alert">The cluster has no resource type “{route.kind}”.</p>;

@@ -9,7 +9,7 @@ import { Icon } from "./ui/icons.tsx";
 import { linkTo, listLink, useNamespace } from "./ui/route.ts";
 
 /** Views that are no kind, by their path. Custom kinds have a dot in theirs. */
-export const networkViews: Readonly<Record<string, string>> = { network: "Network map", reachability: "Reachability" };
+export const networkViews: Readonly<Record<string, string>> = { network: "Network map", reachability: "Reachability", flows: "Flows" };
 
 const openAtFirst: readonly Category["title"][] = ["Cluster", "Workloads", "Networking"];
 

@@ -42,6 +42,7 @@ export interface KubeletServerOptions {
   /** Whether /logs/ takes queries. */
   logQuery?: boolean;
   imageCalls?: ((method: string, args: unknown) => Promise<object>) | undefined;
+  listFlows?: ((request: Uint8Array) => Promise<Uint8Array>) | undefined;
   log: Logger;
 }
 
@@ -97,6 +98,10 @@ const routes: Record<string, Handler> = {
   images: async (s, [method = ""], _, reply, body) => {
     if (!s.options.imageCalls || !body) throw new HttpError(404, "404 page not found\n");
     reply.json(await s.options.imageCalls(method, await body()));
+  },
+  flows: async (s, _, query, reply) => {
+    if (!s.options.listFlows) throw new HttpError(404, "404 page not found\n");
+    reply.text(200, await s.options.listFlows(Buffer.from(query.get("request") ?? "", "base64url")), "application/protobuf");
   },
   run: async (s, parts, query, reply) => {
     const { id } = await runningContainer(s.options.context, s.options.pods, parts);

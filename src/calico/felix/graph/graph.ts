@@ -170,6 +170,11 @@ export class Graph {
     return [...(this.#byAddress.get(address) ?? []), ...inNets].map((key) => this.#members.get(key)!);
   }
 
+  /** Keys of the members that have the address as their own. */
+  keysAt(address: string): readonly string[] {
+    return this.#byAddress.get(address) ?? [];
+  }
+
   /** The pod of this node that has the address. */
   endpointAt(address: string): Applied | undefined {
     const key = this.#byAddress.get(address)?.find((k) => this.#local.has(k) && !this.#local.get(k)!.host);

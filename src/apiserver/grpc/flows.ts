@@ -1,0 +1,72 @@
+// kubun.cluster.v1.FlowLogs: asks every node's kubelet, on behalf of a caller who may list the pods.
+import type * as core from "../../api/gen/core/v1.ts";
+import { StatusError } from "../../api/status.ts";
+import { pods } from "../../client/resources.ts";
+import {
+  FlowLogs,
+  type ListFlowsRequest,
+  ListFlowsRequestSchema,
+  type ListFlowsResponse,
+  ListFlowsResponseSchema,
+} from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
+import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
+import { type Service, service } from "../../rpc/model/service.ts";
+import type { TlsClientOptions } from "../../rpc/model/types.ts";
+import { KubeletClient } from "../kubelet/client.ts";
+import { kubeletOrigin } from "../kubelet/location.ts";
+import { list } from "../registry/read.ts";
+import type { Resources } from "../registry/registry.ts";
+import { refusal } from "./refusal.ts";
+import type { Rest } from "./rest.ts";
+
+/** Milliseconds for one node's answer. */
+const TIMEOUT = 15_000;
+const MAX_CONCURRENT_NODES = 32;
+
+async function askNode(
+  kubelets: KubeletClient,
+  node: core.Node,
+  request: ListFlowsRequest,
+  signal: AbortSignal,
+): Promise<ListFlowsResponse> {
+  const name = node.metadata.name!;
+  const failed = (problem: string) => create(ListFlowsResponseSchema, { nodes: [{ node: name, problem }] });
+  if (node.status?.conditions?.some((c) => c.type === "Ready" && c.status === "Unknown")) return failed("the node is unreachable");
+  try {
+    const own = toBinary(ListFlowsRequestSchema, { ...request, cursors: { [name]: request.cursors[name] ?? 0n } });
+    const location = { origin: kubeletOrigin(node), node: name, path: `/flows?request=${Buffer.from(own).toString("base64url")}` };
+    const response = await kubelets.get(location, AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT)]));
+    return fromBinary(ListFlowsResponseSchema, await response.bytes());
+  } catch (error) {
+    const lacksFelix = error instanceof StatusError && error.code === 404;
+    return failed(lacksFelix ? "the node does not run kubun's Felix beside its kubelet" : (error as Error).message.trim());
+  }
+}
+
+export function flows(rest: Rest, resources: Resources, tls: TlsClientOptions): Service {
+  return service(FlowLogs, {
+    async listFlows(request, context) {
+      // A real request, so that impersonation and the audit log treat the call as any other read.
+      await rest
+        .transport(context)
+        .list({ ...pods, namespace: request.namespace || undefined }, { limit: 1 })
+        .catch((error: unknown) => {
+          throw error instanceof StatusError ? refusal(error.status) : error;
+        });
+      // With the server's own permissions: the caller need not see Nodes.
+      const { entries } = await list(resources.need("", "v1", "nodes"), undefined, { resourceVersion: "0" });
+      const waiting = entries.map((entry) => entry.object as core.Node).values();
+      const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
+      const answers: ListFlowsResponse[] = [];
+      const work = async () => {
+        for (const node of waiting) answers.push(await askNode(kubelets, node, request, context.signal));
+      };
+      await Promise.all(Array.from({ length: MAX_CONCURRENT_NODES }, work));
+      const all = answers.flatMap((answer) => answer.flows).sort((a, b) => Number(b.lastSeen - a.lastSeen));
+      return {
+        flows: request.limit ? all.slice(0, request.limit) : all,
+        nodes: answers.flatMap((answer) => answer.nodes).sort((a, b) => a.node.localeCompare(b.node)),
+      };
+    },
+  });
+}

@@ -1,0 +1,194 @@
+// Who is at the ends of a connection, and what enforced and staged policies say of it.
+// It has graphs of its own, in which every pod counts as local, so that one node knows the verdicts of both ends.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import type { InformerFactory } from "../../client/informer.ts";
+import { type Collection, endpointSlices, keyOf, nodes, pods } from "../../client/resources.ts";
+import type { Logger } from "../../platform/log.ts";
+import { type Flow, type FlowEnd, FlowEnd_Kind, FlowEndSchema, FlowSchema } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
+import { create } from "../../rpc/model/protobuf.ts";
+import { hostEndpointMember } from "../felix/convert/calico.ts";
+import { type Outlet, withOutlets } from "../felix/convert/outlets.ts";
+import { memberOfSlice } from "../felix/convert/services.ts";
+import { Endpoints } from "../felix/endpoints.ts";
+import { Graph } from "../felix/graph/graph.ts";
+import { type Flow as Connection, type Verdict, verdicts } from "../felix/graph/verdict.ts";
+import { type Member, type Policy, protocols } from "../felix/model/types.ts";
+import { followNameServer } from "../felix/name-server.ts";
+import { PolicySources } from "../felix/sources.ts";
+import { followServed } from "../model/served-kinds.ts";
+import { replacedBy, stagedKinds, stagedPolicy } from "./staged.ts";
+
+const protocolNames = new Map(Object.entries(protocols).map(([name, number]) => [number, name.toUpperCase()]));
+const dnsEnd = {
+  kind: FlowEnd_Kind.DNS,
+  namespace: "kube-system",
+  name: "kube-dns",
+  workload: "kube-dns",
+  labels: { "k8s-app": "kube-dns" },
+};
+
+function workloadOf({ metadata: { name, labels, ownerReferences } }: coreV1.Pod): string {
+  const owner = ownerReferences?.find((o) => o.controller && o.kind !== "Node")?.name ?? name!;
+  const suffix = `-${labels?.["pod-template-hash"]}`;
+  return owner.endsWith(suffix) ? owner.slice(0, -suffix.length) : owner;
+}
+
+/** @param nameOf a policy's name as users know it */
+function verdictOf(graph: Graph, connection: Connection, nameOf: (policy: Policy) => string) {
+  const decisionOf = ({ allowed, by, end }: Verdict = { allowed: true }) => {
+    const policies = by ? [by.policy] : end?.policies;
+    return policies && { allowed, policies: policies.map(nameOf), rule: by?.rule.path ?? "" };
+  };
+  const { egress, ingress } = verdicts(graph, connection);
+  return { allowed: (egress?.allowed ?? true) && (ingress?.allowed ?? true), egress: decisionOf(egress), ingress: decisionOf(ingress) };
+}
+
+export class ClusterView {
+  readonly #informers: InformerFactory;
+  readonly #nodeName: string;
+  readonly #log: Logger;
+  readonly #enforced = new Graph();
+  /** As it would be with the staged policies. */
+  readonly #pending = new Graph();
+  readonly #graphs = [this.#enforced, this.#pending];
+  readonly #endpoints: readonly Endpoints[];
+  readonly #policies = new Map<string, Policy>();
+  /** By the name of the policy that each replaces. */
+  readonly #staged = new Map<string, { name: string; policy: Policy | null }>();
+  #outlets: readonly Outlet[] = [];
+
+  constructor(informers: InformerFactory, nodeName: string, log: Logger) {
+    this.#informers = informers;
+    this.#nodeName = nodeName;
+    this.#log = log;
+    this.#endpoints = this.#graphs.map((graph) => new Endpoints(informers, graph, undefined, () => graph.takeChanges()));
+  }
+
+  /** Starts the informers, and resolves when all that exists is known. */
+  async start(): Promise<void> {
+    const setMember = (key: string, member: Member | undefined) => {
+      for (const graph of this.#graphs) graph.setMember(key, member);
+    };
+    const sources = new PolicySources(
+      this.#informers,
+      {
+        policy: (name, policy) => {
+          if (policy) this.#policies.set(name, policy);
+          else this.#policies.delete(name);
+          this.#place(name);
+        },
+        tier: (name, tier) => {
+          for (const graph of this.#graphs) graph.setTier(name, tier);
+        },
+        hostEndpoint: (key, endpoint) => setMember(key, endpoint && hostEndpointMember(endpoint)),
+        networkSet: (key, set) => {
+          for (const endpoints of this.#endpoints) endpoints.setNetworkSet(key, set);
+        },
+        configuration: () => {},
+      },
+      this.#log,
+    );
+    const slices = this.#informers.for(endpointSlices);
+    const putSlice = (slice: discoveryV1.EndpointSlice) => setMember(`slice ${keyOf(slice)}`, memberOfSlice(slice));
+    slices.on({ add: putSlice, update: (_, s) => putSlice(s), delete: (s) => setMember(`slice ${keyOf(s)}`, undefined) });
+    const stagedSynced: Promise<void>[] = [];
+    await Promise.all([
+      slices.synced,
+      this.#informers.for(nodes).addIndex("address", (node) => (node.status?.addresses ?? []).map((a) => a.address)).synced,
+      ...this.#endpoints.map((endpoints) => endpoints.start()),
+      followNameServer(this.#informers, (outlets) => {
+        this.#outlets = outlets;
+        for (const name of [...this.#policies.keys(), ...this.#staged.keys()]) this.#place(name);
+      }),
+      followServed(this.#informers, stagedKinds, {
+        served: (of) => void stagedSynced.push(this.#followStaged(of)),
+        gone: (of) => {
+          for (const object of this.#informers.for(of).lister.list()) this.#stage(of, object, false);
+          void this.#informers.drop(of);
+        },
+      }),
+      sources.start(),
+    ]);
+    await Promise.all(stagedSynced);
+  }
+
+  #followStaged(of: Collection): Promise<void> {
+    const informer = this.#informers.for(of);
+    informer.on({
+      add: (o) => this.#stage(of, o, true),
+      update: (_, o) => this.#stage(of, o, true),
+      delete: (o) => this.#stage(of, o, false),
+    });
+    return informer.synced;
+  }
+
+  #stage({ kind }: Collection, object: KubeObject, exists: boolean): void {
+    const [replaced, name] = [replacedBy(kind, object), `${kind} ${keyOf(object)}`];
+    this.#staged.delete(replaced);
+    try {
+      const policy = exists ? stagedPolicy(kind, object) : undefined;
+      if (policy !== undefined) this.#staged.set(replaced, { name, policy });
+    } catch (error) {
+      this.#log.error("Ignoring invalid staged policy", error, { policy: name });
+    }
+    this.#place(replaced);
+  }
+
+  #place(name: string): void {
+    const set = (graph: Graph, policy: Policy | null | undefined) =>
+      graph.setPolicy(name, policy ? withOutlets(policy, this.#outlets) : undefined);
+    const [enforced, staged] = [this.#policies.get(name), this.#staged.get(name)];
+    set(this.#enforced, enforced);
+    set(this.#pending, staged ? staged.policy : enforced);
+  }
+
+  /** A pod of this node has addresses that its status does not show yet. */
+  admit(pod: coreV1.Pod, addresses: readonly string[]): void {
+    for (const endpoints of this.#endpoints) endpoints.admit(pod, addresses);
+  }
+
+  #podAt(ip: string): coreV1.Pod | undefined {
+    const key = this.#enforced.keysAt(ip).findLast((k) => k.startsWith("pod "));
+    return key === undefined ? undefined : this.#informers.for(pods).lister.get(key.slice("pod ".length));
+  }
+
+  #nodeAt(ip: string): string | undefined {
+    return this.#informers.for(nodes).lister.byIndex("address", ip)[0]?.metadata.name;
+  }
+
+  /** False for an address outside the cluster, and for that of a pod that has only just started. */
+  knows(ip: string): boolean {
+    return this.#podAt(ip) !== undefined || this.#nodeAt(ip) !== undefined || this.#outlets.some((outlet) => outlet.address === ip);
+  }
+
+  #endAt(ip: string, pod: coreV1.Pod | undefined): FlowEnd {
+    if (pod) {
+      const { namespace, name, labels } = pod.metadata;
+      return create(FlowEndSchema, { kind: FlowEnd_Kind.POD, ip, namespace, name, labels, workload: workloadOf(pod) });
+    }
+    const name = this.#nodeAt(ip);
+    return create(FlowEndSchema, { kind: name ? FlowEnd_Kind.NODE : FlowEnd_Kind.ADDRESS, ip, name });
+  }
+
+  /** Undefined for a connection that another node records, or that no pod has a part in. */
+  describe(connection: Connection): Flow | undefined {
+    const { source, destination, protocol, destinationPort } = connection;
+    const [from, to] = [this.#podAt(source), this.#podAt(destination)];
+    if ((from ?? to)?.spec.nodeName !== this.#nodeName) return undefined;
+    const dns = this.#outlets.find((o) => o.address === destination && o.protocol === protocol && o.served === destinationPort);
+    const verdict = verdictOf(this.#enforced, connection, ({ name }) => name);
+    const staged =
+      this.#staged.size > 0 ? verdictOf(this.#pending, connection, ({ name }) => this.#staged.get(name)?.name ?? name) : verdict;
+    return create(FlowSchema, {
+      source: this.#endAt(source, from),
+      destination: dns ? { ...dnsEnd, ip: destination } : this.#endAt(destination, to),
+      protocol: protocolNames.get(protocol) ?? String(protocol),
+      port: dns?.port ?? destinationPort,
+      verdict,
+      staged: staged === verdict || JSON.stringify(staged) === JSON.stringify(verdict) ? undefined : staged,
+      node: this.#nodeName,
+    });
+  }
+}

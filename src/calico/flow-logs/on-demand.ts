@@ -1,0 +1,62 @@
+// Runs a node's flow recorder only while somebody asks for flows. Until then its code is not even loaded.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { realClock, type Timer } from "../../client/clock.ts";
+import type { Component } from "../../platform/component.ts";
+import { logger } from "../../platform/log.ts";
+import type { FlowRecorder, RecorderOptions } from "./recorder.ts";
+
+/** Milliseconds after the last request at which the recording ends. */
+const IDLE_TIMEOUT = 3_600_000;
+
+export class FlowsOnDemand implements Component {
+  readonly name = "flow-logs";
+  readonly #options: RecorderOptions;
+  #recorder: FlowRecorder | undefined;
+  #idle: Timer | undefined;
+  #ending: Promise<void> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(options: Omit<RecorderOptions, "clock" | "log">) {
+    this.#options = { ...options, clock: realClock, log: logger("felix") };
+  }
+
+  async start(): Promise<void> {}
+
+  /** A recorder that fails is reported to whoever asks for flows; the node works without it. */
+  notReady(): undefined {}
+
+  /** Answers a binary ListFlowsRequest with a binary ListFlowsResponse. */
+  async list(request: Uint8Array): Promise<Uint8Array> {
+    const { FlowRecorder } = await import("./recorder.ts");
+    await this.#ending;
+    if (this.#isStopped) throw new Error("the node is stopping");
+    let recorder: FlowRecorder;
+    try {
+      recorder = this.#recorder ??= new FlowRecorder(this.#options);
+      this.#idle?.cancel();
+      this.#idle = this.#options.clock.after(IDLE_TIMEOUT, () => this.#end());
+      await recorder.ready;
+    } catch (error) {
+      this.#end();
+      const needs = "the kernel needs the modules nfnetlink_log and nft_log";
+      throw new Error(`failed to record flows (${needs}): ${(error as Error).message}`, { cause: error });
+    }
+    return recorder.list(request);
+  }
+
+  admit(pod: coreV1.Pod, addresses: readonly string[]): void {
+    this.#recorder?.admit(pod, addresses);
+  }
+
+  #end(): void {
+    this.#idle?.cancel();
+    if (this.#recorder) this.#ending = this.#recorder.stop();
+    this.#recorder = undefined;
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#end();
+    await this.#ending;
+  }
+}

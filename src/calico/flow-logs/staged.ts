@@ -1,0 +1,29 @@
+// Calico's staged policies. Only flow logs read them, so nothing can enforce one.
+import type * as networkingV1 from "../../api/gen/networking/v1.ts";
+import type { KubeObject } from "../../api/object.ts";
+import { type Collection, collection } from "../../client/resources.ts";
+import { type CalicoPolicy, calicoPolicy, calicoPolicyName } from "../felix/convert/calico.ts";
+import { networkPolicy, networkPolicyName } from "../felix/convert/kubernetes.ts";
+import type { Policy } from "../felix/model/types.ts";
+import { GROUP, VERSION } from "../resources/policies.ts";
+
+const KUBERNETES_KIND = "StagedKubernetesNetworkPolicy";
+
+export const stagedKinds: readonly Collection[] = [
+  collection(GROUP, VERSION, "stagednetworkpolicies", "StagedNetworkPolicy", "Namespaced"),
+  collection(GROUP, VERSION, "stagedglobalnetworkpolicies", "StagedGlobalNetworkPolicy", "Cluster"),
+  collection(GROUP, VERSION, "stagedkubernetesnetworkpolicies", KUBERNETES_KIND, "Namespaced"),
+];
+
+/** The name of the enforced policy whose place a staged one would take. */
+export const replacedBy = (kind: string, object: KubeObject): string =>
+  kind === KUBERNETES_KIND ? networkPolicyName(object as networkingV1.NetworkPolicy) : calicoPolicyName(object);
+
+/** What would be in that place: a policy, null for none, or undefined for no change. Throws for an invalid policy. */
+export function stagedPolicy(kind: string, object: KubeObject): Policy | null | undefined {
+  const { spec = {} } = object as { spec?: { stagedAction?: string } };
+  if (spec.stagedAction === "Delete") return null;
+  if (spec.stagedAction === "Ignore") return undefined;
+  const whole = { ...object, spec };
+  return kind === KUBERNETES_KIND ? networkPolicy(whole as networkingV1.NetworkPolicy) : calicoPolicy(whole as CalicoPolicy);
+}

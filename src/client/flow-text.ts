@@ -1,0 +1,50 @@
+// Flows in words, for `kubun flows` and the console. In Connect's JSON, fields with default values are absent.
+
+interface End {
+  ip?: string;
+  namespace?: string;
+  name?: string;
+}
+interface Decision {
+  allowed?: boolean;
+  policies?: readonly string[];
+  rule?: string;
+}
+interface Verdict {
+  allowed?: boolean;
+  egress?: Decision | undefined;
+  ingress?: Decision | undefined;
+}
+interface Recorder {
+  node?: string;
+  problem?: string;
+  dropped?: bigint | string;
+  evicted?: bigint | string;
+}
+
+export const endText = ({ ip = "", namespace, name }: End = {}): string =>
+  namespace ? `${namespace}/${name}` : name ? `${ip} (${name})` : ip;
+
+export const portText = ({ protocol = "", port }: { protocol?: string; port?: number }): string =>
+  port ? `${protocol}/${port}` : protocol;
+
+/** The rules that allow a flow, or the first end that denies it. */
+export function reasonText({ allowed, egress, ingress }: Verdict = {}): string {
+  const reasons = Object.entries({ egress, ingress }).flatMap(([direction, decision]) => {
+    if (!decision || (!allowed && decision.allowed)) return [];
+    const policies = decision.policies?.join(", ");
+    return decision.rule ? `${policies} ${decision.rule}` : `no ${direction} rule of ${policies} matches`;
+  });
+  return (allowed ? reasons.join("; ") : reasons[0]) || "no policy applies";
+}
+
+export const stagedText = (staged: Verdict | undefined): string =>
+  staged ? `would ${staged.allowed ? "allow" : "deny"}: ${reasonText(staged)}` : "";
+
+/** What is missing from the nodes' logs. */
+export const gapTexts = (nodes: readonly Recorder[]): string[] =>
+  nodes.flatMap(({ node, problem, dropped, evicted }) => [
+    ...(problem ? [`No flows from node ${node}: ${problem}`] : []),
+    ...(dropped ? [`Node ${node} missed ${dropped} connections, which came too fast.`] : []),
+    ...(evicted ? [`Node ${node} removed the ${evicted} oldest flows from its full log.`] : []),
+  ]);

@@ -1,0 +1,111 @@
+// `kubun flows`: which connections pods made, and what network policies said of them.
+import { setTimeout as sleep } from "node:timers/promises";
+import { encodeYaml } from "../api/codec/yaml.ts";
+import { gapTexts } from "../client/flow-text.ts";
+import { Code, ListFlowsRequest_Filter as Filter, type ListFlowsResponse, RpcError, servicesOf } from "../client/services.ts";
+import { headings, jsonOf, rowOf } from "./flows/output.ts";
+import { suggestPolicies } from "./flows/suggest.ts";
+import { userConfig, userKubeconfig } from "./model/api-config.ts";
+import { clusterFlags } from "./model/find-cluster.ts";
+import { bool, choice, command, integer, optionalText, UsageError } from "./model/flags.ts";
+import { output } from "./model/shared-flags.ts";
+import { columns } from "./model/text-table.ts";
+import { localTime, timeFlag } from "./model/time.ts";
+
+/** Milliseconds for one call, and between the calls of --follow. */
+const TIMEOUT = 60_000;
+const FOLLOW_PERIOD = 1_000;
+
+const filters = { all: Filter.FILTER_UNSPECIFIED, allowed: Filter.ALLOWED, denied: Filter.DENIED, staged: Filter.STAGED };
+
+type Ask = (cursors?: Record<string, bigint>) => Promise<ListFlowsResponse>;
+
+const note = (line: string) => process.stderr.write(`${line}\n`);
+
+function recordingSince({ nodes }: ListFlowsResponse): string {
+  const started = Math.max(...nodes.map((node) => Number(node.started)));
+  return `Recording since ${localTime(started)}, until an hour after the last request for flows.`;
+}
+
+function suggest(answer: ListFlowsResponse, namespace: string, isJson: boolean): void {
+  const { policies, warnings } = suggestPolicies(answer.flows, namespace);
+  if (policies.length === 1)
+    throw new Error(`no allowed flows were recorded in namespace ${namespace}; run its workloads, then repeat this command`);
+  for (const warning of warnings) note(`Warning: ${warning}`);
+  const list = { apiVersion: "v1", kind: "List", items: policies };
+  process.stdout.write(isJson ? `${JSON.stringify(list, null, 2)}\n` : policies.map((policy) => encodeYaml(policy)).join("---\n"));
+}
+
+/** Prints a flow again whenever it has new connections. */
+async function follow(ask: Ask, first: ListFlowsResponse, isJson: boolean): Promise<never> {
+  const cursors: Record<string, bigint> = {};
+  let reported = gapTexts(first.nodes);
+  let widths: number[] = [];
+  for (let answer = first; ; answer = await ask(cursors)) {
+    const flows = answer.flows.toReversed();
+    const rows = [...(widths.length === 0 && flows.length > 0 ? [headings] : []), ...flows.map(rowOf)];
+    for (const row of rows) widths = row.map((cell, i) => Math.max(widths[i] ?? 0, cell.length));
+    const padded = (row: string[]) => row.map((cell, i) => cell.padEnd(widths[i]! + 3)).join("");
+    for (const line of isJson ? flows.map(jsonOf) : rows.map(padded)) process.stdout.write(`${line.trimEnd()}\n`);
+    for (const { node, cursor, problem } of answer.nodes) if (!problem) cursors[node] = cursor;
+    const gaps = gapTexts(answer.nodes);
+    for (const gap of gaps) if (!reported.includes(gap)) note(gap);
+    reported = gaps;
+    await sleep(FOLLOW_PERIOD);
+  }
+}
+
+export default command({
+  name: "flows",
+  summary: "Shows the connections of pods, and which network policy allowed or denied them",
+  usage: "[POD|WORKLOAD|IP]",
+  description: "Nodes start to record at the first request for flows, and stop an hour after the last.",
+  examples: [
+    ["kubun flows -f --verdict denied", "Watch denied connections"],
+    ["kubun flows web -n shop --since 5m", "List the recent connections of the Deployment web"],
+    ["kubun flows --suggest shop", "Print NetworkPolicies that allow only what was recorded in a namespace"],
+  ],
+  flags: {
+    ...clusterFlags,
+    kubeconfig: userKubeconfig,
+    namespace: { ...optionalText("NAME", "only flows from or to this namespace (default: all)"), short: "n" },
+    port: integer("PORT", 0, "only flows to this port", [0, 65_535]),
+    verdict: choice(
+      ["all", "allowed", "denied", "staged"],
+      "all",
+      "only flows with this verdict; staged is one that staged policies would reverse",
+    ),
+    since: timeFlag("leave out flows that were last seen earlier: a duration before now, or a time"),
+    follow: { ...bool(false, "keep printing flows as they get new connections"), short: "f" },
+    suggest: optionalText("NAMESPACE", "print the narrowest NetworkPolicies that allow the namespace's recorded flows"),
+    output,
+  },
+  maxArguments: 1,
+  async run(o, [name = ""], given) {
+    const narrowing = name
+      ? "a name"
+      : (["namespace", "port", "verdict", "follow"] as const).map((f) => given.has(f) && `--${f}`).find(Boolean);
+    if (o.suggest === "") throw new UsageError("--suggest needs a namespace");
+    if (o.suggest && narrowing) throw new UsageError(`--suggest covers a whole namespace, and cannot be used with ${narrowing}`);
+    const config = await userConfig(o.kubeconfig, o);
+    using services = servicesOf(config);
+    const since = BigInt(Math.max(0, o.since ?? 0));
+    const request = { namespace: o.suggest ?? o.namespace, name, port: o.port, verdict: filters[o.verdict], since };
+    const ask: Ask = (cursors) =>
+      services.flows.listFlows({ ...request, cursors }, { timeout: TIMEOUT }).catch((error: unknown) => {
+        const isDown = error instanceof RpcError && error.code === Code.Unavailable;
+        throw isDown ? new Error(`cannot read flows at ${config.server}: ${error.message}`) : error;
+      });
+    const answer = await ask();
+    for (const gap of gapTexts(answer.nodes)) note(gap);
+    if (answer.nodes.every((node) => node.problem)) throw new Error("no node of the cluster can record flows");
+    note(recordingSince(answer));
+    const isJson = o.output === "json";
+    if (o.suggest) return suggest(answer, o.suggest, isJson);
+    if (o.follow) return await follow(ask, answer, isJson);
+    const flows = answer.flows.toReversed();
+    if (isJson) process.stdout.write(`[${flows.map(jsonOf).join(",\n")}]\n`);
+    else if (flows.length > 0) process.stdout.write(`${columns([headings, ...flows.map(rowOf)])}\n`);
+    else note("No flows found.");
+  },
+});

@@ -1,0 +1,36 @@
+// Flows as text and as JSON.
+import { endText, portText, reasonText, stagedText } from "../../client/flow-text.ts";
+import { type Flow, type FlowEnd, FlowEnd_Kind } from "../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
+import { localTime } from "../model/time.ts";
+
+export const headings = ["LAST SEEN", "SOURCE", "DESTINATION", "PORT", "COUNT", "VERDICT", "REASON"];
+
+export function rowOf(flow: Flow): string[] {
+  const { lastSeen, source, destination, connections, verdict, staged } = flow;
+  const reason = reasonText(verdict) + (staged ? ` (staged policies ${stagedText(staged)})` : "");
+  const time = localTime(Number(lastSeen)).slice(11, 19);
+  return [
+    time,
+    endText(source),
+    endText(destination),
+    portText(flow),
+    String(connections),
+    verdict?.allowed ? "allowed" : "denied",
+    reason,
+  ];
+}
+
+/** On one line. */
+export function jsonOf(flow: Flow): string {
+  const end = (of: FlowEnd) => ({ ...of, kind: FlowEnd_Kind[of.kind] });
+  const time = (ms: bigint) => new Date(Number(ms)).toISOString();
+  const plain = {
+    ...flow,
+    source: end(flow.source!),
+    destination: end(flow.destination!),
+    connections: Number(flow.connections),
+    firstSeen: time(flow.firstSeen),
+    lastSeen: time(flow.lastSeen),
+  };
+  return JSON.stringify(plain, (key, value) => (key === "$typeName" || key === "$unknown" ? undefined : value));
+}

@@ -1,0 +1,82 @@
+/** @jsxImportSource preact */
+// The connections of pods, and what network policies said of them.
+import { endText, gapTexts, portText, reasonText, stagedText } from "../../../client/flow-text.ts";
+import type { FlowEnd, ListFlowsResponse } from "../../../rpc/gen/kubun/cluster/v1/flows_pb.ts";
+import { request } from "../client/api.ts";
+import type { Told } from "../client/ask.ts";
+import { usePolled } from "../client/objects.ts";
+import { Alert, ago, Badge, Table } from "../ui/parts.tsx";
+import { linkTo, setQuery, useNamespace } from "../ui/route.ts";
+
+const MAX_ROWS = 200;
+/** Milliseconds. */
+const PERIOD = 2_000;
+
+const filters: Readonly<Record<string, string>> = {
+  "": "All",
+  ALLOWED: "Allowed",
+  DENIED: "Denied",
+  STAGED: "Reversed by staged policies",
+};
+
+async function listFlows(question: object, signal: AbortSignal): Promise<Told<ListFlowsResponse>> {
+  const body = JSON.stringify({ ...question, limit: MAX_ROWS });
+  const response = await request("/kubun.cluster.v1.FlowLogs/ListFlows", { method: "POST", type: "application/json", body, signal });
+  return response.json() as Promise<Told<ListFlowsResponse>>;
+}
+
+const end = (of: Told<FlowEnd> = {}) =>
+  String(of.kind) === "POD" ? <a href={linkTo("pods", of.namespace, of.name)}>{endText(of)}</a> : endText(of);
+
+export function Flows({ query }: { query: URLSearchParams }) {
+  const namespace = useNamespace();
+  const verdict = Object.keys(filters).find((key) => key === query.get("verdict")) ?? "";
+  const name = query.get("name") ?? "";
+  const question = { namespace, name, verdict: verdict || undefined };
+  const { value, problem } = usePolled((signal) => listFlows(question, signal), [namespace, name, verdict], PERIOD);
+  const { flows = [], nodes = [] } = value ?? {};
+  return (
+    <section class="view" aria-labelledby="title">
+      <h1 id="title">Flows</h1>
+      <p class="soft">The latest {MAX_ROWS} flows of pods. Nodes record from the first request for flows until an hour after the last.</p>
+      <div class="card form">
+        <label class="field">
+          Pod, workload or IP
+          <input type="text" spellcheck={false} defaultValue={name} onChange={(e) => setQuery({ name: e.currentTarget.value.trim() })} />
+        </label>
+        <label class="field">
+          Verdict
+          <select value={verdict} onChange={(e) => setQuery({ verdict: e.currentTarget.value })}>
+            {Object.entries(filters).map(([key, label]) => (
+              <option key={key} value={key}>
+                {label}
+              </option>
+            ))}
+          </select>
+        </label>
+      </div>
+      <Alert of={problem} />
+      {gapTexts(nodes).map((message) => (
+        <Alert key={message} of={{ message }} />
+      ))}
+      {value && (
+        <div class="card">
+          <Table
+            label="Flows"
+            empty="No flows yet."
+            columns={["Last seen", "Source", "Destination", "Port", "Count", "Verdict", "Reason"]}
+            rows={flows.map((flow) => [
+              ago(new Date(Number(flow.lastSeen)).toISOString()),
+              end(flow.source),
+              end(flow.destination),
+              portText(flow),
+              String(flow.connections),
+              <Badge of={flow.verdict?.allowed ? { label: "Allowed", tone: "good" } : { label: "Denied", tone: "bad" }} />,
+              [reasonText(flow.verdict), flow.staged && <div class="soft">Staged policies {stagedText(flow.staged)}</div>],
+            ])}
+          />
+        </div>
+      )}
+    </section>
+  );
+}

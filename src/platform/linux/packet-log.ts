@@ -1,0 +1,125 @@
+// Receives the packets of an nftables `log group N` rule (nfnetlink_log).
+import { close } from "node:fs";
+import { check, Errno, errno, libc, ptr, SystemError } from "../ffi.ts";
+import { attribute } from "./netlink.ts";
+
+const AF_NETLINK = 16;
+const SOCK_RAW = 3;
+const SOCK_NONBLOCK = 0o4000;
+const SOCK_CLOEXEC = 0o2000000;
+const NETLINK_NETFILTER = 12;
+const SOL_SOCKET = 1;
+const SO_RCVBUF = 8;
+const SO_RCVBUFFORCE = 33;
+const ENOBUFS = 105;
+
+const NLMSG_ERROR = 2;
+const NLM_F_REQUEST_ACK = 5;
+const NFULNL_MSG_PACKET = 0x400;
+const NFULNL_MSG_CONFIG = 0x401;
+const configAttributes = { CMD: 1, MODE: 2, TIMEOUT: 4, FLAGS: 6 } as const;
+const packetAttributes = { PAYLOAD: 9, PREFIX: 10, SEQ: 12 } as const;
+const NFULNL_CFG_CMD_BIND = 1;
+const NFULNL_COPY_PACKET = 2;
+const NFULNL_CFG_F_SEQ = 1;
+/** Bytes of nlmsghdr and nfgenmsg. */
+const HEADERS = 20;
+
+/** Bytes of each packet: its IP and transport headers. */
+const SNAP_LENGTH = 128;
+/** Bytes that may wait in the socket, which the kernel doubles. */
+const RECEIVE_BUFFER = 512 * 1024;
+/** Hundredths of a second for which the kernel batches packets. */
+const FLUSH_TIMEOUT = 5;
+/** A group has one listener in a network namespace, so each takes the first free one of these. */
+const FIRST_GROUP = 27_500;
+const GROUPS = 256;
+
+export class PacketLog implements Disposable {
+  readonly group: number;
+  /** Packets that found the socket's buffer full. They are counted when the next one is read. */
+  dropped = 0;
+  readonly #fd: number;
+  readonly #buffer = Buffer.alloc(65_536);
+  #nextSequence = 0;
+
+  /** Listens in the network namespace of the calling thread. Throws a SystemError without CONFIG_NETFILTER_NETLINK_LOG. */
+  constructor() {
+    this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_NETFILTER), "socket");
+    // The second fails in a user namespace.
+    for (const option of [SO_RCVBUF, SO_RCVBUFFORCE])
+      libc().setsockopt(this.#fd, SOL_SOCKET, option, ptr(Int32Array.of(RECEIVE_BUFFER)), 4);
+    let why = 0;
+    for (let group = FIRST_GROUP; group < FIRST_GROUP + GROUPS; group++) {
+      why = this.#bind(group);
+      if (why !== 0) continue;
+      this.group = group;
+      return;
+    }
+    this[Symbol.dispose]();
+    throw new SystemError("bind to an nflog group", why);
+  }
+
+  /** Returns the errno, or 0. */
+  #bind(group: number): number {
+    const message = Buffer.concat([
+      Buffer.alloc(HEADERS),
+      attribute(configAttributes.CMD, Uint8Array.of(NFULNL_CFG_CMD_BIND)),
+      attribute(configAttributes.MODE, Uint8Array.of(0, 0, 0, SNAP_LENGTH, NFULNL_COPY_PACKET, 0)),
+      attribute(configAttributes.TIMEOUT, Uint8Array.of(0, 0, 0, FLUSH_TIMEOUT)),
+      attribute(configAttributes.FLAGS, Uint8Array.of(0, NFULNL_CFG_F_SEQ)),
+    ]);
+    message.writeUInt32LE(message.length, 0);
+    message.writeUInt16LE(NFULNL_MSG_CONFIG, 4);
+    message.writeUInt16LE(NLM_F_REQUEST_ACK, 6);
+    message.writeUInt16BE(group, 18);
+    if (libc().write(this.#fd, ptr(message), BigInt(message.length)) < 0) return errno();
+    // A rule that an earlier listener left may get a packet in before the acknowledgement.
+    do if (libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length)) < 0) return errno();
+    while (this.#buffer.readUInt16LE(4) !== NLMSG_ERROR);
+    return Math.abs(this.#buffer.readInt32LE(16));
+  }
+
+  /**
+   * Reads what waits, but stops after about `max` packets.
+   * @param take gets the rule's prefix and the packet from its IP header on, which is valid only within the call
+   */
+  read(max: number, take: (prefix: string, packet: Buffer) => void): void {
+    for (let count = 0; count < max; ) {
+      const length = libc().read(this.#fd, ptr(this.#buffer), BigInt(this.#buffer.length));
+      if (length < 0) {
+        const why = errno();
+        if (why === Errno.EAGAIN) return;
+        if (why === Errno.EINTR || why === ENOBUFS) continue;
+        throw new SystemError("read of nflog", why);
+      }
+      for (let at = 0; at + HEADERS <= length; count++) {
+        const size = this.#buffer.readUInt32LE(at);
+        if (this.#buffer.readUInt16LE(at + 4) === NFULNL_MSG_PACKET) this.#parse(this.#buffer.subarray(at + HEADERS, at + size), take);
+        at += Math.max(HEADERS, (size + 3) & ~3);
+      }
+    }
+  }
+
+  #parse(attributes: Buffer, take: (prefix: string, packet: Buffer) => void): void {
+    let prefix = "";
+    let packet: Buffer | undefined;
+    for (let at = 0; at + 4 <= attributes.length; ) {
+      const [size, type] = [attributes.readUInt16LE(at), attributes.readUInt16LE(at + 2)];
+      if (type === packetAttributes.PREFIX) prefix = attributes.toString("latin1", at + 4, at + size - 1);
+      if (type === packetAttributes.PAYLOAD) packet = attributes.subarray(at + 4, at + size);
+      if (type === packetAttributes.SEQ) {
+        const sequence = attributes.readUInt32BE(at + 4);
+        this.dropped += (sequence - this.#nextSequence) >>> 0;
+        this.#nextSequence = sequence + 1;
+      }
+      at += Math.max(4, (size + 3) & ~3);
+    }
+    if (packet) take(prefix, packet);
+  }
+
+  [Symbol.dispose](): void {
+    // Not on this thread: see netfilter.ts.
+    close(this.#fd, () => undefined);
+  }
+}
