@@ -39,8 +39,9 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
   },
   {
-    matches: /^Service (cause |warning .*upstream: \[\]; steps: .*(clusterIP|odePort)[^;]*$)/,
-    difference: "A Service that is invalid, and also asks for an IP address or port that it cannot have, is rejected for being invalid.",
+    matches: /^Service (cause |warning [^;]* \(rejected\); .*upstream: \[\]; steps)/,
+    difference:
+      "A Service that is invalid, and also asks for an IP address or port that it cannot have, is rejected for being invalid. A valid one gets its warnings with the rejection.",
     reason: "kubun validates before it allocates. Upstream allocates first.",
   },
   {

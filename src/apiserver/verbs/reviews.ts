@@ -164,8 +164,14 @@ function ignoredSelectors({ fieldSelector: fields, labelSelector: labels }: auth
     labelSelector:
       isUnparsable(labels?.rawSelector, parseLabelSelector) || labels?.requirements?.some(({ operator }) => !operators.includes(operator)),
   };
+  const isPartlyUsed: Record<string, boolean | undefined> = {
+    fieldSelector: fields?.requirements && demanded(fields).length > 0,
+    labelSelector: labels?.requirements?.some(({ operator }) => operators.includes(operator)),
+  };
   return Object.entries(ignored)
-    .flatMap(([name, is]) => (is ? [`spec.resourceAttributes.${name} ignored due to parse error`] : []))
+    .flatMap(([name, is]) =>
+      is ? [`spec.resourceAttributes.${name} ${isPartlyUsed[name] ? "partially " : ""}ignored due to parse error`] : [],
+    )
     .join("; ");
 }
 

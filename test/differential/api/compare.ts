@@ -51,6 +51,7 @@ export function eventsOf(text: string): JsonObject[] {
     (event.object as JsonObject).kind === "Pod" && metadataOf(event).deletionGracePeriodSeconds === 0 && !metadataOf(event).finalizers;
   // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if it changes nothing.
   const storesDefaults = (event: JsonObject, i: number): boolean =>
+    event.type === "MODIFIED" &&
     ["PersistentVolumeClaim", "Job"].includes((event.object as JsonObject).kind as string) &&
     Bun.deepEquals({ ...event, type: "ADDED" }, events[i - 1]);
   return events.flatMap((event, i) => {
@@ -95,7 +96,11 @@ export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignores
     };
   const [warningsA, warningsB] = [warningsOf(ours), warningsOf(upstream)];
   for (const warning of warningsB.symmetricDifference(warningsA))
-    yield { name: `warning ${withoutIndexes(warning.split(": ")[0])}`, ours: [...warningsA], upstream: [...warningsB] };
+    yield {
+      name: `warning ${withoutIndexes(warning.split(": ")[0])}${ours.code < 400 ? "" : " (rejected)"}`,
+      ours: [...warningsA],
+      upstream: [...warningsB],
+    };
   if (ours.code < 400) yield* between(a, b, "object ");
   else if (a.reason !== b.reason) yield { name: `reason ${a.reason}/${b.reason}`, ...messages };
 }

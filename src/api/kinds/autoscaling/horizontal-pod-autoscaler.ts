@@ -12,13 +12,12 @@ const scaleUp: autoscaling.HPAScalingPolicy[] = [
 const scaleDown: autoscaling.HPAScalingPolicy[] = [{ type: "Percent", value: 100, periodSeconds: 15 }];
 
 /** "now/wanted" of a metric. */
-function reached(
-  { resource, containerResource, pods, object, external }: autoscaling.MetricSpec,
-  status: autoscaling.MetricStatus | undefined,
-): string {
+function reached(metric: autoscaling.MetricSpec, status: autoscaling.MetricStatus | undefined): string {
+  const { resource, containerResource, pods, object, external } = metric;
+  const source = (["resource", "containerResource", "pods", "object", "external"] as const).find((name) => metric[name]);
   const used = resource ?? containerResource;
   const { averageValue, averageUtilization, value } = (used ?? pods ?? object ?? external)?.target ?? {};
-  const now = (status?.resource ?? status?.containerResource ?? status?.pods ?? status?.object ?? status?.external)?.current;
+  const now = source && status?.[source]?.current;
   const percent = (n: number | undefined) => (n === undefined ? undefined : `${n}%`);
   const pair = (current = "<unknown>", target = "<auto>") => `${current}/${target}`;
   if (used && averageValue === undefined) return `${used.name}: ${pair(percent(now?.averageUtilization), percent(averageUtilization))}`;
