@@ -13,6 +13,8 @@ export interface Side extends AsyncDisposable {
   /** Of its node, its pods' namespace, its directory and its cgroup. Both have the same length. */
   readonly name: string;
   readonly runtime: RecordingRuntime;
+  /** Turns a text into what the kubelet would have written with its default settings. */
+  asByDefault?(text: string): string;
 }
 
 const NODE_IP = "192.0.2.10";
@@ -127,5 +129,7 @@ export async function startUpstream(parent: string, kubeconfig: string): Promise
     await child.exited;
   });
   const kept = cleanUp.move();
-  return { name, runtime, log: () => readFileSync(log, "utf8"), [Symbol.asyncDispose]: () => kept.disposeAsync() };
+  // With the strategy Cache, a missing object's error has the plural.
+  const asByDefault = (text: string) => text.replace(/^"(secret|configmap)s (?=\S+ not found"$)/, '"$1 ');
+  return { name, runtime, asByDefault, log: () => readFileSync(log, "utf8"), [Symbol.asyncDispose]: () => kept.disposeAsync() };
 }

@@ -69,7 +69,7 @@ function containerRecord({ config, status, stopTimeout }: Container): Json {
   };
 }
 
-export function observe({ name: side, runtime }: Side, pod: core.Pod): Observation {
+export function observe({ name: side, runtime, asByDefault = (text) => text }: Side, pod: core.Pod): Observation {
   const uid = pod.metadata.uid!;
   const values = new Map<string, string>();
   const containers = Map.groupBy(runtime.containersOf(uid), ({ config }) => config.metadata!.name);
@@ -93,7 +93,7 @@ export function observe({ name: side, runtime }: Side, pod: core.Pod): Observati
       .replace(/10\.96\.1\.[12]/g, "<service>")
       .replace(/c{32}[0-9a-f]{32}/g, (id) => ids.get(id) ?? id)
       .replace(/(\/containers\/[^/]+\/)[0-9a-f]{8}/, "$1<random>");
-  return new Map(Array.from(values, ([path, value]) => [path, normalized(value)]));
+  return new Map(Array.from(values, ([path, value]) => [path, normalized(asByDefault(value))]));
 }
 
 export function differences(ours: Observation, upstream: Observation): Difference[] {
