@@ -121,6 +121,8 @@ test("nobody is preempted for a pod that was recreated while an extender was ask
   await until("the extender is asked", () => e.asked.length > 0);
   await c.remove("high");
   await c.create(pod("high"));
+  // MemoryApi delivers watch events in later turns of the event loop, and the extender must not overtake them.
+  for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
   answered.resolve();
   expect(await c.bound("high")).toBe("a");
   expect((await c.get("low")).metadata.deletionTimestamp).toBeUndefined();
