@@ -5,4 +5,4 @@ plugins:
     opt: [target=ts, import_extension=ts, json_types=false]
 inputs:
   - directory: proto
-    paths: [proto/etcd, proto/cri, proto/containerd, proto/csi, proto/externaljwt, proto/grpc, proto/kms, proto/kubelet, proto/kubun]
+    paths: [proto/etcd, proto/cri, proto/containerd, proto/csi, proto/externaljwt, proto/grpc, proto/kms, proto/kubelet, proto/kubun, proto/prometheus]

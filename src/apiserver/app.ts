@@ -3,12 +3,13 @@
 
 import type { Duplex } from "node:stream";
 import { Hono } from "hono";
-import { componentMetrics } from "../api/features/component-metrics.ts";
+import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
 import { type Described, zPage, zPaths } from "../api/features/z-pages.ts";
 import { internalError, StatusError, timeout, unauthorized } from "../api/status.ts";
 import { HealthResults } from "../platform/health-results.ts";
 import { logger } from "../platform/log.ts";
-import { METRICS_CONTENT_TYPE } from "../platform/metrics.ts";
+import { type Histogram, METRICS_CONTENT_TYPE } from "../platform/metrics.ts";
+import { scrape } from "../rpc/prometheus/scrape.ts";
 import { TUNNEL_PATH } from "../rpc/tunnel.ts";
 import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
@@ -76,11 +77,13 @@ export class App {
   readonly #hono: Hono<Env>;
   readonly #impersonation: Impersonation;
   readonly metrics = new ApiMetrics();
+  readonly #native: readonly Histogram[] | undefined;
 
   constructor(options: AppOptions) {
     this.#options = options;
     const { api } = options;
     this.#impersonation = new Impersonation((attributes) => api.check(attributes), api.registry.gates.enabled("ConstrainedImpersonation"));
+    this.#native = nativeHistograms(api.registry.gates, this.metrics, options.fairness?.metrics, api.registry.metrics.queues);
     this.#hono = this.#routes();
   }
 
@@ -286,7 +289,10 @@ export class App {
         return new Reply(status, headers, body);
       });
     app.get("/version", () => documents.version());
-    app.get("/metrics", () => this.#metricsText());
+    app.get("/metrics", async (c) => {
+      const { type, body } = await scrape({ text: () => this.#metricsText(), native: this.#native }, c.env.incoming.header("accept"));
+      return new Reply(200, { "content-type": type }, body);
+    });
     app.get("/metrics/slis", () => new Reply(200, prometheus, results.text()));
     app.get("/.well-known/openid-configuration", () => documents.openid());
     app.get("/openid/v1/jwks", () => documents.jwks());
@@ -345,23 +351,21 @@ export class App {
     return [...new Set([...fixed, ...zPaths(this.#options.api.registry.gates), ...groups, ...versions])].sort();
   }
 
-  #metricsText(): Reply {
+  #metricsText(): string {
     const objects = new Map<string, number>();
     const { countObjects, sizes } = this.#options.metrics;
     if (countObjects)
       for (const { info, stored, bucket } of this.#options.api.registry.resources.all())
         if (info === stored) objects.set(info.group ? `${info.plural}.${info.group}` : info.plural, bucket.size);
-    return new Reply(
-      200,
-      prometheus,
+    return (
       this.metrics.text(this.#options.inflight, objects, sizes.all()) +
-        (this.#options.audit?.metrics() ?? "") +
-        (this.#options.fairness?.metrics.text(this.#options.fairness.levels) ?? "") +
-        componentMetrics(this.#options.api.registry.gates) +
-        this.#options.api.registry.metrics.text() +
-        this.#options.aggregation.metrics() +
-        this.#options.stalls.metrics() +
-        (this.#options.encryption?.metrics() ?? ""),
+      (this.#options.audit?.metrics() ?? "") +
+      (this.#options.fairness?.metrics.text(this.#options.fairness.levels) ?? "") +
+      componentMetrics(this.#options.api.registry.gates) +
+      this.#options.api.registry.metrics.text() +
+      this.#options.aggregation.metrics() +
+      this.#options.stalls.metrics() +
+      (this.#options.encryption?.metrics() ?? "")
     );
   }
 }

@@ -1,8 +1,10 @@
 // What the API server does differently from one Kubernetes version to the next. Each test lists 1.35, 1.36 and 1.37.
+
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { constants, gunzipSync } from "node:zlib";
 import { MemoryStore } from "../store/memory.ts";
 import { type Answered, startApiServer, type TestApiServer } from "../testing/api-server.ts";
+import { decodeFamilies, PROTOBUF_ACCEPT } from "../testing/prometheus.ts";
 import { until } from "../testing/until.ts";
 
 const versions = ["1.35", "1.36", "1.37"] as const;
@@ -348,4 +350,12 @@ test("metrics.k8s.io has the version v1 from 1.37", async () => {
   const served = (version: string) => each(async (s) => (await s.call("GET", `/apis/metrics.k8s.io/${version}/nodes`)).body.kind);
   expect(await served("v1")).toEqual(["Status", "Status", "NodeMetricsList"]);
   expect(await served("v1beta1")).toEqual(versions.map(() => "NodeMetricsList"));
+});
+
+test("/metrics has native histograms from 1.37, for a scraper that asks for protobuf", async () => {
+  const responses = await each((s) => get(s, "/version").then(() => get(s, "/metrics", { accept: PROTOBUF_ACCEPT })));
+  expect(responses.map(({ headers }) => headers.get("content-type"))).toEqual([has("text/plain"), has("text/plain"), has("protobuf")]);
+  const families = await decodeFamilies(await responses[2]!.bytes());
+  for (const name of ["apiserver_request_duration_seconds", "workqueue_work_duration_seconds"])
+    expect(new Set(families.get(name)!.metric.map(({ histogram }) => histogram!.schema))).toEqual(new Set([3]));
 });

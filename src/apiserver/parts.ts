@@ -1,3 +1,4 @@
+import { nativeHistograms } from "../api/features/component-metrics.ts";
 import { gatesOf } from "../api/features/gates.ts";
 import type { Kind } from "../api/kinds/model/kind.ts";
 import { type Network, parseNetwork } from "../api/rules/ip.ts";
@@ -90,10 +91,13 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     held: (user, namespace) => rbac.held(user, namespace),
     role: storedRole(resources),
   };
+  const metrics = new ControllerMetrics();
+  // The controllers start before anything serves /metrics.
+  nativeHistograms(gates, metrics.queues);
   const registry: Registry = {
     storage,
     resources,
-    metrics: new ControllerMetrics(),
+    metrics,
     admission: new Admission(
       admissionSource(resources, authorizer, gates, () => registry),
       options,

@@ -13,6 +13,7 @@ interface Queue {
 
 export class QueueMeter implements QueueMetrics {
   readonly #set = new MetricSet();
+  readonly histograms = this.#set.histograms;
   readonly #adds = this.#set.counter("workqueue_adds_total", "[ALPHA] Total number of adds handled by workqueue");
   readonly #depth = this.#set.gauge("workqueue_depth", "[ALPHA] Current depth of workqueue");
   readonly #retries = this.#set.counter("workqueue_retries_total", "[ALPHA] Total number of retries handled by workqueue");

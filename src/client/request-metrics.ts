@@ -15,6 +15,7 @@ interface Requests {
 
 export class RequestMeter {
   readonly #set = new MetricSet();
+  readonly histograms = this.#set.histograms;
   readonly #total = this.#set.counter("rest_client_requests_total", "Requests to the API server, by status code, method and host.");
   readonly #duration = this.#set.histogram(
     "rest_client_request_duration_seconds",

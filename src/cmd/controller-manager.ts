@@ -78,6 +78,7 @@ export default componentCommand({
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
       metrics: () => manager.metrics.text(),
+      nativeHistograms: () => manager.metrics.native,
       zPages: { component: { ...manager.described, flags: () => flags }, auth: new DelegatedAuth(transport) },
       tls: o["secure-port"] ? await servingCertificate(o, "kube-controller-manager", "kube-controller-manager") : undefined,
     });

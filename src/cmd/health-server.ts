@@ -10,6 +10,7 @@ import { writeDurable } from "../platform/files.ts";
 import { healthEndpoints, type Monitored } from "../platform/health-endpoints.ts";
 import { logger } from "../platform/log.ts";
 import { serveHttp } from "../platform/runtime/serve-http.ts";
+import { scrapeResponse } from "../rpc/prometheus/scrape.ts";
 import { type Flag, integer, text, UsageError } from "./model/flags.ts";
 
 const DAY = 86_400_000;
@@ -35,6 +36,7 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   const endpoints = healthEndpoints(o);
   const answer = async ({ url, headers }: Request): Promise<Response> => {
     const { pathname: path } = new URL(url);
+    if (path === "/metrics" && o.metrics) return scrapeResponse({ text: o.metrics, native: o.nativeHistograms?.() }, headers.get("accept"));
     if (!o.zPages || !zPaths(o.zPages.component.gates).includes(path)) return endpoints(path);
     const { component, auth } = o.zPages;
     return (await auth.refusal(path, headers.get("authorization") ?? undefined)) ?? zResponse(component, path, headers.get("accept"));

@@ -52,6 +52,7 @@ export default componentCommand({
       // A candidate that waits to lead is as ready as the leader.
       notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
       metrics: () => scheduler.metrics.text(),
+      nativeHistograms: () => scheduler.metrics.native,
       zPages: { component: { ...scheduler.described, flags: () => flags }, auth: new DelegatedAuth(transport) },
       tls: o["secure-port"] ? await servingCertificate(o, "kube-scheduler", "kube-scheduler") : undefined,
     });

@@ -2,6 +2,7 @@
 // tells the apiserver of them and of the node.
 
 import { join } from "node:path";
+import { nativeHistograms } from "../api/features/component-metrics.ts";
 import { gatesOf } from "../api/features/gates.ts";
 import { describe } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -18,6 +19,7 @@ import type { Component } from "../platform/component.ts";
 import { cgroups, hasController } from "../platform/linux/cgroup.ts";
 import { makePrivateDirectory } from "../platform/linux/private-directory.ts";
 import { logger } from "../platform/log.ts";
+import type { Histogram } from "../platform/metrics.ts";
 import { realPath } from "../platform/real-path.ts";
 import type { RpcListener } from "../rpc/server.ts";
 import { DeviceDrivers } from "./claims/drivers.ts";
@@ -31,6 +33,7 @@ import { EvictionManager } from "./eviction/manager.ts";
 import { ImageCollector } from "./images/collector.ts";
 import { LogRotation } from "./log-rotation.ts";
 import { swapLimit } from "./model/memory.ts";
+import { histograms } from "./model/metrics.ts";
 import { NodePaths } from "./model/node-paths.ts";
 import { type Threshold, thresholdsOf, withAllocatable } from "./model/thresholds.ts";
 import { NodeAgent } from "./node/agent.ts";
@@ -73,6 +76,7 @@ export class Kubelet implements Component {
   readonly #options: KubeletOptions & KubeletSettings;
   readonly #log = logger("kubelet");
   readonly #requests = new RequestMeter();
+  readonly #nativeHistograms: readonly Histogram[] | undefined;
   readonly #machine: Machine;
   readonly #thresholds: readonly Threshold[];
   readonly #drivers: CsiDrivers;
@@ -101,6 +105,7 @@ export class Kubelet implements Component {
   constructor(options: KubeletOptions) {
     const transport = this.#requests.wrap(options.transport);
     this.#options = { ...options, ...withDefaults(kubeletOptions, options), transport, rootDir: realPath(options.rootDir) };
+    this.#nativeHistograms = nativeHistograms(gatesOf(this.#options), { histograms }, this.#requests);
     this.#machine = machine(options.kubernetesVersion);
     if (this.#options.failSwapOn && this.#machine.info.swap)
       throw new UsageError("running with swap on is not supported, please disable swap! or set --fail-swap-on flag to false");
@@ -415,6 +420,7 @@ export class Kubelet implements Component {
       configz: () => kubeletConfiguration(this.#options, context.node, { host: serving.host, port: this.#server!.port }),
       described: describe("kubelet", kubeletOptions, this.#options, ["/configz", "/healthz", "/metrics"]),
       requests: this.#requests,
+      nativeHistograms: this.#nativeHistograms,
       logQuery: this.#options.enableSystemLogQuery && context.node.gates.enabled("NodeLogQuery"),
       imageCalls: this.#options.imageCalls,
       listFlows: this.#options.listFlows,

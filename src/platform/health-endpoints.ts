@@ -1,6 +1,6 @@
 // /healthz, /livez, /readyz, /metrics and /metrics/slis of a component that serves nothing else.
 import { HealthResults } from "./health-results.ts";
-import { METRICS_CONTENT_TYPE } from "./metrics.ts";
+import { type Histogram, METRICS_CONTENT_TYPE } from "./metrics.ts";
 
 export interface Monitored {
   /** Paths that report only that the process runs. Default /livez. */
@@ -9,6 +9,8 @@ export interface Monitored {
   notReady(): string | undefined;
   /** Prometheus text format. */
   metrics?(): string;
+  /** Those in `metrics` that have native buckets. */
+  nativeHistograms?(): readonly Histogram[] | undefined;
 }
 
 export const healthPaths: readonly string[] = ["/healthz", "/livez", "/readyz"];

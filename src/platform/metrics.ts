@@ -1,4 +1,5 @@
 // Metrics in Prometheus' text format (version 0.0.4).
+import { NativeBuckets } from "./native-buckets.ts";
 
 export type Labels = Record<string, string>;
 /** The timestamp is in milliseconds since the epoch. */
@@ -67,6 +68,8 @@ export class Series {
   /** Per bucket, not cumulative; the last is for values above all bounds. */
   readonly counts: number[];
   sum = 0;
+  /** The same observations in native buckets, if its histogram has those. */
+  native: NativeBuckets | undefined;
 
   constructor(bounds: readonly number[]) {
     this.#bounds = bounds;
@@ -76,6 +79,7 @@ export class Series {
   observe(value: number, times = 1): void {
     this.counts[bucketOf(this.#bounds, value)]! += times;
     this.sum += value * times;
+    this.native?.observe(value, times);
   }
 }
 
@@ -87,12 +91,18 @@ export function bucketOf(bounds: readonly number[], value: number): number {
 }
 
 export class Histogram implements Metric {
-  readonly #name: string;
+  readonly name: string;
   readonly #bounds: readonly number[];
   readonly #series = new Map<string, Series>();
+  #isNative = false;
   constructor(name: string, bounds: readonly number[]) {
-    this.#name = name;
+    this.name = name;
     this.#bounds = bounds;
+  }
+  /** Counts in native buckets too from now on, except in a series that has observations already. */
+  enableNative(): void {
+    this.#isNative = true;
+    for (const series of this.#series.values()) if (series.counts.every((count) => count === 0)) series.native ??= new NativeBuckets();
   }
   /**
    * Hot paths keep the result, which saves formatting the labels for each observation.
@@ -103,6 +113,7 @@ export class Histogram implements Metric {
     let series = this.#series.get(key);
     if (!series) {
       series = new Series(this.#bounds);
+      if (this.#isNative) series.native = new NativeBuckets();
       this.#series.set(key, series);
     }
     return series;
@@ -123,20 +134,21 @@ export class Histogram implements Metric {
       this.observe((performance.now() - began) / 1000, labels);
     }
   }
-  /** Adds observations that were counted elsewhere, in the same buckets. */
+  /** Adds observations that were counted elsewhere, in the same buckets. The series then has no native ones. */
   add(labels: Labels, { counts, sum }: { counts: ArrayLike<number>; sum: number }): void {
     const series = this.series(labels);
     for (let i = 0; i < counts.length; i++) series.counts[i]! += counts[i]!;
     series.sum += sum;
+    series.native = undefined;
   }
   lines(): string[] {
     return [...this.#series].flatMap(([labels, { counts, sum }]) => {
       let total = 0;
       const buckets = counts.map((count, i) => {
         total += count;
-        return line(`${this.#name}_bucket`, `${labels}${labels ? "," : ""}le="${this.#bounds[i] ?? "+Inf"}"`, total);
+        return line(`${this.name}_bucket`, `${labels}${labels ? "," : ""}le="${this.#bounds[i] ?? "+Inf"}"`, total);
       });
-      return [...buckets, line(`${this.#name}_sum`, labels, sum), line(`${this.#name}_count`, labels, total)];
+      return [...buckets, line(`${this.name}_sum`, labels, sum), line(`${this.name}_count`, labels, total)];
     });
   }
 }
@@ -147,6 +159,7 @@ export const exponentialBounds = (start: number, factor: number, n: number): num
 
 /** The metrics of one component. */
 export class MetricSet {
+  readonly histograms: Histogram[] = [];
   readonly #metrics: { name: string; type: string; help: string; metric: Metric }[] = [];
 
   counter(name: string, help: string): Value {
@@ -156,7 +169,9 @@ export class MetricSet {
     return this.#add(name, "gauge", help, new Value(name));
   }
   histogram(name: string, help: string, bounds: readonly number[]): Histogram {
-    return this.#add(name, "histogram", help, new Histogram(name, bounds));
+    const histogram = new Histogram(name, bounds);
+    this.histograms.push(histogram);
+    return this.#add(name, "histogram", help, histogram);
   }
 
   #add<M extends Metric>(name: string, type: string, help: string, metric: M): M {

@@ -1,11 +1,12 @@
 // The proxy's metrics, under upstream's names.
-import { componentMetrics } from "../api/features/component-metrics.ts";
+import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
 import { RequestMeter } from "../client/request-metrics.ts";
-import { exponentialBounds, MetricSet } from "../platform/metrics.ts";
+import { exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
 
 export class Metrics {
   readonly requests = new RequestMeter();
+  readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
   readonly #set = new MetricSet();
   readonly #duration = this.#set.histogram(
@@ -46,6 +47,7 @@ export class Metrics {
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
+    this.native = nativeHistograms(gates, this.#set, this.requests);
   }
 
   queued(now: number): void {

@@ -1,16 +1,18 @@
 // What the proxy tells of itself over HTTP, by upstream's paths: load balancers ask
 // whether to send to this node, and programs how it works.
+
 import { type Described, zPaths, zResponse } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Logger } from "../platform/log.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
 import type { HostPort } from "../platform/sockets.ts";
+import { type MetricSource, scrapeResponse } from "../rpc/prometheus/scrape.ts";
 
 export interface Status {
   notReady(): string | undefined;
   /** Whether the node is about to go, and wants no new connections. */
   readonly isLeaving: boolean;
-  readonly metrics: { text(): string };
+  readonly metrics: MetricSource;
   readonly described: Described;
 }
 
@@ -41,7 +43,7 @@ export function answerStatus(status: Status, request: Request): Response | Promi
   if (zPaths(status.described.gates).includes(pathname)) return zResponse(status.described, pathname, request.headers.get("accept"));
   if (pathname === "/proxyMode") return new Response("nftables", { headers: plain });
   if (pathname !== "/metrics") return answerHealth(status, request);
-  return new Response(status.metrics.text(), { headers: { "content-type": "text/plain; version=0.0.4; charset=utf-8" } });
+  return scrapeResponse(status.metrics, request.headers.get("accept"));
 }
 
 export interface StatusAddresses {

@@ -1,13 +1,14 @@
 // The scheduler's metrics, under upstream's names.
-import { componentMetrics } from "../api/features/component-metrics.ts";
+import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
 import { RequestMeter } from "../client/request-metrics.ts";
-import { exponentialBounds, MetricSet } from "../platform/metrics.ts";
+import { exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
 
 type Result = "scheduled" | "unschedulable" | "error";
 
 export class Metrics {
   readonly requests = new RequestMeter();
+  readonly native: readonly Histogram[] | undefined;
   readonly #gates: FeatureGates;
   readonly #set = new MetricSet();
   readonly #attempts = this.#set.counter("scheduler_schedule_attempts_total", "Number of attempts to schedule pods, by the result.");
@@ -36,6 +37,7 @@ export class Metrics {
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
+    this.native = nativeHistograms(gates, this.#set, this.requests);
   }
 
   /** Milliseconds from the start of the cycle to its outcome. */

@@ -1,4 +1,6 @@
-// Prometheus' text format (version 0.0.4), read as strictly as Prometheus does.
+// Prometheus' text format (version 0.0.4), read as strictly as Prometheus does, and its protobuf format.
+import { sizeDelimitedDecodeStream } from "@bufbuild/protobuf/wire";
+import { type MetricFamily, MetricFamilySchema } from "../rpc/gen/prometheus/metrics_pb.ts";
 
 export interface Family {
   type: string;
@@ -44,4 +46,17 @@ export function parseMetrics(text: string): Map<string, Family> {
   }
   for (const [name, { type, help }] of families) if (!type || !help) throw new Error(`${name} has no type or no help`);
   return families;
+}
+
+/** The Accept header of a scraper that wants native histograms. */
+export const PROTOBUF_ACCEPT =
+  "application/vnd.google.protobuf;proto=io.prometheus.client.MetricFamily;encoding=delimited;q=0.6,application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1";
+
+/** The families of a scrape in protobuf, by name. */
+export async function decodeFamilies(body: Uint8Array): Promise<Map<string, MetricFamily>> {
+  async function* chunks(): AsyncIterable<Uint8Array> {
+    yield body;
+  }
+  const families = await Array.fromAsync(sizeDelimitedDecodeStream(MetricFamilySchema, chunks()));
+  return new Map(families.map((family) => [family.name, family]));
 }

@@ -1,5 +1,5 @@
 // The metrics that every Kubernetes component has (k8s.io/component-base/metrics).
-import { family } from "../../platform/metrics.ts";
+import { family, type Histogram } from "../../platform/metrics.ts";
 import { processField, processMetrics } from "../../platform/process-metrics.ts";
 import { type KubernetesVersion, versionInfo } from "../version.ts";
 import type { FeatureGates } from "./gates.ts";
@@ -22,3 +22,17 @@ function runtimeMetrics(): string {
 
 export const componentMetrics = (gates: FeatureGates): string =>
   gates.metrics() + buildInfoMetric(gates.version) + processMetrics() + runtimeMetrics();
+
+/**
+ * Gives native buckets to the histograms of a component's parts, and returns those. Undefined if the gate is off.
+ * To be called before their first observation.
+ */
+export function nativeHistograms(
+  gates: FeatureGates,
+  ...parts: ({ histograms: readonly Histogram[] } | undefined)[]
+): Histogram[] | undefined {
+  if (!gates.enabled("NativeHistograms")) return undefined;
+  const histograms = parts.flatMap((part) => part?.histograms ?? []);
+  for (const histogram of histograms) histogram.enableNative();
+  return histograms;
+}

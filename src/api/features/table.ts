@@ -378,12 +378,12 @@ export function gatesIn(version: KubernetesVersion): Map<string, Gate> {
 
 export type Feature = keyof typeof table;
 
-const zPages = ["ComponentFlagz", "ComponentStatusz"] as const;
+const componentBase = ["ComponentFlagz", "ComponentStatusz", "NativeHistograms"] as const;
 
 /** Gates that the code asks, by who does. Those of fields are asked by the apiserver for every write. */
 export const askedBy = {
   apiserver: [
-    ...zPages,
+    ...componentBase,
     "APIServerIdentity",
     "AllowInsecureKubeletCertificateSigningRequests",
     "AllowParsingUserUIDFromCertAuth",
@@ -428,7 +428,7 @@ export const askedBy = {
     "WatchListCompression",
   ],
   "controller-manager": [
-    ...zPages,
+    ...componentBase,
     "ClusterTrustBundle",
     "DRADeviceTaintRules",
     "DRADeviceTaints",
@@ -443,9 +443,9 @@ export const askedBy = {
     "PodCertificateRequest",
     "StorageVersionMigrator",
   ],
-  proxy: ["AllowServiceExternalIPs", ...zPages],
+  proxy: ["AllowServiceExternalIPs", ...componentBase],
   kubelet: [
-    ...zPages,
+    ...componentBase,
     "ClusterTrustBundleProjection",
     "ContainerStopSignals",
     "ExtendWebSocketsToKubelet",
@@ -465,7 +465,7 @@ export const askedBy = {
     "SELinuxMount",
   ],
   scheduler: [
-    ...zPages,
+    ...componentBase,
     "DRAConsumableCapacity",
     "DRADeviceBindingConditions",
     "DRADeviceTaintRules",

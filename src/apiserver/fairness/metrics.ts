@@ -9,6 +9,7 @@ export class FairnessMetrics {
   /** The part of what it wants that a level gets where its bounds do not matter. */
   fairPart = 0;
   readonly #set = new MetricSet();
+  readonly histograms = this.#set.histograms;
   readonly #dispatched = this.#set.counter(`${PREFIX}_dispatched_requests_total`, "Number of requests that began executing.");
   readonly #rejected = this.#set.counter(
     `${PREFIX}_rejected_requests_total`,

@@ -22,6 +22,7 @@ export interface RequestLabels {
 /** The metrics of one apiserver. */
 export class ApiMetrics {
   readonly #set = new MetricSet();
+  readonly histograms = this.#set.histograms;
   readonly #requests = this.#set.counter(
     "apiserver_request_total",
     "Requests by verb, dry run, group, version, resource, scope, component and code.",

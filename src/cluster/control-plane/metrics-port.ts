@@ -1,5 +1,6 @@
 // The HTTPS port of the scheduler or the controller manager in `up`. As upstream, the health
 // endpoints are open to everybody, and the API server decides who may read the others.
+
 import { type Described, zPaths, zResponse } from "../../api/features/z-pages.ts";
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
@@ -9,6 +10,7 @@ import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
+import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
 
@@ -99,6 +101,8 @@ export class MetricsPort implements Component {
     if (healthPaths.includes(path)) return this.#endpoints(path);
     const refusal = await this.#auth.refusal(path, field(fields, "authorization"), peer);
     if (refusal) return refusal;
+    const { metrics, nativeHistograms } = this.#options.component;
+    if (path === "/metrics" && metrics) return scrapeResponse({ text: metrics, native: nativeHistograms?.() }, field(fields, "accept"));
     const described = this.#options.described?.();
     return described && zPaths(described.gates).includes(path)
       ? zResponse(described, path, field(fields, "accept"))

@@ -1,15 +1,17 @@
 // How the scheduler and the controller manager of `up` are scraped.
+
 import type { Described } from "../../api/features/z-pages.ts";
 import { type MonitoredComponent, metricsPorts } from "../../api/rules/metrics-ports.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
+import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
 import { isWildcard } from "../model/bind-address.ts";
 import { type ClusterSpec, isEnabled } from "../model/spec.ts";
 
 export interface Measured extends Component {
   readonly name: "kube-controller-manager" | "kube-scheduler";
-  readonly metrics: { text(): string };
+  readonly metrics: MetricSource;
   readonly described: Described;
 }
 
@@ -59,7 +61,8 @@ export class Monitoring {
     const hosts = [...new Set(["127.0.0.1", podFacing(place) ?? "127.0.0.1"])];
     return Array.from(this.#current.keys(), (name) => {
       const member = members.find((m) => m.name === name)!;
-      const component = { notReady: () => member.notReady(), metrics: () => this.#current.get(name)!.metrics.text() };
+      const source = () => this.#current.get(name)!.metrics;
+      const component = { notReady: () => member.notReady(), metrics: () => source().text(), nativeHistograms: () => source().native };
       return new MetricsPort({
         name,
         component,

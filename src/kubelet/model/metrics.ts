@@ -4,6 +4,8 @@ import { defaultBounds, exponentialBounds, MetricSet } from "../../platform/metr
 
 const set = new MetricSet();
 
+export const histograms = set.histograms;
+
 export const metrics = {
   podStart: set.histogram(
     "kubelet_pod_start_duration_seconds",

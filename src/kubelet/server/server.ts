@@ -7,10 +7,11 @@ import { spoken } from "../../api/status.ts";
 import type { RequestMeter } from "../../client/request-metrics.ts";
 import { HealthResults } from "../../platform/health-results.ts";
 import type { Logger } from "../../platform/log.ts";
-import { METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
+import { type Histogram, METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
+import { scrape } from "../../rpc/prometheus/scrape.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import { rpcMessage } from "../cri/client.ts";
 import type { PodContext } from "../pod/context.ts";
@@ -35,6 +36,7 @@ export interface KubeletServerOptions {
   configz(): Record<string, unknown>;
   described: Described;
   requests: RequestMeter;
+  nativeHistograms?: readonly Histogram[] | undefined;
   /** How many pods were evicted, by the signal. */
   figures(): NodeFigures;
   /** What is wrong with the kubelet, if anything. */
@@ -49,7 +51,14 @@ export interface KubeletServerOptions {
 /** Reads the JSON of a POST to an endpoint that takes a body. */
 type Body = (() => Promise<unknown>) | undefined;
 
-type Handler = (server: KubeletServer, parts: string[], query: URLSearchParams, reply: Reply, body: Body) => Promise<void> | void;
+type Handler = (
+  server: KubeletServer,
+  parts: string[],
+  query: URLSearchParams,
+  reply: Reply,
+  body: Body,
+  head: RequestHead,
+) => Promise<void> | void;
 
 const routes: Record<string, Handler> = {
   healthz: (s, parts, _, reply) => {
@@ -69,7 +78,7 @@ const routes: Record<string, Handler> = {
       })),
     }),
   configz: (s, _, __, reply) => reply.json({ kubeletconfig: s.options.configz() }),
-  metrics: async (s, parts, _, reply) => {
+  metrics: async (s, parts, _, reply, __, { headers }) => {
     if (parts[0] === "resource") return reply.text(200, await resourceMetrics(s.options.context, s.options.pods), METRICS_CONTENT_TYPE);
     if (parts[0] === "cadvisor")
       return reply.text(200, await cadvisorMetrics(s.options.context, s.options.pods.pods), METRICS_CONTENT_TYPE);
@@ -79,9 +88,11 @@ const routes: Record<string, Handler> = {
       return reply.text(200, s.health.text(), METRICS_CONTENT_TYPE);
     }
     if (parts.length > 0) throw new HttpError(404, "404 page not found\n");
-    const { context, pods, nodeName, figures, requests } = s.options;
+    const { context, pods, nodeName, figures, requests, nativeHistograms: native } = s.options;
     const claims = await s.claims.text(pods.pods);
-    reply.text(200, metricsText(context, pods, nodeName, figures()) + claims + requests.text(), METRICS_CONTENT_TYPE);
+    const text = () => metricsText(context, pods, nodeName, figures()) + claims + requests.text();
+    const { type, body } = await scrape({ text, native }, headers.accept);
+    reply.text(200, body, type);
   },
   stats: async (s, parts, _, reply) => {
     if (parts[0] !== "summary") throw new HttpError(404, "404 page not found\n");
@@ -210,7 +221,7 @@ export class KubeletServer {
       if (streams.has(verb)) throw new HttpError(400, "Upgrade request required");
       const handler = Object.hasOwn(routes, verb) ? routes[verb] : undefined;
       if (!handler) throw new HttpError(404, "404 page not found\n");
-      await handler(this, parts, url.searchParams, reply, body);
+      await handler(this, parts, url.searchParams, reply, body, head);
     } catch (error) {
       if (reply.begun) {
         this.options.log.warn("Request failed after the response had started", { path: head.url, err: error });

@@ -1,0 +1,92 @@
+import { expect, test } from "bun:test";
+import { nativeHistograms } from "../../api/features/component-metrics.ts";
+import { type Features, gatesOf } from "../../api/features/gates.ts";
+import { family, METRICS_CONTENT_TYPE, MetricSet } from "../../platform/metrics.ts";
+import { decodeFamilies, PROTOBUF_ACCEPT } from "../../testing/prometheus.ts";
+import { MetricType } from "../gen/prometheus/metrics_pb.ts";
+import { type MetricSource, scrape } from "./scrape.ts";
+
+function component(features: Features = { kubernetesVersion: "1.37" }) {
+  const set = new MetricSet();
+  const histogram = set.histogram("h", "Help.", [1, 2]);
+  return { histogram, text: () => set.text(), native: nativeHistograms(gatesOf(features), set) };
+}
+
+const families = async (source: MetricSource) => decodeFamilies((await scrape(source, PROTOBUF_ACCEPT)).body as Uint8Array);
+
+test("protobuf is served only with the gate, and to a scraper that prefers it", async () => {
+  const isText = async (accept: string | undefined, features?: Features) =>
+    (await scrape(component(features), accept)).type === METRICS_CONTENT_TYPE;
+  const protobuf = PROTOBUF_ACCEPT.split(",")[0]!;
+  expect(await isText(PROTOBUF_ACCEPT)).toBe(false);
+  expect(await isText(`application/openmetrics-text,${protobuf}`)).toBe(false);
+  for (const accept of [undefined, "*/*", `text/plain,${protobuf}`, "application/vnd.google.protobuf"])
+    expect(await isText(accept)).toBe(true);
+  expect(await isText(PROTOBUF_ACCEPT, { kubernetesVersion: "1.36" })).toBe(true);
+  expect(await isText(PROTOBUF_ACCEPT, { kubernetesVersion: "1.36", featureGates: { NativeHistograms: true } })).toBe(false);
+});
+
+test("without the gate, nothing is counted in native buckets", () => expect(component({}).histogram.series().native).toBeUndefined());
+
+test("a histogram has its classic buckets and its native ones", async () => {
+  const source = component();
+  for (const value of [0, -1, 0.5, 1, 1, 1, 1.05, 4]) source.histogram.observe(value, { verb: "GET" });
+  expect((await families(source)).get("h")).toMatchObject({
+    type: MetricType.HISTOGRAM,
+    help: "Help.",
+    metric: [
+      {
+        label: [{ name: "verb", value: "GET" }],
+        histogram: {
+          sampleCount: 8n,
+          sampleSum: 7.55,
+          bucket: [
+            { upperBound: 1, cumulativeCount: 6n },
+            { upperBound: 2, cumulativeCount: 7n },
+          ],
+          schema: 3,
+          zeroThreshold: 2 ** -128,
+          zeroCount: 1n,
+          negativeSpan: [{ offset: 0, length: 1 }],
+          negativeDelta: [1n],
+          positiveSpan: [
+            { offset: -8, length: 1 },
+            { offset: 7, length: 2 },
+            { offset: 14, length: 1 },
+          ],
+          positiveDelta: [1n, 2n, -2n, 0n],
+        },
+      },
+    ],
+  });
+});
+
+test("a series whose native buckets would miss observations stays classic", async () => {
+  const set = new MetricSet();
+  const histogram = set.histogram("h", "Help.", [1]);
+  histogram.observe(1, { a: "before" });
+  const kept = histogram.series({ a: "kept" });
+  histogram.enableNative();
+  kept.observe(1);
+  histogram.add({ a: "added" }, { counts: [1, 0], sum: 1 });
+  const { metric } = (await families({ text: () => set.text(), native: [histogram] })).get("h")!;
+  expect(metric.map(({ histogram }) => [histogram!.sampleCount, histogram!.zeroThreshold > 0])).toEqual([
+    [1n, false],
+    [1n, true],
+    [1n, false],
+  ]);
+});
+
+test("counters and gauges keep their labels and timestamps, and an empty family is left out", async () => {
+  const value = 'a\\n "b"} 1\n# HELP c\r';
+  const text = family("a_total", "A.", "counter", [[{ x: value, y: "" }, 1e21, 5]]) + family("b", "B.", "gauge", []);
+  const found = await families({ text: () => text + family("c", "C.", "gauge", [[{}, -0.5]]), native: [] });
+  const label = [
+    { name: "x", value },
+    { name: "y", value: "" },
+  ];
+  expect([...found.values()]).toMatchObject([
+    { name: "a_total", type: MetricType.COUNTER, metric: [{ label, counter: { value: 1e21 }, timestampMs: 5n }] },
+    { name: "c", type: MetricType.GAUGE, metric: [{ label: [], gauge: { value: -0.5 } }] },
+  ]);
+});

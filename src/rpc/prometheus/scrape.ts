@@ -1,0 +1,37 @@
+// Answers a request for /metrics in the format that the scraper prefers.
+import { parseAccept } from "../../api/codec/media.ts";
+import { type Histogram, METRICS_CONTENT_TYPE } from "../../platform/metrics.ts";
+
+const PROTOBUF = "application/vnd.google.protobuf";
+const MESSAGE = "io.prometheus.client.MetricFamily";
+
+export interface MetricSource {
+  text(): string;
+  /** Those of its histograms that have native buckets. Without this, only text is served. */
+  readonly native?: readonly Histogram[] | undefined;
+}
+
+export interface Scrape {
+  readonly type: string;
+  readonly body: string | Uint8Array<ArrayBuffer>;
+}
+
+function prefersProtobuf(accept: string): boolean {
+  for (const { type, parameters } of parseAccept(accept)) {
+    if (type === PROTOBUF && parameters.proto === MESSAGE && parameters.encoding === "delimited") return true;
+    if (type === "text/plain" && (parameters.version ?? "0.0.4") === "0.0.4") return false;
+  }
+  return false;
+}
+
+export async function scrape(source: MetricSource, accept: string | null | undefined): Promise<Scrape> {
+  if (!source.native || !prefersProtobuf(accept ?? "")) return { type: METRICS_CONTENT_TYPE, body: source.text() };
+  const { toProtobuf } = await import("./protobuf.ts");
+  // Both are read in one turn of the event loop: Prometheus rejects a histogram whose buckets do not add up to its count.
+  return { type: `${PROTOBUF}; proto=${MESSAGE}; encoding=delimited`, body: toProtobuf(source.text(), source.native) };
+}
+
+export async function scrapeResponse(source: MetricSource, accept: string | null | undefined): Promise<Response> {
+  const { type, body } = await scrape(source, accept);
+  return new Response(body, { headers: { "content-type": type } });
+}
