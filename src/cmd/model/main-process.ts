@@ -13,7 +13,7 @@ import { supervise } from "../../cluster/processes/supervisor.ts";
 import { Checklist } from "../../cluster/progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "../../cluster/progress/progress.ts";
 import { notify } from "../../platform/linux/systemd.ts";
-import { setLogWriter } from "../../platform/log.ts";
+import { logger, setLogWriter } from "../../platform/log.ts";
 import { selfCommand } from "../../platform/program.ts";
 import { selfEnvironment } from "../../platform/program-files.ts";
 import { interpretUntilReady, markReady } from "../../platform/runtime/jit.ts";
@@ -153,7 +153,10 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   interpretUntilReady();
   const stop = ended();
   const interrupt = new AbortController();
-  void stop.then(() => interrupt.abort(new Error("interrupted")));
+  void stop.then((signal) => {
+    logger("kubun").info("Received a signal; stopping", { signal });
+    interrupt.abort(new Error("interrupted"));
+  });
   const { dir } = main;
   const left = progress instanceof DetachedProgress ? leaveSession(dir.read()!) : Promise.resolve();
   // A process that is spawned earlier would stay in the login session.

@@ -1,14 +1,27 @@
 // Which Kubernetes version an `up` starts.
+
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type KubernetesVersion, LATEST_VERSION, minorOf } from "../../api/version.ts";
 import { readMembership } from "../../cluster/control-plane/machines/membership.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { checkUpgrade, type PeerVersions, versionOf, versionToFollow } from "../../cluster/model/upgrade.ts";
-import { isSupervised } from "../../cluster/processes/supervisor.ts";
+import { isRestarting, isSupervised } from "../../cluster/processes/supervisor.ts";
+import { answers } from "../model/main-process.ts";
 
-const peersOf = async (dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> =>
-  readMembership(dir) ? (await import("../../cluster/control-plane/machines/peer-versions.ts")).peerVersions(dir, cluster) : new Map();
+async function peersOf(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
+  if (!readMembership(dir)) return new Map();
+  const { versions, silent } = await (await import("../../cluster/control-plane/machines/peer-versions.ts")).peerVersions(dir, cluster);
+  for (const server of silent)
+    process.stderr.write(
+      `the API server at ${server} did not report its Kubernetes version; once it responds, restart kubun on the machine that has the older one, if they differ\n`,
+    );
+  return versions;
+}
+
+/** Waits for a process that is stopping, as after `kill PID`: this start replaces that one. */
+const keepsRunning = async (cluster: ClusterFile): Promise<boolean> =>
+  isRunning(cluster) && !isRestarting(cluster) && (await answers(cluster));
 
 /**
  * The version that an existing cluster is upgraded to by this start, if any: the one asked for, or that of the
@@ -21,9 +34,9 @@ export async function upgradeOf(
 ): Promise<KubernetesVersion | undefined> {
   const own = versionOf(stored);
   if (asked === own) return undefined;
-  if (!asked) return isRunning(stored) ? undefined : versionToFollow(own, await peersOf(dir, stored));
+  if (!asked) return !readMembership(dir) || (await keepsRunning(stored)) ? undefined : versionToFollow(own, await peersOf(dir, stored));
   checkUpgrade(own, asked, await peersOf(dir, stored));
-  if (isRunning(stored) && !isSupervised(stored))
+  if (!isSupervised(stored) && (await keepsRunning(stored)))
     throw new UsageError(
       `--kubernetes-version ${asked}: the cluster runs in the foreground or as a service: for a service, pass the flag to 'kubun install'; otherwise run 'kill ${stored.pid}' first, which leaves pods running`,
     );

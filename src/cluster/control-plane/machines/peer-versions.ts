@@ -1,4 +1,5 @@
 // The Kubernetes versions that the control plane machines of a cluster run now.
+import { canConnect } from "../../../platform/can-connect.ts";
 import { logger } from "../../../platform/log.ts";
 import { startFetch } from "../../../platform/runtime/start-fetch.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
@@ -9,18 +10,47 @@ import { SERVERS_FILE, storedServers } from "./server-list.ts";
 
 /** Milliseconds. A machine that is down must not delay the start of the others for long. */
 const TIMEOUT = 2000;
+/** Milliseconds for a second request to a server that accepts connections, which its kernel does however busy it is. */
+const SLOW_TIMEOUT = 15_000;
 
-/** Leaves out the machines that do not respond. */
-export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<PeerVersions> {
-  await startFetch();
-  const ask = async (server: string): Promise<[string, string][]> => {
+export interface Peers {
+  versions: PeerVersions;
+  /** The servers that accept connections and did not report a version. Those that are down are in neither list. */
+  silent: string[];
+}
+
+interface PeerAccess {
+  version(server: string, timeout: number): Promise<string>;
+  isListening(server: string): Promise<boolean>;
+}
+
+export async function askPeers(servers: readonly string[], access: PeerAccess): Promise<Peers> {
+  const versions = new Map<string, string>();
+  const ask = async (server: string, timeout: number): Promise<boolean> => {
     try {
-      using api = adminApi(dir, cluster, [server], TIMEOUT);
-      return [[server, ((await api.raw("/version")) as { gitVersion: string }).gitVersion]];
+      versions.set(server, await access.version(server, timeout));
     } catch (error) {
       logger("kubun").info("Failed to get the version of an API server", { server, err: (error as Error).message }, 1);
-      return [];
     }
+    return versions.has(server);
   };
-  return new Map((await Promise.all(storedServers(dir.file(SERVERS_FILE)).map(ask))).flat());
+  const silent = servers.map(async (server) => {
+    const [answered, isListening] = await Promise.all([ask(server, TIMEOUT), access.isListening(server)]);
+    return answered || !isListening || (await ask(server, SLOW_TIMEOUT)) ? [] : [server];
+  });
+  return { silent: (await Promise.all(silent)).flat(), versions };
+}
+
+export async function peerVersions(dir: DataDir, cluster: ClusterFile): Promise<Peers> {
+  await startFetch();
+  return askPeers(storedServers(dir.file(SERVERS_FILE)), {
+    async version(server, timeout) {
+      using api = adminApi(dir, cluster, [server], timeout);
+      return ((await api.raw("/version")) as { gitVersion: string }).gitVersion;
+    },
+    isListening(server) {
+      const { hostname, port } = new URL(server);
+      return canConnect({ host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 443) }, TIMEOUT);
+    },
+  });
 }
