@@ -65,9 +65,43 @@ describe("a field", () => {
   });
 
   test("of a feature that kubun lacks gets a warning", async () => {
-    const containers = [{ name: "a", image: "a", readinessProbe: { httpGet: { port: 80, protocol: "HTTP2" } } }];
-    const { code, headers } = await servers.get("1.38")!.call("POST", `${PODS}?dryRun=All`, { ...pod, spec: { containers } });
-    expect([code, headers.get("warning")]).toEqual([201, expect.stringContaining("kubun does not implement H2CContainerProbe")]);
+    const node = { metadata: { name: "n" }, spec: { podPreemptionPolicy: { disableResizePreemption: ["example.com/a"] } } };
+    const { code, headers } = await servers.get("1.38")!.call("POST", "/api/v1/nodes?dryRun=All", node);
+    expect([code, headers.get("warning")]).toEqual([
+      201,
+      expect.stringContaining("kubun does not implement InPlacePodVerticalScalingSchedulerPreemption"),
+    ]);
+  });
+
+  const probed = (name: string, httpGet: object) => ({
+    metadata: { name },
+    spec: { containers: [{ name: "a", image: "a", readinessProbe: { httpGet: { port: 80, ...httpGet } } }] },
+  });
+
+  test("for the protocol of a probe is validated", async () => {
+    const causes = async (httpGet: object) =>
+      (await servers.get("1.38")!.call("POST", `${PODS}?dryRun=All`, probed("a", httpGet))).body.details?.causes.map(
+        ({ field }: { field: string }) => field.split(".").at(-1),
+      );
+    expect(await causes({ protocol: "HTTP2" })).toBeUndefined();
+    expect(await causes({ protocol: "HTTP3" })).toEqual(["protocol"]);
+    expect(await causes({ protocol: "HTTP2", scheme: "HTTPS" })).toEqual(["protocol"]);
+    expect(await causes({ protocol: "HTTP2", host: "example.test" })).toEqual(["host"]);
+  });
+
+  test("for the protocol of a probe has a default, which changes no pod from before the upgrade", async () => {
+    const options = { store: new MemoryStore(), disabledAdmission: ["ServiceAccount"] };
+    {
+      await using before = await startApiServer({ ...options, kubernetesVersion: "1.37" });
+      await before.call("POST", PODS, probed("old", {}));
+    }
+    await using s = await startApiServer({ ...options, kubernetesVersion: "1.38" });
+    await s.call("POST", PODS, probed("new", {}));
+    for (const [name, stored] of Object.entries({ old: undefined, new: "HTTP1" }))
+      for (const protocol of [null, "HTTP1"]) {
+        const { body } = await s.call("PATCH", `${PODS}/${name}`, probed(name, { protocol }), "application/strategic-merge-patch+json");
+        expect([body.metadata.generation, body.spec.containers[0].readinessProbe.httpGet.protocol]).toEqual([1, stored]);
+      }
   });
 
   test("for the mode or owner of a volume is validated", async () => {

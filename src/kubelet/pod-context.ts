@@ -80,7 +80,8 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const statuses = new StatusManager(o.transport, log);
   const resources = { cpu: room.cpu!, memory: room.memory!, "ephemeral-storage": room["ephemeral-storage"]! };
   const probes = new ProbeManager({
-    run: (probe, target) => runProbe(probe, { cri, version: o.kubernetesVersion, ...target }),
+    run: (probe, target) =>
+      runProbe(probe, { cri, version: o.kubernetesVersion, allowsH2c: gates.enabled("H2CContainerProbe"), ...target }),
     changed: parts.probed,
     warn: (pod, container, reason, message) => recorder(context, pod, container)("Warning", reason, message),
   });

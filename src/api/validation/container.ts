@@ -96,11 +96,14 @@ function action(h: Handler, field: string, errors: Errors): void {
         "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. 'X-Header-Name', regex used for validation is '[-A-Za-z0-9]+')",
       );
   });
+  if (h.httpGet?.protocol === "HTTP2") {
+    const { scheme, host } = h.httpGet;
+    if (scheme !== "HTTP") errors.invalid(`${field}.httpGet.protocol`, "HTTP2", "is only supported with HTTP (H2C)");
+    else if (host) errors.invalid(`${field}.httpGet.host`, host, 'must be empty when `protocol` is "HTTP2"');
+  }
   if (h.tcpSocket) intOrPort(h.tcpSocket.port, `${field}.tcpSocket.port`, errors);
   const grpc = (h as core.ProbeHandler).grpc;
   if (grpc) errors.port(`${field}.grpc.port`, grpc.port);
-  const modes = ["Plaintext", "TLS"];
-  if (grpc?.mode !== undefined && !modes.includes(grpc.mode)) errors.notSupported(`${field}.grpc.mode`, grpc.mode, modes);
 }
 
 function probe(p: core.Probe | undefined, field: string, errors: Errors, once: boolean): void {

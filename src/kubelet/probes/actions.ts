@@ -23,10 +23,18 @@ const EXEC_GRACE = 10_000;
 /** How often a probe that goes wrong itself is tried in a row (upstream's maxProbeRetries). */
 const TRIES = 3;
 
-async function http(action: coreV1.HTTPGetAction, { container, podIP, version }: ProbeTarget, timeout: number): Promise<Outcome> {
+async function http(
+  action: coreV1.HTTPGetAction,
+  { container, podIP, version, allowsH2c }: ProbeTarget,
+  timeout: number,
+): Promise<Outcome> {
   const target = { action, version, host: action.host || podIP, port: resolvePort(action.port, container), purpose: "probe" as const };
   try {
-    const { status, body } = await httpGet({ ...target, signal: AbortSignal.timeout(timeout) });
+    const { status, body } = await httpGet({
+      ...target,
+      h2c: allowsH2c && action.protocol === "HTTP2",
+      signal: AbortSignal.timeout(timeout),
+    });
     if (status < 200 || status >= 400) return { ok: false, output: `HTTP probe failed with statuscode: ${status}` };
     if (status >= 300) return { ok: true, warning: true, output: `Probe terminated redirects, Response body: ${body}` };
     return { ok: true, output: body };
@@ -79,6 +87,8 @@ export interface ProbeTarget {
   containerId: string;
   podIP: string;
   version?: KubernetesVersion;
+  /** Without it, a probe that asks for HTTP/2 uses HTTP/1.1. */
+  allowsH2c?: boolean;
 }
 
 async function once(probe: coreV1.Probe, target: ProbeTarget): Promise<Outcome> {

@@ -1,7 +1,10 @@
 import { afterAll, describe, expect, test } from "bun:test";
+import { createServer as createHttp2Server, type IncomingHttpHeaders } from "node:http2";
 import { type AddressInfo, createServer, type Server } from "node:net";
 import { join } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { freePort } from "../../testing/ports.ts";
+import { until } from "../../testing/until.ts";
 import { BrokenAnswer, httpGet, NoAnswer } from "./http-get.ts";
 
 const servers: Server[] = [];
@@ -133,4 +136,47 @@ console.log((await httpGet({ action: { port }, host: "127.0.0.1", port, purpose:
   });
   expect(await new Response(child.stdout).text()).toBe("ok\n");
   expect(proxy.seen).toEqual([]);
+});
+
+describe("HTTP/2 without TLS", () => {
+  async function h2cServer(): Promise<{ port: number; seen: IncomingHttpHeaders[]; open(): number }> {
+    const seen: IncomingHttpHeaders[] = [];
+    let open = 0;
+    const server = createHttp2Server(({ url, headers }, response) => {
+      seen.push(headers);
+      if (url === "/moved") response.writeHead(302, { location: "/ok" }).end();
+      else if (url === "/endless") response.write("x".repeat(20_000));
+      else if (url === "/empty") response.writeHead(503).end();
+      else if (url !== "/silent") response.end(url);
+    });
+    server.on("session", (session) => {
+      open++;
+      session.on("error", () => {}).once("close", () => open--);
+    });
+    servers.push(server);
+    await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+    return { port: (server.address() as AddressInfo).port, seen, open: () => open };
+  }
+
+  test("sends the headers, follows a redirect, reads the beginning of a body, and leaves no connection open", async () => {
+    const { port, seen, open } = await h2cServer();
+    const httpHeaders = Object.entries({ Host: "example.test", Connection: "close", "X-A": "1" }).map(([name, value]) => ({ name, value }));
+    expect(await ask(port, { path: "/moved", httpHeaders }, { h2c: true })).toEqual({ status: 200, body: "/ok" });
+    expect(seen[0]).toMatchObject({ ":authority": "example.test", "x-a": "1", "user-agent": "kube-probe/1.35" });
+    expect(await ask(port, { path: "/empty" }, { h2c: true })).toEqual({ status: 503, body: "" });
+    expect((await ask(port, { path: "/endless" }, { h2c: true })).body).toHaveLength(10_240);
+    await until("the connections to close", () => open() === 0);
+  });
+
+  test("fails at its timeout, without a server, and with a server of HTTP/1.1", async () => {
+    const { port, seen, open } = await h2cServer();
+    const timeout = new AbortController();
+    const silent = ask(port, { path: "/silent" }, { h2c: true, signal: timeout.signal }).catch((error: unknown) => error);
+    await until("the request", () => seen.length > 0);
+    timeout.abort();
+    expect(await silent).toMatchObject({ name: "NoAnswer", message: expect.stringContaining("context deadline exceeded") });
+    await until("the connection to close", () => open() === 0);
+    await expect(ask(freePort(), {}, { h2c: true })).rejects.toMatchObject({ refused: true });
+    await expect(ask((await raw("HTTP/1.1 400 Bad Request\r\n\r\n")).port, {}, { h2c: true })).rejects.toBeInstanceOf(NoAnswer);
+  });
 });

@@ -2,8 +2,9 @@
 // its own, no header but those that upstream sends, and never a proxy, for which
 // pods are out of reach. node:http does that with `agent: false`.
 
-import { type IncomingMessage, request as plain } from "node:http";
+import { request as plain } from "node:http";
 import { request as secure } from "node:https";
+import type { Readable } from "node:stream";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
 
@@ -92,19 +93,24 @@ function reason(error: unknown, { host, port }: Address): string {
   return code === "ECONNRESET" ? "EOF" : message;
 }
 
-function send(address: Address, headers: Record<string, string | string[]>, signal: AbortSignal | undefined): Promise<IncomingMessage> {
+type Response = Readable & { statusCode?: number | undefined; headers: { location?: string | undefined } };
+
+async function send(address: Address, headers: Record<string, string | string[]>, { signal, h2c }: HttpGet): Promise<Response> {
   const { tls, host, port, path } = address;
   const options = { host, port, path, headers, agent: false, signal };
-  return new Promise<IncomingMessage>((resolve, reject) => {
-    const request = tls ? secure({ ...options, rejectUnauthorized: false }, resolve) : plain(options, resolve);
-    request.on("error", reject);
-    request.end();
-  }).catch((error: unknown) => {
+  try {
+    if (h2c && !tls) return await (await import("./h2c.ts")).h2cGet({ ...options, authority: hostPort(host, port) });
+    return await new Promise<Response>((resolve, reject) => {
+      const request = tls ? secure({ ...options, rejectUnauthorized: false }, resolve) : plain(options, resolve);
+      request.on("error", reject);
+      request.end();
+    });
+  } catch (error) {
     throw new NoAnswer(`Get ${JSON.stringify(text(address))}: ${reason(error, address)}`, error);
-  });
+  }
 }
 
-async function read(response: IncomingMessage, signal: AbortSignal | undefined): Promise<string> {
+async function read(response: Response, signal: AbortSignal | undefined): Promise<string> {
   const chunks: Buffer[] = [];
   let size = 0;
   try {
@@ -139,6 +145,8 @@ export interface HttpGet {
   host: string;
   port: number;
   purpose: "probe" | "lifecycle";
+  /** HTTP/2 without TLS. */
+  h2c?: boolean | undefined;
   /** The kubelet's, for the User-Agent. */
   version?: KubernetesVersion;
   /** For the whole answer with its redirects. */
@@ -146,11 +154,12 @@ export interface HttpGet {
 }
 
 /** Asks, and follows redirects that stay on the host. Throws NoAnswer or BrokenAnswer. */
-export async function httpGet({ action, host, port, purpose, version, signal }: HttpGet): Promise<HttpAnswer> {
+export async function httpGet(request: HttpGet): Promise<HttpAnswer> {
+  const { action, host, port, purpose, version, signal } = request;
   const headers = requestHeaders(action, purpose, version);
   let address: Address = { tls: action.scheme === "HTTPS", host, port, path: target(action.path ?? "") };
   for (let i = 1; ; i++) {
-    const response = await send(address, headers, signal);
+    const response = await send(address, headers, request);
     const status = response.statusCode ?? 0;
     const location = redirects.has(status) ? response.headers.location : undefined;
     const next = location === undefined ? undefined : follow(location, address);

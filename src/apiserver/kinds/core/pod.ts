@@ -10,6 +10,7 @@ import { binding } from "../../subresources/binding.ts";
 import { eviction } from "../../subresources/eviction.ts";
 import { only, whole } from "../../subresources/subresource.ts";
 import { takeAppArmorAnnotations } from "./apparmor.ts";
+import { defaultHttpProtocols, keepHttpProtocols } from "./http-protocol.ts";
 import { mergeLabelKeys } from "./label-keys.ts";
 
 type Containers = core.Container[];
@@ -50,6 +51,7 @@ export const pod: Strategy<core.Pod> = {
   prepareCreate(p, context, gates) {
     takeAppArmorAnnotations(p, context);
     mergeLabelKeys(p, gates);
+    if (gates.enabled("H2CContainerProbe")) defaultHttpProtocols(p.spec);
     if (p.spec && gates.enabled("PodLevelResourcesFixDefaulting")) defaultPodResources(p.spec, gates);
     p.status = { phase: "Pending", qosClass: assignedQosClass(p.spec ?? {}, gates) };
     if (p.spec?.schedulingGates?.length && !p.spec.nodeName)
@@ -66,6 +68,7 @@ export const pod: Strategy<core.Pod> = {
       ];
   },
   prepareUpdate(next, old, _, gates) {
+    if (gates.atLeast("1.37")) keepHttpProtocols(next.spec, old.spec);
     if (next.spec && old.spec.resources && gates.enabled("PodLevelResourcesFixDefaulting")) next.spec.resources ??= old.spec.resources;
   },
   prepareStatus(next, old) {

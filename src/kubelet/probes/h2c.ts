@@ -1,0 +1,54 @@
+// A GET in HTTP/2 without TLS, with prior knowledge (RFC 9113, section 3.3), on a connection of its own.
+import { Readable } from "node:stream";
+import { dial } from "../../rpc/transport/client.ts";
+import { fieldOf } from "../../rpc/web/base.ts";
+
+/** HTTP/2 forbids these (RFC 9113, section 8.2.2), and has the host in :authority. */
+const omitted = new Set(["connection", "host", "keep-alive", "proxy-connection", "upgrade"]);
+
+export interface H2cRequest {
+  host: string;
+  port: number;
+  /** Unless there is a Host header. */
+  authority: string;
+  path: string;
+  headers: Readonly<Record<string, string | string[]>>;
+  signal: AbortSignal | undefined;
+}
+
+/** The body. The connection is closed when it has been read or is destroyed. */
+export type H2cResponse = Readable & { statusCode: number; headers: { location: string | undefined } };
+
+function fieldsOf({ authority, path, headers }: H2cRequest): string[] {
+  const named = Object.entries(headers).flatMap(([name, values]) =>
+    omitted.has(name.toLowerCase()) ? [] : [values].flat().flatMap((value) => [name.toLowerCase(), value]),
+  );
+  return [":method", "GET", ":scheme", "http", ":authority", [headers.Host ?? authority].flat()[0]!, ":path", path, ...named];
+}
+
+export function h2cGet(request: H2cRequest): Promise<H2cResponse> {
+  const { host, port, signal } = request;
+  const { promise, resolve, reject } = Promise.withResolvers<H2cResponse>();
+  // No data is given back to flow control: a probe reads less than one window.
+  const body = new Readable({ read() {}, signal }).on("error", reject);
+  const send = async (): Promise<void> => {
+    const { connection, terminate } = await dial({ host, port });
+    if (body.destroyed) return terminate();
+    body.once("close", terminate);
+    connection.request(fieldsOf(request), true, {
+      headers(fields, end) {
+        // Trailers have no status.
+        const statusCode = Number(fieldOf(fields, ":status"));
+        if (statusCode >= 200) resolve(Object.assign(body, { statusCode, headers: { location: fieldOf(fields, "location") } }));
+        if (end) body.push(null);
+      },
+      data(data, end) {
+        if (data.length > 0) body.push(Buffer.from(data));
+        if (end) body.push(null);
+      },
+      failed: ({ error }) => void body.destroy(error),
+    });
+  };
+  send().catch((error: Error) => body.destroy(error));
+  return promise;
+}
