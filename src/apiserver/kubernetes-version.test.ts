@@ -201,3 +201,19 @@ test("tables follow the version", async () => {
   expect(await shows(STORAGE, "b (default)")).toEqual(["1.35", "1.36"]);
   expect(await shows("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", '"Scope"')).toEqual(from("1.37"));
 });
+
+test("the limit of an init container must not exceed its pod's from 1.38", async () => {
+  const resources = (cpu: string) => ({ limits: { cpu }, requests: { cpu: "100m" } });
+  const initContainers = [{ name: "i", image: "i", resources: resources("2") }];
+  const pod = { metadata: { name: "a" }, spec: { resources: resources("1"), initContainers, containers: [{ name: "a", image: "a" }] } };
+  const refuses = async (s: TestApiServer) =>
+    (await s.call("POST", "/api/v1/namespaces/default/pods?dryRun=All", pod)).body.details?.causes[0].field ===
+    "spec.initContainers[0].resources.limits[cpu]";
+  expect(await where(refuses)).toEqual(from("1.38"));
+});
+
+test("a ClusterTrustBundle has a generation from 1.38", async () => {
+  const create = (s: TestApiServer) =>
+    s.call("POST", "/apis/certificates.k8s.io/v1/clustertrustbundles?dryRun=All", { metadata: { name: "a" }, spec: { trustBundle: s.ca } });
+  expect(await where(async (s) => (await create(s)).body.metadata.generation === 1)).toEqual(from("1.38"));
+});

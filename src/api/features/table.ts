@@ -413,6 +413,7 @@ export const askedBy = {
     "NodeDeclaredFeatures",
     "PodCertificateRequest",
     "PodLevelResourcesFixDefaulting",
+    "PodLevelResourcesFixInitContainerLimits",
     "PodLevelResourcesFixKubeletQOSClass",
     "ProcMountType",
     "RelaxedServiceNameValidation",

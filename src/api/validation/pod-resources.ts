@@ -25,7 +25,8 @@ function enough(whole: Record<string, string> | undefined, containers: Quantitie
 const only = (of: Quantities, wanted: (name: string) => boolean): Map<string, Quantity> =>
   new Map([...of].filter(([name]) => wanted(name)));
 
-export function podResources(spec: core.PodSpec, field: string, errors: Errors): void {
+export function podResources(spec: core.PodSpec, specField: string, errors: Errors): void {
+  const field = `${specField}.resources`;
   const { resources } = spec;
   if (!resources) return;
   if (spec.os?.name === "windows") return errors.forbidden(field, "may not be set for a windows pod");
@@ -33,11 +34,15 @@ export function podResources(spec: core.PodSpec, field: string, errors: Errors):
   requirements(resources, field, errors, podLevelName);
   enough(resources.requests, containerRequests(spec), "requests", `${field}.requests`, errors);
   enough(resources.limits, only(containerLimits(spec), isHugePages), "limits", `${field}.limits`, errors);
-  (spec.containers ?? []).forEach((c, i) => {
-    for (const [name, limit] of Object.entries(c.resources?.limits ?? {})) {
-      const whole = resources.limits?.[name];
-      if (whole !== undefined && compareQuantity(limit, whole) > 0)
-        errors.invalid(`${field}.containers[${i}][${name}].limits`, limit, `must be less than or equal to pod limits of ${whole}`);
-    }
-  });
+  const within = (containers: readonly core.Container[] = [], at: (i: number, name: string) => string): void =>
+    containers.forEach((c, i) => {
+      for (const [name, limit] of Object.entries(c.resources?.limits ?? {})) {
+        const whole = resources.limits?.[name];
+        if (whole !== undefined && compareQuantity(limit, whole) > 0)
+          errors.invalid(at(i, name), limit, `must be less than or equal to pod limits of ${whole}`);
+      }
+    });
+  within(spec.containers, (i, name) => `${field}.containers[${i}][${name}].limits`);
+  if (errors.gates.enabled("PodLevelResourcesFixInitContainerLimits"))
+    within(spec.initContainers, (i, name) => `${specField}.initContainers[${i}].resources.limits[${name}]`);
 }

@@ -54,7 +54,7 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
     errors.invalid(`${field}.activeDeadlineSeconds`, spec.activeDeadlineSeconds, "must be between 1 and 2147483647, inclusive");
   }
   if (spec.overhead) overhead(spec.overhead, `${field}.overhead`, errors);
-  podResources(spec, `${field}.resources`, errors);
+  podResources(spec, field, errors);
   podRules(spec, field, errors);
   windows(spec, field, errors);
   restarts(spec, field, errors);

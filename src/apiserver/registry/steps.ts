@@ -171,7 +171,10 @@ const changesSpec = new Set(["", "scale", "ephemeralcontainers", "resize"]);
 
 export function generation({ registry, kind, subresource, object, old }: Write): void {
   const { metadata } = object;
-  const isCounted = kind.generation && (!kind.generationGate || registry.gates.enabled(kind.generationGate));
+  const isCounted =
+    kind.generation &&
+    (!kind.generationGate || registry.gates.enabled(kind.generationGate)) &&
+    (!kind.generationSince || registry.gates.atLeast(kind.generationSince));
   if (!old) {
     if (isCounted && kind.countsFromCreation) metadata.generation = 1;
     return;

@@ -31,6 +31,8 @@ function trustBundle(pem: string, errors: Errors): void {
 }
 
 export const clusterTrustBundle: Rules<certificates.ClusterTrustBundle> = {
+  generation: ["spec"],
+  generationSince: "1.38",
   gate: "ClusterTrustBundle",
   storageVersion: "v1beta1",
   unconditionalUpdate: false,

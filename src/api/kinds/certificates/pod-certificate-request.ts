@@ -4,6 +4,8 @@ import { outcomeOf, requestSpec, requestStatus } from "../../validation/pod-cert
 import type { Rules } from "../model/kind.ts";
 
 export const podCertificateRequest: Rules<certificates.PodCertificateRequest> = {
+  generation: ["spec"],
+  generationSince: "1.38",
   gate: "PodCertificateRequest",
   storageVersion: "v1beta1",
   unconditionalUpdate: false,

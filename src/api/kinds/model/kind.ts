@@ -64,6 +64,8 @@ export interface Traits {
   readonly countsFromCreation: boolean;
   /** metadata.generation is counted only while this is on. */
   readonly generationGate?: Asked;
+  /** metadata.generation is counted only from this version on. */
+  readonly generationSince?: KubernetesVersion;
   /** By subresource, "" for the object itself: the fields that a write does not come to manage, unless those are the spec or the status. */
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
   /** Seconds until the store forgets an object. */
