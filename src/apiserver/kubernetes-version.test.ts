@@ -217,3 +217,18 @@ test("a ClusterTrustBundle has a generation from 1.38", async () => {
     s.call("POST", "/apis/certificates.k8s.io/v1/clustertrustbundles?dryRun=All", { metadata: { name: "a" }, spec: { trustBundle: s.ca } });
   expect(await where(async (s) => (await create(s)).body.metadata.generation === 1)).toEqual(from("1.38"));
 });
+
+test("a ResourceSlice cannot skip only NodePrepareResources", async () => {
+  const spec = { driver: "a.example.com", allNodes: true, pool: { name: "p", generation: 1, resourceSliceCount: 1 } };
+  const create = (...skipNodeOperations: string[]) =>
+    servers
+      .get("1.38")!
+      .call("POST", "/apis/resource.k8s.io/v1/resourceslices?dryRun=All", {
+        metadata: { name: "a" },
+        spec: { ...spec, skipNodeOperations },
+      });
+  expect((await create("NodePrepareResources")).body.message).toContain("unless NodeUnprepareResources is also skipped");
+  expect((await create("*", "*")).body.message).toContain("Duplicate value");
+  const { code, headers } = await create("NodePrepareResources", "NodeUnprepareResources");
+  expect([code, headers.get("warning")]).toEqual([201, null]);
+});

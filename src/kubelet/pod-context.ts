@@ -97,7 +97,13 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     nodeName: o.nodeName,
     warn: (pod, reason, message) => recorder(context, pod)("Warning", reason, message),
   });
-  const claims = new ClaimManager({ rootDir: o.rootDir, transport: o.transport, drivers: parts.deviceDrivers, log });
+  const claims = new ClaimManager({
+    rootDir: o.rootDir,
+    transport: o.transport,
+    drivers: parts.deviceDrivers,
+    skipsNodeOperations: gates.enabled("DRAOptionalNodeOperations"),
+    log,
+  });
   const context: PodContext = {
     cri,
     pleg,

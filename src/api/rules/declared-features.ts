@@ -7,6 +7,7 @@ import { canRestartAll } from "./restarts.ts";
 
 /** Those that our kubelet has. Each is named after its feature gate. Sorted, as the API requires. */
 export const supportedFeatures = [
+  "DRAOptionalNodeOperations",
   "InPlacePodLevelResourcesVerticalScaling",
   "InPlacePodVerticalScalingInitContainers",
   "RestartAllContainersOnContainerExits",
@@ -22,7 +23,7 @@ export function declaredFeatures(
 ): string[] {
   if (!gates.enabled("NodeDeclaredFeatures")) return [];
   const streaming = streamsWebSockets && gates.enabled("ExtendWebSocketsToKubelet") ? ["ExtendWebSocketsToKubelet"] : [];
-  return [...streaming, ...supportedFeatures.filter((name) => gates.enabled(name))];
+  return [...streaming, ...supportedFeatures.filter((name) => gates.enabled(name))].sort();
 }
 
 /** What a node must declare to run the pod. */
@@ -38,6 +39,10 @@ export function featuresToUpdate(old: core.PodSpec, spec: core.PodSpec): string[
     ...(resizesInit ? ["InPlacePodVerticalScalingInitContainers"] : []),
   ];
 }
+
+/** Whether a node's kubelet can use devices that list `skipNodeOperations`. */
+export const skipsNodeOperations = ({ status }: core.Node): boolean =>
+  status?.declaredFeatures?.includes("DRAOptionalNodeOperations") ?? false;
 
 export const undeclared = (needed: readonly string[], declared: readonly string[] = []): string[] =>
   needed.filter((name) => !declared.includes(name));

@@ -6,7 +6,7 @@ import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label } from "../names.ts";
 import { interfaceAddress } from "./addresses.ts";
 import { conditions as checkConditions } from "./conditions.ts";
-import { bindingConditions, driverName, poolName } from "./device-slice.ts";
+import { bindingConditions, driverName, poolName, skippedOperations } from "./device-slice.ts";
 import { configuration, requestNames } from "./devices.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
@@ -66,6 +66,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
     if (!names.has(result.request)) errors.invalid(`${field}.request`, result.request, UNKNOWN_REQUEST);
     device(result, field, errors);
     bindingConditions(result, field, errors);
+    skippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   });
   if (config.length > MOST_CONFIGURATIONS) errors.tooMany(`${at}.config`, config.length, MOST_CONFIGURATIONS);
   config.forEach((c, i) => {

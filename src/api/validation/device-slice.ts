@@ -202,6 +202,14 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
   bindingConditions(d, field, errors);
 }
 
+export function skippedOperations(skipped: readonly string[] = [], field: string, errors: Errors): void {
+  skipped.forEach((operation, i) => {
+    if (skipped.indexOf(operation) < i) errors.duplicate(`${field}[${i}]`, operation);
+  });
+  if (skipped.includes("NodePrepareResources") && !skipped.includes("NodeUnprepareResources") && !skipped.includes("*"))
+    errors.invalid(field, skipped, "NodePrepareResources cannot be skipped unless NodeUnprepareResources is also skipped");
+}
+
 export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, errors: Errors): void {
   driverName(spec.driver, `${field}.driver`, errors);
   const found = places(spec, field, errors);
@@ -212,6 +220,7 @@ export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, err
   // Those of several slices can be joined then.
   if (spec.nodeSelector && terms?.length !== 1)
     errors.invalid(`${field}.nodeSelector.nodeSelectorTerms`, terms, "must have exactly one node selector term");
+  skippedOperations(spec.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   if (spec.sharedCounters && spec.devices) errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");
   const isSpecial = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));
   named(

@@ -14,6 +14,12 @@ export interface PreparedDevice {
   CDIDeviceIDs: readonly string[] | null;
 }
 
+export interface DriverState {
+  Devices: readonly PreparedDevice[] | null;
+  /** The calls that none of the driver's devices in the claim needs. */
+  skipNodeOperations?: readonly string[];
+}
+
 /** A claim that pods of this node use. */
 export interface PreparedClaim {
   ClaimUID: string;
@@ -21,7 +27,7 @@ export interface PreparedClaim {
   Namespace: string;
   /** Go's way to write a set. */
   PodUIDs: Record<string, object>;
-  DriverState: Record<string, { Devices: readonly PreparedDevice[] | null }>;
+  DriverState: Record<string, DriverState>;
 }
 
 export const CLAIMS_FILE = "dra_manager_state";

@@ -136,3 +136,29 @@ test("devices of a driver that has left go from the API, and its node takes no p
   expect(() => drivers.get(DRIVER)).toThrow(`DRA driver ${DRIVER} is not registered`);
   await until("its slice to go", async () => (await slices.list()).items.map((s) => s.metadata.name).join() === "theirs");
 });
+
+test("a call that all of a driver's devices skip is not made, also after a restart, and needs no driver", async () => {
+  const rootDir = mkdtempSync(join(dir, "skipping-"));
+  const skipping = (skipsNodeOperations = true) => new ClaimManager({ rootDir, transport: api, drivers, log, skipsNodeOperations });
+  const callsFor = async (name: string, driverName: string, ...skipped: dra.SkipNodeOperation[][]) => {
+    const pod = podWith(name, name);
+    await claim(name, pod);
+    const stored = await claims.get(name);
+    const results = skipped.map((skipNodeOperations, i) => ({
+      request: "r",
+      driver: driverName,
+      pool: "n",
+      device: `d${i}`,
+      skipNodeOperations,
+    }));
+    await claims.updateStatus({ ...stored, status: { ...stored.status, allocation: { devices: { results } } } });
+    driver.calls.length = 0;
+    await skipping().prepare(pod);
+    await skipping().unprepare(name);
+    return driver.calls.length;
+  };
+  expect(await callsFor("skips-all", "absent.example.com", ["*"])).toBe(0);
+  expect(await callsFor("skips-one", DRIVER, ["*"], ["NodeUnprepareResources"])).toBe(1);
+  expect(await callsFor("skips-none", DRIVER, ["*"], [])).toBe(2);
+  await expect(skipping(false).prepare(podWith("skips-all", "skips-all"))).rejects.toThrow("feature gate is disabled");
+});

@@ -6,13 +6,15 @@ import { resourceClaims } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { rpcMessage } from "../cri/client.ts";
-import { type PreparedClaim, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
+import { type DriverState, type PreparedClaim, readCheckpoint, writeCheckpoint } from "./checkpoint.ts";
 import type { DeviceDrivers } from "./drivers.ts";
 
 export interface ClaimManagerOptions {
   rootDir: string;
   transport: ApiTransport;
   drivers: Pick<DeviceDrivers, "get">;
+  /** DRAOptionalNodeOperations */
+  skipsNodeOperations?: boolean;
   log: Logger;
 }
 
@@ -117,7 +119,11 @@ export class ClaimManager {
   async #prepare(pod: core.Pod): Promise<void> {
     // All that can go wrong before a driver is asked comes first: a pod that fails here has nothing to give back.
     const wanted = await Promise.all(claimsOf(pod).map((c) => this.#fetch(pod, c)));
-    for (const claim of wanted) for (const driver of driversOf(claim)) this.#o.drivers.get(driver);
+    for (const [driver, state] of wanted.flatMap((claim) => Object.entries(driverStates(claim)))) {
+      if (state.skipNodeOperations && !this.#o.skipsNodeOperations)
+        throw new Error("DRAOptionalNodeOperations feature gate is disabled on kubelet");
+      if (!skips(state, "NodePrepareResources")) this.#o.drivers.get(driver);
+    }
     const open: PreparedClaim[] = [];
     for (const claim of wanted) {
       const { namespace, name, uid } = claim.metadata;
@@ -132,7 +138,7 @@ export class ClaimManager {
         ClaimName: name!,
         Namespace: namespace!,
         PodUIDs: {},
-        DriverState: Object.fromEntries(driversOf(claim).map((driver) => [driver, { Devices: null }])),
+        DriverState: driverStates(claim),
       };
       now.PodUIDs[pod.metadata.uid!] = {};
       this.#claims.set(key, now);
@@ -140,12 +146,12 @@ export class ClaimManager {
     }
     // Whatever happens next, the next kubelet knows what may be prepared.
     this.#save();
-    for (const driver of new Set(open.flatMap((c) => Object.keys(c.DriverState)))) {
-      const mine = open.filter((c) => driver in c.DriverState);
+    for (const [driver, mine] of byDriver(open, "NodePrepareResources")) {
       const { claims } = await this.#o.drivers.get(driver).nodePrepareResources({ claims: mine.map(described) }, { timeout: TIMEOUT });
       const results = checked("NodePrepareResources", mine, claims);
       for (const [i, { devices }] of results.entries())
         mine[i]!.DriverState[driver] = {
+          ...mine[i]!.DriverState[driver],
           Devices: devices.map((d) => ({
             PoolName: d.poolName,
             DeviceName: d.deviceName,
@@ -175,8 +181,7 @@ export class ClaimManager {
   async #unprepare(pod: string): Promise<void> {
     const used = [...this.#claims.values()].filter((c) => pod in c.PodUIDs);
     const last = used.filter((c) => Object.keys(c.PodUIDs).length === 1);
-    for (const driver of new Set(last.flatMap((c) => Object.keys(c.DriverState)))) {
-      const mine = last.filter((c) => driver in c.DriverState);
+    for (const [driver, mine] of byDriver(last, "NodeUnprepareResources")) {
       const { claims } = await this.#o.drivers.get(driver).nodeUnprepareResources({ claims: mine.map(described) }, { timeout: TIMEOUT });
       checked("NodeUnprepareResources", mine, claims);
     }
@@ -231,6 +236,27 @@ function claimsOf({ metadata, spec, status }: core.Pod): PodClaim[] {
   return extended ? [...named, { pod: EXTENDED, name: extended, isOwn: true }] : named;
 }
 
-const driversOf = ({ status }: resource.ResourceClaim): string[] => [
-  ...new Set((status?.allocation?.devices?.results ?? []).map((r) => r.driver)),
-];
+const operations = ["NodePrepareResources", "NodeUnprepareResources"] as const;
+type Operation = (typeof operations)[number];
+
+const skips = ({ skipNodeOperations: skipped = [] }: Pick<DriverState, "skipNodeOperations">, operation: Operation): boolean =>
+  skipped.includes("*") || skipped.includes(operation);
+
+/** By driver, before it has prepared anything. */
+function driverStates({ status }: resource.ResourceClaim): PreparedClaim["DriverState"] {
+  const grouped = Map.groupBy(status?.allocation?.devices?.results ?? [], ({ driver }) => driver);
+  const states = Array.from(grouped, ([driver, results]): [string, DriverState] => {
+    const skipNodeOperations = operations.filter((operation) => results.every((result) => skips(result, operation)));
+    return [driver, { Devices: null, ...(skipNodeOperations.length > 0 && { skipNodeOperations }) }];
+  });
+  return Object.fromEntries(states);
+}
+
+/** By driver, the claims for which it gets this call. */
+function byDriver(claims: readonly PreparedClaim[], operation: Operation): Map<string, PreparedClaim[]> {
+  const found = new Map<string, PreparedClaim[]>();
+  for (const claim of claims)
+    for (const [driver, state] of Object.entries(claim.DriverState))
+      if (!skips(state, operation)) found.set(driver, [...(found.get(driver) ?? []), claim]);
+  return found;
+}

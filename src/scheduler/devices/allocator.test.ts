@@ -21,6 +21,7 @@ interface Cluster {
   taken?: readonly string[];
   classes?: Record<string, dra.DeviceClassSpec>;
   features?: Around["features"];
+  node?: core.Node;
 }
 
 const around = ({ slices, taken = [], classes = { any: {} }, features = everything }: Cluster): Around => ({
@@ -34,7 +35,7 @@ const around = ({ slices, taken = [], classes = { any: {} }, features = everythi
 
 function run(cluster: Cluster, ...devices: dra.DeviceClaim[]): dra.AllocationResult[] | undefined {
   const claims = devices.map((d, i) => ({ metadata: { name: `c${i}`, namespace: "ns" }, spec: { devices: d } }));
-  const search = allocate(here, claims, around(cluster));
+  const search = allocate(cluster.node ?? here, claims, around(cluster));
   for (;;) {
     const { done, value } = search.next();
     if (done) return value;
@@ -209,4 +210,13 @@ test("an attribute without a domain is one of the driver's", () => {
   const at = { driver: DRIVER, device: { name: "d", attributes: { a: { int: 1 }, "other/a": { int: 2 } } } } as unknown as Candidate;
   expect([`${DRIVER}/a`, "other/a", "third/a"].map((name) => [...attributeOf(at, name)])).toEqual([["int 1"], ["int 2"], []]);
   expect(deviceId({ driver: DRIVER, pool: "a/b", device: "d" })).toBe(`${DRIVER}/a/b/d`);
+});
+
+test("a device that skips node operations needs the gate and a node that declares it, and its result lists them", () => {
+  const slices = [slice([{ name: "d" }], { skipNodeOperations: ["*"] })];
+  const node = { ...here, status: { declaredFeatures: ["DRAOptionalNodeOperations"] } };
+  const features = { ...everything, optionalNodeOperations: true };
+  const claim = { requests: [exactly("r")] };
+  expect([run({ slices, node }, claim), run({ slices, features }, claim)]).toEqual([undefined, undefined]);
+  expect(run({ slices, node, features }, claim)).toMatchObject([{ devices: { results: [{ device: "d", skipNodeOperations: ["*"] }] } }]);
 });

@@ -1,9 +1,11 @@
 // Chooses devices for the claims of a pod on one node: every choice is tried, with
 // every device that fits, until all requests have theirs
 // (k8s.io/dynamic-resource-allocation/structured).
+
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Quantity } from "../../api/quantity.ts";
+import { skipsNodeOperations } from "../../api/rules/declared-features.ts";
 import { untoleratedTaints } from "../../api/rules/device-taints.ts";
 import { consumedBy, written } from "./capacity.ts";
 import { type Constraint, constraintOf } from "./constraints.ts";
@@ -47,7 +49,7 @@ export type Search = Generator<void, resource.AllocationResult[] | undefined>;
 
 export function* allocate(node: core.Node, claims: readonly resource.ResourceClaim[], around: Around): Search {
   const pools = around.pools.for(node);
-  const attempt = new Attempt(pools, around);
+  const attempt = new Attempt(pools, around, around.features.optionalNodeOperations === true && skipsNodeOperations(node));
   const open: Open[] = [];
   for (const claim of claims) {
     open.push(attempt.open(claim));
@@ -72,13 +74,15 @@ class Attempt {
   readonly #pools: readonly Pool[];
   readonly #around: Around;
   readonly #counters: Counters;
+  readonly #skipsNodeOperations: boolean;
   /** What this attempt has given out for one claim alone: to which of them. */
   readonly #taken = new Map<DeviceId, Set<Open>>();
   /** Parts of devices that this attempt has given out, by capacity. */
   readonly #parts = new Map<DeviceId, Map<string, bigint>>();
   #steps = 0;
 
-  constructor(pools: readonly Pool[], around: Around) {
+  constructor(pools: readonly Pool[], around: Around, skipsNodeOperations: boolean) {
+    this.#skipsNodeOperations = skipsNodeOperations;
     this.#pools = pools;
     this.#around = around;
     this.#counters = new Counters(around.inUse);
@@ -206,6 +210,7 @@ class Attempt {
 
   /** Gives the device to the claim, and returns how to undo that; "refused" by a constraint, undefined when it is not to be had. */
   #give(now: Open, wanted: Wanted, at: Candidate): (() => void) | "refused" | undefined {
+    if (at.slice.spec.skipNodeOperations?.length && !this.#skipsNodeOperations) return undefined;
     const { features, newId } = this.#around;
     const { device } = at;
     if (this.#isTaken(now, wanted, at)) return undefined;

@@ -32,6 +32,7 @@ export class Devices {
       shared: gates.enabled("DRAConsumableCapacity"),
       bindingConditions: gates.enabled("DRADeviceBindingConditions"),
       fractional: gates.enabled("DRAFractionalCapacityRange"),
+      optionalNodeOperations: gates.enabled("DRAOptionalNodeOperations"),
       extendedResources: gates.enabled("DRAExtendedResource"),
       compactConfig: gates.atLeast("1.37"),
     });

@@ -25,6 +25,8 @@ export interface Features {
   bindingConditions?: boolean;
   /** DRAFractionalCapacityRange: capacities in steps of thousandths. */
   fractional?: boolean;
+  /** DRAOptionalNodeOperations: devices that need no driver on the node. */
+  optionalNodeOperations?: boolean;
   /** DRAExtendedResource */
   extendedResources?: boolean;
   /** Since 1.37, a result has each configuration once, and names no requests where it applies to all. */

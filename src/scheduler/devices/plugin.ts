@@ -1,8 +1,10 @@
 // Pods with ResourceClaims come to nodes that reach devices for them
 // (upstream's plugin DynamicResources).
+
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
+import { skipsNodeOperations } from "../../api/rules/declared-features.ts";
 import { matchesTerm } from "../../api/rules/node-affinity.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import type { Clock } from "../../client/clock.ts";
@@ -386,7 +388,8 @@ async function finish(search: Generator<void, void>): Promise<void> {
 }
 
 const reaches = (allocation: resource.AllocationResult | undefined, node: core.Node): boolean =>
-  !allocation?.nodeSelector || allocation.nodeSelector.nodeSelectorTerms.some((term) => matchesTerm(term, node));
+  (!allocation?.nodeSelector || allocation.nodeSelector.nodeSelectorTerms.some((term) => matchesTerm(term, node))) &&
+  (skipsNodeOperations(node) || !allocation?.devices?.results?.some((result) => result.skipNodeOperations?.length));
 
 /** Names of requests, each with its class. */
 const classesOf = ({ spec }: Claim): [request: string, name: string][] =>

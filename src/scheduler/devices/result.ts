@@ -35,6 +35,7 @@ export function resultOf(
         ...(at.device.bindingConditions?.length
           ? { bindingConditions: at.device.bindingConditions, bindingFailureConditions: at.device.bindingFailureConditions }
           : {}),
+        ...(at.slice.spec.skipNodeOperations?.length ? { skipNodeOperations: at.slice.spec.skipNodeOperations } : {}),
         ...part,
       })),
       ...(config.length > 0 ? { config } : {}),
