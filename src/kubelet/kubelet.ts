@@ -115,6 +115,8 @@ export class Kubelet implements Component {
       throw new UsageError("the static CPU and memory manager policies need the cpuset cgroup controller, which this machine lacks");
     if (this.#options.podPidsLimit > 0 && !hasController("pids"))
       this.#log.warn("--pod-max-pids is not enforced: this machine has no pids cgroup controller");
+    if (Object.keys(this.#options.defaultPodSysctls).length > 0 && !gatesOf(this.#options).enabled("DefaultPodSysctls"))
+      this.#log.warn("--default-pod-sysctls is ignored: it needs Kubernetes 1.38, or the feature gate DefaultPodSysctls in 1.37");
     this.#thresholds = thresholdsOf(this.#options);
     this.#shutdownGroups = shutdownGroups(this.#options);
     this.#drivers = new CsiDrivers(transport, options.nodeName);

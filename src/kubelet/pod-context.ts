@@ -174,6 +174,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       singleProcessOOMKill: o.singleProcessOOMKill,
       hasCgroupFile: (name) => context.cgroups.hasMemoryFile(name),
       seccompDefault: o.seccompDefault,
+      defaultSysctls: gates.enabled("DefaultPodSysctls") ? o.defaultPodSysctls : undefined,
       gates,
       cpuPeriod: Math.round(o.cpuCFSQuotaPeriod * 1000),
       memoryThrottling:

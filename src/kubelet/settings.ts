@@ -8,7 +8,7 @@ import { compareQuantity, toBytes } from "../api/quantity.ts";
 import { cgroupDrivers } from "./model/cgroup-names.ts";
 import { type ThresholdSettings, thresholdsOf } from "./model/thresholds.ts";
 import { reservable } from "./node/reserved.ts";
-import { SysctlAllowlist } from "./pod/sysctls.ts";
+import { parseDefaultSysctls, SysctlAllowlist } from "./pod/sysctls.ts";
 import type { ShutdownGroup } from "./shutdown/groups.ts";
 import { topologyOptions } from "./topology/settings.ts";
 
@@ -56,6 +56,14 @@ const sysctls: Option<readonly string[]> = {
     new SysctlAllowlist(names);
     return names;
   },
+};
+
+const defaultSysctls: Option<Readonly<Record<string, string>>> = {
+  placeholder: "NAME=VALUE,…",
+  fallback: {},
+  help: "network and IPC sysctls for pods that do not set them; from Kubernetes 1.38",
+  parse: parseDefaultSysctls,
+  merge: (before, next) => ({ ...before, ...next }),
 };
 
 /** Names with texts, as `a=1,b=2`; upstream writes thresholds as `a<1`. */
@@ -163,6 +171,7 @@ export const kubeletOptions = {
   ),
   maxPods: integer("N", 110, "maximum number of pods on this node", [1, 10_000]),
   allowedUnsafeSysctls: sysctls,
+  defaultPodSysctls: defaultSysctls,
   cgroupRoot: text("PATH", "/", "parent cgroup of all pod cgroups"),
   cgroupDriver: choice(cgroupDrivers, "cgroupfs", "cgroup driver to use if the container runtime does not report its own"),
   podCIDR: optionalText("CIDR", "pod CIDR of the node, used if no controller assigns one"),

@@ -451,6 +451,7 @@ export const askedBy = {
     "ClusterTrustBundleProjection",
     "ContainerStopSignals",
     "DRAOptionalNodeOperations",
+    "DefaultPodSysctls",
     "ExtendWebSocketsToKubelet",
     "H2CContainerProbe",
     "InPlacePodLevelResourcesVerticalScaling",

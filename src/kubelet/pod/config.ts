@@ -4,7 +4,6 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
 import { type Amounts, podLimits, podRequests } from "../../api/rules/resources.ts";
-import { dottedSysctl } from "../../platform/linux/sysctl.ts";
 import { Protocol, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CgroupLayout, podCgroup } from "../model/cgroup-names.ts";
 import { expand, TextBudget } from "../model/expand.ts";
@@ -17,6 +16,7 @@ import { unescapedBytes } from "../model/utf8.ts";
 import type { DeviceGrant } from "../plugins/devices.ts";
 import { type DnsConfig, kernelHostname } from "./dns.ts";
 import { containerSecurity, sandboxSecurity } from "./security.ts";
+import { podSysctls } from "./sysctls.ts";
 import type { Enforcement } from "./unenforced.ts";
 import type { PodUsers, UserNamespace } from "./user-namespaces.ts";
 
@@ -29,6 +29,7 @@ export interface NodeFacts extends NodeMemory, CgroupLayout, Enforcement {
   clusterDomain: string;
   /** Containers that name no profile of seccomp get the runtime's. */
   seccompDefault: boolean;
+  defaultSysctls?: Readonly<Record<string, string>> | undefined;
   /** Of CPU quotas, in microseconds. */
   cpuPeriod?: number;
   gates: FeatureGates;
@@ -75,7 +76,7 @@ export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, 
     linux: {
       cgroupParent: podCgroup(node, pod),
       securityContext: sandboxSecurity(pod.spec, node.users.of(pod)),
-      sysctls: Object.fromEntries((pod.spec.securityContext?.sysctls ?? []).map((s) => [dottedSysctl(s.name), s.value])),
+      sysctls: podSysctls(pod.spec, node.defaultSysctls),
       resources: sandboxResources(podRequests(spec), podLimits(spec), node.cpuPeriod),
       overhead: overhead ? sandboxResources(overhead, overhead, node.cpuPeriod) : {},
     },

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { makePod } from "../testing/pods.ts";
-import { SysctlAllowlist } from "./sysctls.ts";
+import { parseDefaultSysctls, podSysctls, SysctlAllowlist } from "./sysctls.ts";
 
 const refusal = (name: string, more: Partial<coreV1.PodSpec> = {}, patterns: string[] = []) =>
   new SysctlAllowlist(patterns).refusal(makePod({ securityContext: { sysctls: [{ name, value: "1" }] }, ...more }).spec);
@@ -39,3 +39,15 @@ test("a node can't allow what is the whole machine's", () => {
   expect(() => new SysctlAllowlist(["*"])).toThrow('the sysctls "*" are not known to be namespaced');
   expect(() => new SysctlAllowlist(["net.*.x"])).toThrow('sysctl "net.*.x" must have at most 253 characters and match regex ');
 });
+
+test("a pod gets the node's defaults in its own namespaces, unless it sets them", () => {
+  const defaults = parseDefaultSysctls("net/ipv4/ip_local_reserved_ports=80,8080,kernel.sem=1 2 3 4");
+  const of = (spec: Partial<coreV1.PodSpec>) => podSysctls(makePod(spec).spec, defaults);
+  expect(of({ hostIPC: true })).toEqual({ "net.ipv4.ip_local_reserved_ports": "80,8080" });
+  expect(of({ hostNetwork: true })).toEqual({ "kernel.sem": "1 2 3 4" });
+  expect(of({ securityContext: { sysctls: [{ name: "kernel/sem", value: "5" }] } })).toEqual({ ...defaults, "kernel.sem": "5" });
+});
+
+test.each(["vm.swappiness=1", "net/../vm/swappiness=1", "net.core.somaxconn", "net.a=1,net/a=2"])("%s is refused as a default", (text) =>
+  expect(() => parseDefaultSysctls(text)).toThrow("sysctl"),
+);

@@ -23,6 +23,8 @@ const allowedPattern = new RegExp(PATTERN_FORMAT);
 
 type Namespace = "ipc" | "net";
 
+const hostNamespaces = (spec: coreV1.PodSpec): Record<Namespace, boolean | undefined> => ({ net: spec.hostNetwork, ipc: spec.hostIPC });
+
 export class SysctlAllowlist {
   readonly #names = new Set<string>();
   readonly #prefixes: string[] = [];
@@ -45,7 +47,7 @@ export class SysctlAllowlist {
 
   /** Why a pod may not set what it asks for; undefined where it may. */
   refusal(spec: coreV1.PodSpec): string | undefined {
-    const host: Record<Namespace, boolean | undefined> = { net: spec.hostNetwork, ipc: spec.hostIPC };
+    const host = hostNamespaces(spec);
     for (const { name: given } of spec.securityContext?.sysctls ?? []) {
       const name = dottedSysctl(given);
       const allowed = namePattern.test(given) && (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
@@ -55,4 +57,28 @@ export class SysctlAllowlist {
     }
     return undefined;
   }
+}
+
+/** By name with dots. Throws an Error for a name that is invalid, not namespaced or repeated. */
+export function parseDefaultSysctls(text: string): Record<string, string> {
+  const values: Record<string, string> = {};
+  // A value can be a list, as that of net.ipv4.ip_local_reserved_ports.
+  for (const pair of text.split(/,(?=[^,=]*=)/).filter(Boolean)) {
+    const [, given = "", value = ""] = /^([^=]*)=(.*)$/.exec(pair) ?? [];
+    if (given.length > MAX_LENGTH || !namePattern.test(given)) throw new Error(`${JSON.stringify(pair)} is not a sysctl name with a value`);
+    const name = dottedSysctl(given);
+    if (!sysctlNamespace(name)) throw new Error(`${JSON.stringify(given)} is not a sysctl of the network or IPC namespace`);
+    if (name in values) throw new Error(`duplicate sysctl ${JSON.stringify(name)}`);
+    values[name] = value;
+  }
+  return values;
+}
+
+/** The pod's own, and the node's defaults for the namespaces that the pod does not share with the node. */
+export function podSysctls(spec: coreV1.PodSpec, defaults: Readonly<Record<string, string>> = {}): Record<string, string> {
+  const host = hostNamespaces(spec);
+  return Object.fromEntries([
+    ...Object.entries(defaults).filter(([name]) => !host[sysctlNamespace(name)!]),
+    ...(spec.securityContext?.sysctls ?? []).map(({ name, value }) => [dottedSysctl(name), value]),
+  ]);
 }
