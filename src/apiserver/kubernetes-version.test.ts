@@ -221,12 +221,10 @@ test("a ClusterTrustBundle has a generation from 1.38", async () => {
 test("a ResourceSlice cannot skip only NodePrepareResources", async () => {
   const spec = { driver: "a.example.com", allNodes: true, pool: { name: "p", generation: 1, resourceSliceCount: 1 } };
   const create = (...skipNodeOperations: string[]) =>
-    servers
-      .get("1.38")!
-      .call("POST", "/apis/resource.k8s.io/v1/resourceslices?dryRun=All", {
-        metadata: { name: "a" },
-        spec: { ...spec, skipNodeOperations },
-      });
+    servers.get("1.38")!.call("POST", "/apis/resource.k8s.io/v1/resourceslices?dryRun=All", {
+      metadata: { name: "a" },
+      spec: { ...spec, skipNodeOperations },
+    });
   expect((await create("NodePrepareResources")).body.message).toContain("unless NodeUnprepareResources is also skipped");
   expect((await create("*", "*")).body.message).toContain("Duplicate value");
   const { code, headers } = await create("NodePrepareResources", "NodeUnprepareResources");

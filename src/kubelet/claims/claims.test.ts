@@ -123,20 +123,6 @@ test("a container gets the devices of the claim that the scheduler made for its 
   await m.unprepare("x");
 });
 
-test("devices of a driver that has left go from the API, and its node takes no pods for them", async () => {
-  const slices = resource(api, resourceSlices);
-  const slice = (name: string, of: string): dra.ResourceSlice => ({
-    metadata: { name },
-    spec: { driver: of, nodeName: "n", pool: { name: "n", generation: 1, resourceSliceCount: 1 } },
-  });
-  await slices.create(slice("mine", DRIVER));
-  await slices.create(slice("theirs", "other.example.com"));
-  await driver.stop();
-  await registry.look();
-  expect(() => drivers.get(DRIVER)).toThrow(`DRA driver ${DRIVER} is not registered`);
-  await until("its slice to go", async () => (await slices.list()).items.map((s) => s.metadata.name).join() === "theirs");
-});
-
 test("a call that all of a driver's devices skip is not made, also after a restart, and needs no driver", async () => {
   const rootDir = mkdtempSync(join(dir, "skipping-"));
   const skipping = (skipsNodeOperations = true) => new ClaimManager({ rootDir, transport: api, drivers, log, skipsNodeOperations });
@@ -161,4 +147,18 @@ test("a call that all of a driver's devices skip is not made, also after a resta
   expect(await callsFor("skips-one", DRIVER, ["*"], ["NodeUnprepareResources"])).toBe(1);
   expect(await callsFor("skips-none", DRIVER, ["*"], [])).toBe(2);
   await expect(skipping(false).prepare(podWith("skips-all", "skips-all"))).rejects.toThrow("feature gate is disabled");
+});
+
+test("devices of a driver that has left go from the API, and its node takes no pods for them", async () => {
+  const slices = resource(api, resourceSlices);
+  const slice = (name: string, of: string): dra.ResourceSlice => ({
+    metadata: { name },
+    spec: { driver: of, nodeName: "n", pool: { name: "n", generation: 1, resourceSliceCount: 1 } },
+  });
+  await slices.create(slice("mine", DRIVER));
+  await slices.create(slice("theirs", "other.example.com"));
+  await driver.stop();
+  await registry.look();
+  expect(() => drivers.get(DRIVER)).toThrow(`DRA driver ${DRIVER} is not registered`);
+  await until("its slice to go", async () => (await slices.list()).items.map((s) => s.metadata.name).join() === "theirs");
 });
