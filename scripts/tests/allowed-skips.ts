@@ -32,6 +32,7 @@ export const allowedSkips: readonly AllowedSkip[] = [
   { file: "test/differential/", reason: "needs upstream's components, which are downloaded where micromamba is installed" },
   { file: "test/e2e/upstream.test.ts", reason: "needs upstream's components; test:all downloads them" },
   { file: "test/e2e/upgrade.test.ts", name: "in test:all", reason: SLOW },
+  { file: "test/e2e/wireguard.test.ts", reason: "depends on whether the kernel has WireGuard; test/machine has it" },
   { file: "test/e2e/dual-stack.test.ts", name: "in test:all", reason: SLOW },
   { file: "test/e2e/components.test.ts", name: "over Debian's etcd", reason: SLOW },
   { file: "test/e2e/rootless.test.ts", name: "in test:all", reason: SLOW },

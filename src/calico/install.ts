@@ -1,13 +1,16 @@
 // What a cluster has to have before its first node can use Calico: the definitions of
 // its resources, and a pool for each of the cluster's pod networks.
+
 import { createHash, randomUUID } from "node:crypto";
 import type { KubeObject } from "../api/object.ts";
 import { isAlreadyExists, isNotFound } from "../api/status.ts";
 import { type Clock, realClock, wait } from "../client/clock.ts";
 import { builtin, type Collection, collection, resource } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
+import { NAT_KEEPALIVE } from "../network/pod-network.ts";
 import { type IpPool, ipPools, ipReservations } from "./ipam/model/resources.ts";
 import { allDefinitions } from "./resources/all.ts";
+import { felixConfigurations } from "./resources/felix.ts";
 import { kubeControllersConfigurations } from "./resources/kube-controllers.ts";
 
 const clusterInformations = collection<KubeObject>("projectcalico.org", "v3", "clusterinformations", "ClusterInformation", "Cluster");
@@ -82,4 +85,21 @@ export async function install(api: ApiTransport, { podNetworks, reserved }: Inst
     const spec = { cidr, natOutgoing: true, vxlanMode: "Never", ipipMode: "Never" };
     await make(api, ipPools, `default-ipv${isV6 ? 6 : 4}-ippool`, spec);
   }
+}
+
+/** On the default FelixConfiguration while `up --wireguard` has set its fields. */
+const WIREGUARD_MARK = "kubun.dev/wireguard";
+
+/** Switches WireGuard on for all nodes, or off if this function switched it on. */
+export async function switchWireGuard(api: ApiTransport, isOn: boolean, clock: Clock = realClock): Promise<void> {
+  const configurations = resource(api, felixConfigurations);
+  const { items } = await onceServed(clock, () => configurations.list());
+  const found = items.find(({ metadata }) => metadata.name === "default");
+  if (!isOn && !found?.metadata.annotations?.[WIREGUARD_MARK]) return;
+  if (!found) await make(api, felixConfigurations, "default", {});
+  const wireguardKeepAlive = isOn ? (found?.spec?.wireguardKeepAlive ?? `${NAT_KEEPALIVE}s`) : null;
+  await configurations.patch("default", "merge", {
+    metadata: { annotations: { [WIREGUARD_MARK]: isOn ? "true" : null } },
+    spec: { wireguardEnabled: isOn || null, wireguardEnabledV6: isOn || null, wireguardKeepAlive },
+  });
 }

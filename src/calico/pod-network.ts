@@ -1,19 +1,26 @@
 // Calico as a cluster's pod network: addresses from IPPools, a link for each pod, and
 // routes over BGP. All that it makes carries the cluster's id, so that another Calico
 // of the machine is left alone.
+
 import { join } from "node:path";
 import { contains, familyOf, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { Nft } from "../network/nft.ts";
-import type { NetworkCluster, PodNetwork, Uplink } from "../network/pod-network.ts";
+import { type NetworkCluster, overWireGuard, type PodNetwork, type Uplink } from "../network/pod-network.ts";
 import { calicoPlugins } from "./cni/plugin.ts";
-import { install } from "./install.ts";
+import { install, switchWireGuard } from "./install.ts";
 import { CalicoNode } from "./node/node.ts";
+import { removeWireGuard } from "./overlay/wireguard.ts";
 
 /** Of the host's ends of pods' links: six characters are left for the pod. */
 const prefixOf = (clusterId: string) => `c${clusterId}`;
 
 const linksOf = (clusterId: string) => ({ IPv4: `cv-${clusterId}`, IPv6: `cv6-${clusterId}`, ipip: `ci-${clusterId}` });
+const wireguardOf = (clusterId: string) => ({
+  links: { IPv4: `cw-${clusterId}`, IPv6: `cw6-${clusterId}` },
+  // Out of the range of routing tables that people number, and never the one of the cluster's Services, which has bit 28 set.
+  table: (Number.parseInt(clusterId, 16) & 0x0fff_ffff) | 0x2000_0000,
+});
 const tableOf = (clusterId: string) => `kubun-calico-${clusterId}`;
 /** The kernel takes one device of a number and port. */
 const vniOf = (clusterId: string) => 1 + (Number.parseInt(clusterId, 16) % 0xfffffe);
@@ -60,23 +67,21 @@ export const reservedIn = ({ family, base }: Network): Network[] =>
 
 export const calicoNetwork: PodNetwork = {
   betweenMachines: {
-    ports: [
-      { protocol: "tcp", port: 179 },
-      { protocol: "udp", port: 4789 },
-    ],
+    ports: [{ protocol: "tcp", port: 179 }, { protocol: "udp", port: 4789 }, ...overWireGuard.ports],
     isRouted: true,
     requirement:
-      "Calico needs TCP port 179 (BGP) between the machines; across a router or in a cloud also vxlanMode: Always in the IPPool, and UDP port 4789",
+      "Calico needs TCP port 179 (BGP) between the machines; across a router or in a cloud also vxlanMode: Always in the IPPool, and UDP port 4789; with WireGuard, UDP port 51820 (IPv6: 51821)",
   },
   hasOwnIpam: true,
   sysctls: {},
   lacking: async () => undefined,
-  links: (clusterId) => [`${prefixOf(clusterId)}*`, ...Object.values(linksOf(clusterId))],
+  links: (clusterId) => [`${prefixOf(clusterId)}*`, ...Object.values(linksOf(clusterId)), ...Object.values(wireguardOf(clusterId).links)],
   // The speakers make them.
   routes: () => [],
   async install(api, cluster) {
     const networks = networksOf(cluster);
     await install(api, { podNetworks: networks.map(formatNetwork), reserved: networks.flatMap(reservedIn).map(formatNetwork) });
+    await switchWireGuard(api, cluster.wireguard);
   },
   async join(node) {
     const { clusterId, name, podCidrV6, runDir } = node;
@@ -86,7 +91,13 @@ export const calicoNetwork: PodNetwork = {
     const daemon = ({ link, address }: Uplink): CalicoNode => {
       current = new CalicoNode({
         ...{ transport, nodeName: name, uplink: link, address, protocol, controlSocket: join(runDir, "calico.ctl") },
-        overlay: { links: linksOf(clusterId), tableName: tableOf(clusterId), vni: vniOf(node.networkId), uplinkMtu: node.mtu },
+        overlay: {
+          links: linksOf(clusterId),
+          tableName: tableOf(clusterId),
+          vni: vniOf(node.networkId),
+          uplinkMtu: node.mtu,
+          wireguard: { ...wireguardOf(clusterId), keyFile: node.wireguardKeyFile },
+        },
         // Network namespaces reach the first node's address by their default route, and other machines need one of Calico.
         announced: address && !node.hasJoined ? node.address : undefined,
       });
@@ -105,6 +116,7 @@ export const calicoNetwork: PodNetwork = {
   },
   async remove(cluster) {
     const networks = networksOf(cluster);
+    for (const { family } of networks) await removeWireGuard(family, wireguardOf(cluster.clusterId));
     const routes = await routesHere();
     const protocol = String(protocolFor(cluster.clusterId, networks, routes));
     const own = routes.filter((route) => route.protocol === protocol && isWithin(networks, route));

@@ -23,6 +23,7 @@ import { runComponent } from "./run-component.ts";
 
 /** Names that upstream's components give to the same things. */
 const links = { IPv4: "vxlan.calico", IPv6: "vxlan-v6.calico", ipip: "tunl0" } as const;
+const wireguard = { links: { IPv4: "wireguard.cali", IPv6: "wg-v6.cali" }, table: 0x2000_0000, keyFile: "/var/lib/calico/wireguard.key" };
 const [NAT_TABLE, POLICY_TABLE] = ["calico-nat", "calico"];
 const LINK_PREFIX = "cali";
 const VNI = 4096;
@@ -65,6 +66,8 @@ export default command({
     ]);
     if (o.cleanup) {
       const { cleanup } = await import("../calico/node/cleanup.ts");
+      const { removeWireGuard } = await import("../calico/overlay/wireguard.ts");
+      for (const family of ["IPv4", "IPv6"] as const) await removeWireGuard(family, wireguard);
       await cleanup({ protocol: PROTOCOL, links: Object.values(links), tables: [NAT_TABLE, POLICY_TABLE] });
       return 0;
     }
@@ -89,7 +92,10 @@ export default command({
     const [link] = await new IpRoute().list<{ mtu: number }>("ip", [`link show dev ${uplink}`]);
     const routes = new CalicoNode({
       ...{ transport, nodeName, uplink, address: chosen?.address, controlSocket: bgpOptions.controlSocket.fallback },
-      ...{ protocol: PROTOCOL, overlay: { links, tableName: NAT_TABLE, vni: VNI, uplinkMtu: link!.rows[0]?.mtu ?? 1500, overrides } },
+      ...{
+        protocol: PROTOCOL,
+        overlay: { links, tableName: NAT_TABLE, vni: VNI, uplinkMtu: link!.rows[0]?.mtu ?? 1500, overrides, wireguard },
+      },
     });
     const felix = new Felix({
       ...{ transport, nodeName, tableName: POLICY_TABLE, podNetworks: [], bridge: `${LINK_PREFIX}*`, overrides },

@@ -160,6 +160,7 @@ export default command({
         publicIPv6: o["public-ipv6"],
       },
       subnetFile: o["subnet-file"],
+      wireguardKeyFile: process.env.WIREGUARD_KEY_FILE,
       traffic: {
         masquerade: o["ip-masq"],
         randomPorts: !o["ip-masq-fully-random-disable"],

@@ -9,6 +9,7 @@ import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
 import { enableRuntimeFs } from "../cluster/machine/runtime-fs.ts";
 import type { ClusterSettings } from "../cluster/model/cluster-settings.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { hasIPv6 } from "../cluster/model/dual-stack.ts";
 import { checkNetwork } from "../cluster/model/network-choice.ts";
 import { nodeFlags } from "../cluster/model/node-flags.ts";
 import { isRoot, sudoUser } from "../cluster/model/owner.ts";
@@ -66,9 +67,9 @@ const mainProcess = (dir: DataDir): MainProcess => ({
 });
 
 /** Throws a UsageError, before anything is created, if the node could not run pods here. Returns whether images need a file system of their own. */
-async function checkMachine(dir: DataDir, { ipv6, network }: ClusterSettings, { runtime }: WorkerChoices): Promise<boolean> {
-  const facts = await preflight(dir, { runtime: runtime === "containerd" ? runtime : "embedded", dualStack: ipv6 !== undefined });
-  await checkNetwork(network ?? { name: "bridge" }, "");
+async function checkMachine(dir: DataDir, settings: ClusterSettings, { runtime }: WorkerChoices): Promise<boolean> {
+  const facts = await preflight(dir, { runtime: runtime === "containerd" ? runtime : "embedded", dualStack: hasIPv6(settings) });
+  await checkNetwork(settings, "");
   return Boolean(facts.overlay);
 }
 

@@ -9,7 +9,7 @@ import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
 import { hasIPv6, rangesOf } from "../cluster/model/dual-stack.ts";
 import { checkFamily } from "../cluster/model/ip-family.ts";
 import { checkRunning, checkRuntime, chooseRuntime, keepSettings } from "../cluster/model/kept-settings.ts";
-import { checkNetwork, networkSettings } from "../cluster/model/network-choice.ts";
+import { checkNetwork, checkWireGuard, networkSettings } from "../cluster/model/network-choice.ts";
 import { isRoot } from "../cluster/model/owner.ts";
 import { checkChanges } from "../cluster/model/setting-changes.ts";
 import { isEnabled } from "../cluster/model/spec.ts";
@@ -71,7 +71,7 @@ function checkRuntimeAndUser(options: UpOptions): void {
 async function checkMachine(options: UpOptions, dir: DataDir, stored: ClusterFile | undefined): Promise<NodeFacts> {
   const { preflight } = await import("./doctor/preflight.ts");
   const facts = await preflight(dir, { runtime: chooseRuntime(options), dualStack: hasIPv6(stored ?? options) });
-  await checkNetwork(options.network, options.containerRuntimeEndpoint);
+  await checkNetwork({ ...stored, ...options.settings, network: options.network }, options.containerRuntimeEndpoint);
   return facts;
 }
 
@@ -128,6 +128,7 @@ async function up(
   // Also in a process that restarts after a crash, and reads a file that may have changed.
   checkEncryption({ ...stored, ...settings }, stored, dir);
   if (values["detached-child"]) return runAsDetachedChild(mainProcess(options, said));
+  checkWireGuard({ ...stored, ...settings, network: options.network });
   checkRuntimeAndUser(options);
   checkMayChange(stored);
   checkFamily(options, stored, given.has("ipv6-only") ? values["ipv6-only"] : undefined, isRoot() && !isRootless());

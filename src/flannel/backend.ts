@@ -18,13 +18,18 @@ export interface BackendOptions {
   /** What others know of this host from before. */
   remembered: Partial<LeaseAttributes>;
   names?: BackendNames;
+  wireguardKeyFile?: string | undefined;
 }
 
-export async function makeBackend({ config, external, ip, netns, remembered, names }: BackendOptions): Promise<Backend> {
+export async function makeBackend({ config, external, ip, netns, remembered, names, wireguardKeyFile }: BackendOptions): Promise<Backend> {
   const { backend } = config;
   switch (backend.type) {
     case "vxlan":
       return Vxlan.make({ config: { ...config, backend }, external, ip, remembered, ...(names ? { devices: names } : {}) });
+    case "wireguard": {
+      const { WireGuard } = await import("./wireguard.ts");
+      return new WireGuard({ config: { ...config, backend }, external, ip, netns, devices: names, keyFile: wireguardKeyFile });
+    }
     case "host-gw":
       return new HostGateway({ config, external, ip });
     case "udp":

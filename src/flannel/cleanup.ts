@@ -9,7 +9,7 @@ import { upstreamTables } from "./masquerade.ts";
 import { readSubnetFile } from "./subnets/subnet-file.ts";
 
 /** Devices that the backends make where nobody names others. */
-const DEVICE = /^flannel(-v6)?[.\d]*$/;
+const DEVICE = /^flannel(-wg)?(-v6)?[.\d]*$/;
 
 /** @param subnetFile where the daemon has told of its network */
 export async function cleanup(subnetFile: string): Promise<void> {

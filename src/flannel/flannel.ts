@@ -22,6 +22,8 @@ export interface FlannelOptions extends Partial<Settings<typeof flannelOptions>>
   interface: InterfaceChoice;
   /** Where pods' CNI plugin looks for this host's subnet: "/run/flannel/subnet.env". */
   subnetFile: string;
+  /** The private key of the wireguard backend, created if it is missing. Default: "/run/flannel/wgkey". */
+  wireguardKeyFile?: string | undefined;
   /** What becomes of packets on their way. Default: forward, and masquerade nothing. With false somebody else sees to it. */
   traffic?: Partial<TrafficOptions> | false;
   /** Whether packets for pods that this host doesn't have end here, where no bridge has the subnet. */
@@ -128,7 +130,7 @@ export class Flannel implements Component {
 
   /** Finds the interface, takes the subnet, and tells of it. */
   async #enter(config: NetworkConfig): Promise<Stay> {
-    const { subnets, subnetFile, names, netns } = this.#options;
+    const { subnets, subnetFile, names, netns, wireguardKeyFile } = this.#options;
     const { signal } = this.#stopping;
     const remembered = await subnets.remembered(signal);
     const { publicIP, publicIPv6 } = remembered;
@@ -139,7 +141,7 @@ export class Flannel implements Component {
     );
     this.#log.info("Using interface", { ...external });
     const backend = await makeBackend({
-      ...{ config, external, ip: this.#host.ip, remembered },
+      ...{ config, external, ip: this.#host.ip, remembered, wireguardKeyFile },
       ...(netns === undefined ? {} : { netns }),
       ...(names?.devices ? { names: names.devices } : {}),
     });

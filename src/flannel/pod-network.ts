@@ -2,14 +2,16 @@
 // podCIDR for its subnet, and pods hang on a bridge as large as its backend lets
 // their packets be. All that it makes carries the cluster's id, so that another
 // flannel of the machine is left alone.
-import { closeSync, openSync } from "node:fs";
+
+import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { familyOf, parseNetwork } from "../api/rules/ip.ts";
 import { bridge, bridgePlugin, prepareBridge } from "../network/bridge.ts";
+import { tryDevice } from "../network/host.ts";
 import { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
 import { Nft } from "../network/nft.ts";
-import { type BetweenMachines, overUdp, type PodNetwork, type Uplink } from "../network/pod-network.ts";
+import { type BetweenMachines, NAT_KEEPALIVE, overUdp, overWireGuard, type PodNetwork, type Uplink } from "../network/pod-network.ts";
 import { Flannel } from "./flannel.ts";
 import type { TableNames } from "./masquerade.ts";
 import { PROTOCOL } from "./model/protocol.ts";
@@ -32,13 +34,8 @@ const vniOf = (clusterId: string) => 2 + (Number.parseInt(clusterId, 16) % 9_999
 
 /** What the kernel has to have for a backend, and the module that has it. */
 const needs: Record<BackendType, { what: string; module: string; look(): Promise<string | undefined> } | undefined> = {
-  // In a network that ends with the command.
-  vxlan: {
-    what: "vxlan devices",
-    module: "vxlan",
-    look: async () =>
-      (await new IpRoute(["unshare", "--net", "--"]).apply("ip", ["link add name probe type vxlan id 1 dstport 4789"]))[0]!.failed,
-  },
+  vxlan: { what: "vxlan devices", module: "vxlan", look: () => tryDevice("vxlan id 1 dstport 4789") },
+  wireguard: { what: "WireGuard devices", module: "wireguard", look: () => tryDevice("wireguard") },
   udp: {
     what: "TUN devices",
     module: "tun",
@@ -57,12 +54,24 @@ const needs: Record<BackendType, { what: string; module: string; look(): Promise
 const betweenMachines: Record<BackendType, BetweenMachines> = {
   vxlan: overUdp(8472),
   udp: overUdp(8285),
+  wireguard: overWireGuard,
   "host-gw": {
     ports: [],
     isRouted: true,
     requirement: "Flannel's host-gw backend needs all machines in one subnet that lets packets with pod addresses through",
   },
 };
+
+/** After encryption was switched off. The routes through them go with them. */
+async function removeWireGuardDevices(clusterId: string): Promise<void> {
+  const ip = new IpRoute();
+  const [links] = await ip.list<{ ifname: string }>("ip", ["link show type wireguard"]);
+  const own = Object.values(devicesOf(clusterId)).filter((name) => links!.rows.some(({ ifname }) => ifname === name));
+  await ip.apply(
+    "ip",
+    own.map((name) => `link del ${name}`),
+  );
+}
 
 export function flannelNetwork(backend: BackendType): PodNetwork {
   return {
@@ -78,9 +87,14 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
     },
     async join(node) {
       await prepareBridge(node);
+      if (backend !== "wireguard" && existsSync(node.wireguardKeyFile)) await removeWireGuardDevices(node.clusterId);
       const { clusterId, clusterPodCidr, clusterPodCidrV6, name, transport, runDir } = node;
       const subnetFile = join(runDir, "flannel/subnet.env");
-      const Backend = { Type: backend, ...(backend === "vxlan" ? { VNI: vniOf(node.networkId) } : {}) };
+      const Backend = {
+        Type: backend,
+        ...(backend === "vxlan" ? { VNI: vniOf(node.networkId) } : {}),
+        ...(backend === "wireguard" ? { PersistentKeepaliveInterval: NAT_KEEPALIVE } : {}),
+      };
       const ipv6 = clusterPodCidrV6 ? { EnableIPv6: true, IPv6Network: clusterPodCidrV6 } : {};
       const networks =
         familyOf(clusterPodCidr) === "IPv4"
@@ -92,6 +106,7 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
           subnets: new NodeSubnetManager({ transport: transport(), nodeName: name, netConf }),
           interface: { names: [address ?? link] },
           subnetFile,
+          wireguardKeyFile: node.wireguardKeyFile,
           names: { devices: devicesOf(clusterId), tables: tablesOf(clusterId) },
           // The proxy masquerades what leaves the cluster, and opens firewalls. It takes hosts for a part of the cluster; their
           // packets have another way than pods', and where both are mixed the answer would come from where nobody was asked.

@@ -1,5 +1,5 @@
 // What backends ask the kernel, and have it do.
-import type { IpRoute, Program } from "./iproute.ts";
+import { IpRoute, type Program } from "./iproute.ts";
 import { canonical, type ListedRoute } from "./kernel/routes.ts";
 
 /** Carries out commands, and returns those that succeeded. What failed is added to `wrong`, in words. */
@@ -8,6 +8,10 @@ export async function carryOut(ip: IpRoute, program: Program, commands: readonly
   for (const { command, failed } of outcomes) if (failed !== undefined) wrong.push(`${program} ${command}: ${failed}`);
   return outcomes.flatMap(({ command, failed }) => (failed === undefined ? [command] : []));
 }
+
+/** Why the kernel cannot create a device of this type. Tries it in a network namespace that ends with the command. */
+export const tryDevice = async (type: string): Promise<string | undefined> =>
+  (await new IpRoute(["unshare", "--net", "--"]).apply("ip", [`link add name probe type ${type}`]))[0]!.failed;
 
 /** For each address that is reached without a gateway, the device that leads there. */
 export async function linksTo(ip: IpRoute, addresses: readonly string[]): Promise<Map<string, string>> {

@@ -28,6 +28,8 @@ export interface NetworkNode {
   clusterPodCidrV6?: string | undefined;
   /** Where host-local keeps which address is taken. */
   ipamDir: string;
+  /** Of the private key, which is created when it is first needed. */
+  wireguardKeyFile: string;
   /** Folder of what a restart of the machine may delete. */
   runDir: string;
   /** Eight hex digits that all machines of the cluster share, for the numbers of its overlays. */
@@ -99,6 +101,15 @@ export const overUdp = (port: number): BetweenMachines => ({
   requirement: `the overlay needs UDP port ${port} between the machines, in both directions and without NAT`,
 });
 
+export const overWireGuard: BetweenMachines = {
+  ports: [51820, 51821].map((port) => ({ protocol: "udp", port })),
+  isRouted: false,
+  requirement: "WireGuard needs UDP port 51820 (IPv6: 51821) to be reachable on at least one machine of each pair",
+};
+
+/** Seconds between WireGuard's keepalives, which wg(8) recommends to keep the mapping of a NAT. */
+export const NAT_KEEPALIVE = 25;
+
 /** What of a cluster matters to its network. */
 export interface NetworkCluster {
   clusterId: string;
@@ -120,7 +131,7 @@ export interface PodNetwork {
   /** The routes that a host needs to these others, where no daemon makes them. */
   routes(others: readonly PodHost[]): readonly PodRoute[];
   /** Has the cluster's API hold what its nodes need. Idempotent. */
-  install?(api: ApiTransport, cluster: NetworkCluster): Promise<void>;
+  install?(api: ApiTransport, cluster: NetworkCluster & { wireguard: boolean }): Promise<void>;
   /** Prepares this host. Idempotent. */
   join(node: NetworkNode): Promise<NodeNetwork>;
   /** Undoes on this machine what a cluster's network did, also after a crash or half a start. */

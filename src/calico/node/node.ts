@@ -31,7 +31,7 @@ export interface CalicoNodeOptions {
   controlSocket: string;
   /** Marks the speaker's routes in the kernel. */
   protocol: number;
-  overlay: Pick<OverlayOptions, "links" | "tableName" | "vni" | "uplinkMtu" | "overrides">;
+  overlay: Pick<OverlayOptions, "links" | "tableName" | "vni" | "uplinkMtu" | "overrides" | "wireguard">;
   clock?: Clock;
 }
 

@@ -1,5 +1,6 @@
 // Keeps a host's part in pools that wrap packets or translate addresses: its devices,
 // the routes over them, and tables of NAT. Pools without either leave no trace here.
+
 import { type Address, type Family, formatAddress, formatNetwork, type Network, parseNetwork, widthOf } from "../../api/rules/ip.ts";
 import type { Clock } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
@@ -21,6 +22,7 @@ import { annotate, annotated } from "../model/annotations.ts";
 import { type FelixSpec, felixConfigurations, felixSpecFor } from "../resources/felix.ts";
 import { Translation } from "./translation.ts";
 import { isOn, type OverlayHost, type OverlayPool, type Share, wanted, wrapped } from "./wanted.ts";
+import { WireGuard, type WireGuardNames, type WireGuardSettings, wireguardSettings } from "./wireguard.ts";
 
 export interface OverlayOptions {
   transport: ApiTransport;
@@ -35,6 +37,7 @@ export interface OverlayOptions {
   tableName: string;
   /** Number of the vxlan: the kernel takes one device of a number and port. */
   vni: number;
+  wireguard: WireGuardNames;
   /** Take precedence over every FelixConfiguration. */
   overrides?: FelixSpec;
   clock: Clock;
@@ -75,17 +78,23 @@ export class Overlay {
   readonly #ip = new IpRoute();
   readonly #informers: InformerFactory;
   readonly #translation: Translation;
+  readonly #wireguard: Record<Family, WireGuard>;
   readonly #end = new AbortController();
   #events: RouteEvents | undefined;
   #resync: Resync | undefined;
   /** Families without a trace of an overlay: each pod's link would have them looked at for nothing. */
   readonly #clean = new Set<Family>();
   #pools: OverlayPool[] = [];
+  /** The pools from which pods get addresses. */
+  #podPools: Network[] = [];
   #trouble: string | undefined = "waiting for the IP pool cache to sync";
 
   constructor(options: OverlayOptions) {
     this.#o = options;
     this.#translation = new Translation(options.tableName);
+    const { transport, ipam, nodeName } = options;
+    const wireguard = (family: Family) => new WireGuard(family, { ...options.wireguard, transport, ipam, nodeName });
+    this.#wireguard = { IPv4: wireguard("IPv4"), IPv6: wireguard("IPv6") };
     this.#informers = new InformerFactory(options.transport, { clock: options.clock, log: options.log });
   }
 
@@ -99,7 +108,7 @@ export class Overlay {
     const { clock } = this.#o;
     const events = new RouteEvents();
     this.#events = events;
-    const changed = () => (events.changed() && this.#clean.size < families.length) || this.#translation.changed();
+    const changed = () => (events.changed() && (this.#clean.size < families.length || this.#encrypts)) || this.#translation.changed();
     const first = Promise.withResolvers<void>();
     const look = async () => {
       await this.#look();
@@ -116,7 +125,7 @@ export class Overlay {
   /** Of pods: what the way to other hosts leaves them. */
   get mtu(): number {
     const ways = wrapped(this.#pools).map(({ network, vxlan }) => this.#mtuOf(isOn(vxlan) ? network.family : "ipip"));
-    return Math.min(this.#o.uplinkMtu, ...ways);
+    return Math.min(this.#o.uplinkMtu, ...ways, ...families.flatMap((family) => this.#encryptionOf(family)?.mtu ?? []));
   }
 
   async stop(): Promise<void> {
@@ -128,6 +137,23 @@ export class Overlay {
 
   get #felix(): FelixSpec {
     return { ...felixSpecFor(this.#informers.for(felixConfigurations).lister.list(), this.#o.nodeName), ...this.#o.overrides };
+  }
+
+  #encryptionOf(family: Family): WireGuardSettings | undefined {
+    return this.#podPools.some((pool) => pool.family === family) ? wireguardSettings(this.#felix, family, this.#o.uplinkMtu) : undefined;
+  }
+
+  get #encrypts(): boolean {
+    return families.some((family) => this.#encryptionOf(family));
+  }
+
+  async #encrypt(family: Family, shares: readonly Share[], problems: string[]): Promise<string[]> {
+    const settings = this.#encryptionOf(family);
+    const { lister } = this.#informers.for(nodes);
+    const pools = this.#podPools.filter((pool) => pool.family === family);
+    if (settings) return this.#wireguard[family].enable(settings, lister.list(), pools, shares, problems);
+    await this.#wireguard[family].disable(lister.get(this.#o.nodeName));
+    return [];
   }
 
   /** Of the device that wraps a family's packets, or those of IPIP. */
@@ -148,7 +174,9 @@ export class Overlay {
         vxlan: spec.vxlanMode ?? "Never",
         ipip: spec.ipipMode ?? "Never",
       }));
+      this.#podPools = pools.filter(({ spec }) => spec.allowedUses?.join() !== "LoadBalancer").map(({ spec }) => parseNetwork(spec.cidr));
       const shares = await this.#shares();
+      for (const family of families) done.push(...(await this.#encrypt(family, shares, problems)));
       for (const family of families) done.push(...(await this.#wrap(family, shares, problems)));
       done.push(...(await this.#translate(pools)));
     } catch (error) {
@@ -160,9 +188,9 @@ export class Overlay {
     this.#trouble = trouble;
   }
 
-  /** Blocks change with each pod of the cluster, and matter only to pools that wrap. */
+  /** Blocks change with each pod of the cluster, and matter only to pools that wrap or are encrypted. */
   async #shares(): Promise<Share[]> {
-    const isNeeded = wrapped(this.#pools).length > 0;
+    const isNeeded = wrapped(this.#pools).length > 0 || this.#encrypts;
     if (!isNeeded) {
       if (this.#informers.has(ipamBlocks)) await this.#informers.drop(ipamBlocks);
       return [];

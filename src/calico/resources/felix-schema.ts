@@ -23,13 +23,11 @@ const supported = {
 };
 
 const wireguard = {
-  wireguardEnabled: unsupported("WireGuard", flag, false),
-  wireguardEnabledV6: unsupported("WireGuard", flag, false),
+  ...{ wireguardEnabled: flag, wireguardEnabledV6: flag, wireguardListeningPort: port, wireguardListeningPortV6: port },
+  ...{ wireguardMTU: mtu, wireguardMTUV6: mtu, wireguardRoutingRulePriority: integer(1, 32_765) },
+  wireguardKeepAlive: text({ pattern: "^([0-9]+(\\.[0-9]+)?(ms|s|m|h))*$" }),
   wireguardHostEncryptionEnabled: unsupported("WireGuard between hosts", flag, false),
-  ...ignored(text(), "wireguardInterfaceName", "wireguardInterfaceNameV6", "wireguardKeepAlive"),
-  ...ignored(port, "wireguardListeningPort", "wireguardListeningPortV6"),
-  ...ignored(mtu, "wireguardMTU", "wireguardMTUV6"),
-  ...ignored(integer(), "wireguardRoutingRulePriority"),
+  ...ignored(text(), "wireguardInterfaceName", "wireguardInterfaceNameV6"),
   ...ignored(flag, "wireguardThreadingEnabled"),
 };
 

@@ -25,6 +25,15 @@ export interface FelixSpec {
   vxlanMTU?: number;
   vxlanMTUV6?: number;
   ipipMTU?: number;
+  wireguardEnabled?: boolean;
+  wireguardEnabledV6?: boolean;
+  wireguardListeningPort?: number;
+  wireguardListeningPortV6?: number;
+  wireguardMTU?: number;
+  wireguardMTUV6?: number;
+  wireguardRoutingRulePriority?: number;
+  /** A duration, such as "25s". */
+  wireguardKeepAlive?: string;
 }
 
 export interface FelixConfiguration extends KubeObject {
@@ -58,6 +67,10 @@ const usable: { readonly [K in keyof FelixSpec]?: (value: NonNullable<FelixSpec[
   natOutgoingAddress: (text) => parseAddress(text)?.family === "IPv4",
   natPortRange: (range) => /^\d+(:\d+)?$/.test(range) && range.split(":").map(Number).every(isPort),
   ...{ vxlanPort: isPort, vxlanVNI: isWithin(1, 0xffffff), vxlanMTU: isMtu, vxlanMTUV6: isMtu, ipipMTU: isMtu },
+  ...{ wireguardListeningPort: isPort, wireguardListeningPortV6: isPort, wireguardMTU: isMtu, wireguardMTUV6: isMtu },
+  // The main table is looked up at 32766.
+  wireguardRoutingRulePriority: isWithin(1, 32_765),
+  wireguardKeepAlive: (text) => /^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text),
 };
 
 /** Without the fields whose values cannot be used, so that their defaults apply. */

@@ -20,8 +20,8 @@ export const isWorker = (cluster: ClusterFile | undefined): cluster is WorkerFil
 
 /** What `down` needs to know of the cluster. */
 export function withSettings(cluster: WorkerFile, settings: ClusterSettings): WorkerFile {
-  const { podCidr, serviceCidr, ipv6, clusterDomain, network } = settings;
-  return { ...cluster, podCidr, serviceCidr, ipv6, clusterDomain, network, worker: { ...cluster.worker, settings } };
+  const { podCidr, serviceCidr, ipv6, clusterDomain, network, wireguard } = settings;
+  return { ...cluster, podCidr, serviceCidr, ipv6, clusterDomain, network, wireguard, worker: { ...cluster.worker, settings } };
 }
 
 export const nodeSettingsOf = ({ worker, runtime = "embedded", runtimeEndpoint = "", ...own }: WorkerFile): NodeSettings => ({

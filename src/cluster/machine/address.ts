@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import type { Family } from "../../api/rules/ip.ts";
 
-const CLUSTER_LINK = /^(k[bnfx]|cv)6?-[0-9a-f]{8}$/;
+const CLUSTER_LINK = /^(k[bnfx]|c[vw])6?-[0-9a-f]{8}$/;
 
 const rowsOf = (file: string): string[][] =>
   existsSync(file)

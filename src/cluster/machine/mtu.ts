@@ -10,8 +10,9 @@ import { hasIPv6 } from "../model/dual-stack.ts";
 import { cniConfDirOf, nodeHomes } from "../model/node-layout.ts";
 import type { UpOptions } from "../model/up-options.ts";
 
-/** Flannel and Calico subtract at most this many bytes for their tunnels. */
+/** Flannel and Calico subtract at most this many bytes for their unencrypted tunnels. */
 const MAX_OVERHEAD = 70;
+const WIREGUARD_OVERHEAD = 80;
 const MAX_MTU = 65_535;
 
 interface Route {
@@ -38,8 +39,8 @@ export async function uplinkMtu(ip = new IpRoute()): Promise<number | undefined>
  *
  * @throws UsageError if the user's MTU is too small
  */
-export function chooseMtu({ mtu, ipv6, network, podCidr = "" }: Partial<ClusterFile>, uplink: number | undefined): number {
-  const min = (hasIPv6({ podCidr, ipv6 }) ? 1280 : 576) + (network ? MAX_OVERHEAD : 0);
+export function chooseMtu({ mtu, ipv6, network, wireguard, podCidr = "" }: Partial<ClusterFile>, uplink: number | undefined): number {
+  const min = (hasIPv6({ podCidr, ipv6 }) ? 1280 : 576) + (wireguard ? WIREGUARD_OVERHEAD : network ? MAX_OVERHEAD : 0);
   if (mtu && mtu < min) throw new UsageError(`--mtu ${mtu}: this cluster's network needs at least ${min}; 0 uses the uplink's MTU`);
   return mtu || Math.max(min, uplink ?? DEFAULT_MTU);
 }

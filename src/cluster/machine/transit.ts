@@ -28,6 +28,8 @@ const clusterLinks: readonly string[] = [
   "cv-",
   "cv6-",
   "ci-",
+  "cw-",
+  "cw6-",
   ...Array.from("0123456789abcdef", (digit) => `c${digit}`),
 ];
 

@@ -10,6 +10,7 @@ export interface ClusterSettings
     | "ipv6"
     | "clusterDomain"
     | "network"
+    | "wireguard"
     | "kubernetesVersion"
     | "featureGates"
     | "disable"

@@ -34,10 +34,12 @@ import { openStored } from "./store-choice.ts";
 import { checkSupported, needsVersionedFormat } from "./upgrade.ts";
 
 /** Raised when what is stored can't be read by the version before. */
-const FORMAT = 3;
+const FORMAT = 4;
 
 /** The oldest format that suffices, so that going back to an earlier kubun stays possible where it is safe. */
 function formatOf(cluster: Partial<ClusterFile>): number {
+  // Versions that read only up to 3 would start without encryption between nodes.
+  if (cluster.wireguard) return 4;
   if (needsVersionedFormat(cluster)) return 3;
   // Versions that read only format 1 would start without the encryption key, the audit log or the admission plugins.
   return cluster.encryptionKey || cluster.apiServerArgs?.length ? 2 : 1;

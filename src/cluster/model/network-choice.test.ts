@@ -54,11 +54,11 @@ test.each<[string, NetworkChoice | "released" | undefined, string]>([
 
 describe("a machine", () => {
   test("has all that the bridge needs", async () => {
-    await checkNetwork(bridge, "/run/containerd/containerd.sock");
+    await checkNetwork({ network: bridge }, "/run/containerd/containerd.sock");
   });
 
   test("whose runtime connects pods its own way has no flannel", async () => {
-    await expect(checkNetwork(flannel("vxlan"), "/run/crio.sock")).rejects.toThrow(
+    await expect(checkNetwork({ network: flannel("vxlan") }, "/run/crio.sock")).rejects.toThrow(
       "--network flannel --flannel-backend vxlan: /run/crio.sock connects pods as its own CNI configuration says",
     );
   });

@@ -4,7 +4,7 @@
 import { choice } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
-import type { NetworkChoice } from "./spec.ts";
+import type { ClusterSpec, NetworkChoice } from "./spec.ts";
 
 const backends = ["vxlan", "host-gw", "udp"] as const;
 
@@ -50,23 +50,37 @@ export function networkSettings(
   return wanted;
 }
 
+/** Throws a UsageError for encryption on a network that has none. */
+export function checkWireGuard({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): void {
+  if (wireguard && network.name !== "flannel" && network.name !== "calico")
+    throw new UsageError(`--wireguard needs a cluster made with --network flannel or --network calico, not ${flagsOf(network)}`);
+}
+
 const OTHERWISE = "leave the flag out, choose another --data-dir, or 'kubun down --purge' first";
 
 const flagsOf = (network: NetworkChoice) =>
   `--network ${network.name}${network.name === "flannel" ? ` --flannel-backend ${network.backend}` : ""}`;
 
 /** The network of a cluster; flannel's code is loaded where it has that. */
-export async function podNetwork({ network = bridge }: { network?: NetworkChoice }): Promise<PodNetwork> {
+export async function podNetwork({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): Promise<PodNetwork> {
   if (network.name === "bridge") return (await import("../../network/bridge.ts")).bridge;
   if (network.name === "none") return (await import("../../network/none.ts")).none;
   if (network.name !== "flannel") return (await import("../../calico/pod-network.ts")).calicoNetwork;
-  return (await import("../../flannel/pod-network.ts")).flannelNetwork(network.backend);
+  return (await import("../../flannel/pod-network.ts")).flannelNetwork(wireguard ? "wireguard" : network.backend);
 }
 
 /** Throws a UsageError where this machine's kernel can't do what the network needs, or the runtime connects pods another way. */
-export async function checkNetwork(network: NetworkChoice, endpoint: string): Promise<void> {
+export async function checkNetwork(
+  { network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">,
+  endpoint: string,
+): Promise<void> {
   if (endpoint !== "" && network.name !== "bridge" && network.name !== "none")
     throw new UsageError(`${flagsOf(network)}: ${endpoint} connects pods as its own CNI configuration says: leave one of them out`);
-  const lacking = await (await podNetwork({ network })).lacking();
+  const failed = wireguard ? await (await import("../../network/host.ts")).tryDevice("wireguard") : undefined;
+  if (failed !== undefined)
+    throw new UsageError(
+      `--wireguard: this machine's kernel has no WireGuard (${failed}): try 'modprobe wireguard', or use Linux 5.6 or later`,
+    );
+  const lacking = await (await podNetwork({ network, wireguard })).lacking();
   if (lacking) throw new UsageError(`${flagsOf(network)}: ${lacking}, or choose another`);
 }

@@ -27,6 +27,7 @@ export function clusterSettings(cluster: ClusterFile, hostCidr: string | undefin
     ipv6,
     clusterDomain,
     network,
+    wireguard: cluster.wireguard,
     kubernetesVersion,
     featureGates,
     disable,

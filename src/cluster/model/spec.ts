@@ -64,6 +64,11 @@ export const specSettings = {
     ),
     parse: nodeOrIp,
   }),
+  wireguard: setting(
+    "networking.wireguard",
+    "explicit",
+    bool(false, "encrypt traffic between the pods of different nodes with WireGuard; needs --network flannel or calico"),
+  ),
   gatewayApi: setting("gateway.installCRDs", "restart", gatewayOptions.gatewayApi),
   ingressAddress: setting("gateway.addresses", "restart", gatewayOptions.ingressAddress),
   ingressHttpPort: setting("gateway.httpPort", "restart", gatewayOptions.ingressHttpPort),

@@ -94,6 +94,7 @@ async function startComponents(
     clusterPodCidr: cluster.podCidr,
     clusterPodCidrV6: cluster.ipv6?.podCidr,
     ipamDir: join(host.dir, "cni/ipam"),
+    wireguardKeyFile: join(host.dir, "wireguard.key"),
     runDir: host.runDir,
     networkId: cluster.clusterId,
     address: host.address,

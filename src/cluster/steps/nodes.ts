@@ -38,6 +38,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
     network?.install?.(api, {
       clusterId: settings.clusterId,
       clusterPodCidr: cluster.podCidr,
+      wireguard: cluster.wireguard ?? false,
       ...(cluster.ipv6 ? { clusterPodCidrV6: cluster.ipv6.podCidr } : {}),
     }),
   );

@@ -13,7 +13,10 @@ import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { orStored } from "../model/offline.ts";
 
 /** Raised when a node of the version before could not use the settings. */
-const FORMAT = 1;
+const FORMAT = 2;
+
+/** The oldest format that suffices. Versions that read only 1 would ignore `wireguard`. */
+const formatOf = ({ wireguard }: ClusterSettings): number => (wireguard ? 2 : 1);
 
 /** kubeadm's: a kubeconfig with the CA certificate and no credentials, which anybody may read. */
 export const clusterInfo = { namespace: "kube-public", name: "cluster-info" } as const;
@@ -38,16 +41,16 @@ export async function publishSettings(api: ApiTransport, settings: ClusterSettin
   const names = (new X509Certificate(apiCertificate).subjectAltName ?? "")
     .split(", ")
     .map((name) => name.replace(/^(DNS|IP Address):/, ""));
-  const data = { [SETTINGS_KEY]: JSON.stringify({ format: FORMAT, ...settings }), [API_NAMES_KEY]: names.join() };
+  const data = { [SETTINGS_KEY]: JSON.stringify({ format: formatOf(settings), ...settings }), [API_NAMES_KEY]: names.join() };
   await apply(api, configMaps, settingsConfigMap, { data });
 }
 
 /** Throws a UsageError for the settings of a kubun that is too new. */
 export function readSettings({ data }: core.ConfigMap): ClusterSettings {
   const { format, ...settings } = JSON.parse(data?.[SETTINGS_KEY] ?? "{}") as ClusterSettings & { format: number };
-  if (format !== FORMAT)
+  if (!(format >= 1 && format <= FORMAT))
     throw new UsageError(
-      `the cluster's settings have format ${format}, and this version of kubun reads ${FORMAT}: install the control plane's version`,
+      `the cluster's settings have format ${format}, and this version of kubun reads up to ${FORMAT}: install the control plane's version`,
     );
   return settings;
 }

@@ -109,13 +109,28 @@ test("values of another kind are named with what they should be", () => {
   for (const [text, message] of cases) expect(refusal(text)).toBe(message);
 });
 
+test("the wireguard backend has flanneld's defaults, and an invalid PSK is not shown", () => {
+  const text = (more: string) => `{"Network": "10.3.0.0/16", "Backend": {"Type": "wireguard"${more}}}`;
+  expect(parseNetworkConfig(text(""), "nodes").backend).toEqual({
+    type: "wireguard",
+    port: 51820,
+    portV6: 51821,
+    mtu: 0,
+    psk: "",
+    keepalive: 0,
+    mode: "separate",
+  });
+  expect(refusal(text(', "PSK": "secret"'))).toBe("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
+  expect(refusal(text(', "Mode": "both"'))).toStartWith('Backend.Mode must be "separate"');
+});
+
 test("a backend that there is none of names those that there are", () => {
-  for (const type of ["wireguard", "ipip", "ipsec", "alloc", "extension", "tencent-vpc", "calico"])
+  for (const type of ["ipip", "ipsec", "alloc", "extension", "tencent-vpc", "calico"])
     expect(refusal(`{"Network": "10.3.0.0/16", "Backend": {"Type": "${type}"}}`)).toBe(
-      `unknown backend type: ${type}: set Backend.Type to udp, vxlan or host-gw, on all hosts`,
+      `unknown backend type: ${type}: set Backend.Type to udp, vxlan, wireguard or host-gw, on all hosts`,
     );
   expect(refusal('{"Network": "10.3.0.0/16", "Backend": {}}')).toBe(
-    "Backend has no Type: set Backend.Type to udp, vxlan or host-gw, on all hosts",
+    "Backend has no Type: set Backend.Type to udp, vxlan, wireguard or host-gw, on all hosts",
   );
 });
 

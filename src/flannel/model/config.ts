@@ -1,6 +1,7 @@
 // Reads flannel's configuration, /coreos.com/network/config in etcd and
 // net-conf.json elsewhere, with upstream's defaults, checks and texts
 // (pkg/subnet/config.go).
+
 import { JsonSyntaxError, parseJsonStrict } from "../../api/codec/strict.ts";
 import {
   contains,
@@ -12,6 +13,7 @@ import {
   parseNetwork,
   widthOf,
 } from "../../api/rules/ip.ts";
+import { KEY } from "../../network/wireguard/keys.ts";
 import type { BackendConfig, NetworkConfig, SubnetRange } from "./types.ts";
 
 /** A configuration that no flannel can work with. The message says what is wrong, and where. */
@@ -197,6 +199,8 @@ const PORTS = 65_535;
 /** An odd first byte would make addresses those of groups. */
 const macPrefix = { like: /^[\da-f][02468ace]-[\da-f]{2}$/i, words: 'the first two bytes of a host\'s MAC address, such as "0E-2A"' };
 
+const modes = { like: /^(separate|auto|ipv4|ipv6)$/, words: '"separate", "auto", "ipv4" or "ipv6"' };
+
 const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig> = {
   udp: (fields) => ({ type: "udp", port: fields.whole("Port", 8285, PORTS) }),
   vxlan: (fields) => ({
@@ -209,6 +213,21 @@ const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig>
     directRouting: fields.flag("DirectRouting", false),
     macPrefix: fields.text("MacPrefix", "0E-2A", macPrefix),
   }),
+  wireguard(fields) {
+    const psk = fields.get("PSK") ?? "";
+    // The message must not show the value.
+    if (typeof psk !== "string" || (psk !== "" && !KEY.test(psk)))
+      fail("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
+    return {
+      type: "wireguard",
+      port: fields.whole("ListenPort", 51820, PORTS),
+      portV6: fields.whole("ListenPortV6", 51821, PORTS),
+      mtu: fields.whole("MTU", 0, 65_535),
+      psk,
+      keepalive: fields.whole("PersistentKeepaliveInterval", 0, 65_535),
+      mode: fields.text("Mode", "separate", modes) as "separate" | "auto" | "ipv4" | "ipv6",
+    };
+  },
   "host-gw": () => ({ type: "host-gw" }),
 };
 

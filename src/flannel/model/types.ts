@@ -35,6 +35,19 @@ export type BackendConfig =
       directRouting: boolean;
       macPrefix: string;
     }
+  | {
+      type: "wireguard";
+      port: number;
+      portV6: number;
+      /** Of the path between hosts; 0 is the interface's. */
+      mtu: number;
+      /** The preshared key in base64; "" for none. */
+      psk: string;
+      /** Seconds; 0 for none. */
+      keepalive: number;
+      /** "separate" is one device for each family. The others have one device, and choose the family of its packets. */
+      mode: "separate" | "auto" | "ipv4" | "ipv6";
+    }
   | { type: "host-gw" };
 
 /** What a host tells the others, in upstream's encoding of each backend. */
@@ -42,7 +55,7 @@ export interface LeaseAttributes {
   publicIP?: string;
   publicIPv6?: string;
   backendType: BackendConfig["type"];
-  /** vxlan: {VNI, VtepMAC}. */
+  /** vxlan: {VNI, VtepMAC}. wireguard: {PublicKey, Port}. */
   backendData?: unknown;
   backendV6Data?: unknown;
 }

@@ -142,7 +142,7 @@ test("a host keeps its subnet when its backend becomes one that there is here", 
   await put(
     store,
     `${PREFIX}/subnets/10.5.9.0-24`,
-    '{"PublicIP":"192.0.0.1","PublicIPv6":null,"BackendType":"wireguard","BackendData":{"PublicKey":"k"}}',
+    '{"PublicIP":"192.0.0.1","PublicIPv6":null,"BackendType":"ipsec","BackendData":{"PublicKey":"k"}}',
   );
   expect((await run(1)).subnet).toBe("10.5.9.0/24");
 });
@@ -262,7 +262,7 @@ test("what is no lease of another host is left out, and said once", async () => 
   const a = await run(1);
   const entries = {
     "10.5.20.0-24": "{",
-    "10.5.21.0-24": '{"PublicIP":"192.0.0.9","BackendType":"wireguard"}',
+    "10.5.21.0-24": '{"PublicIP":"192.0.0.9","BackendType":"ipsec"}',
     "10.5.22.0-24": '{"PublicIP":"0.0.0.0"}',
     "10.5.1.0-25": leaseOfHost(9),
     "10.5.23.0-24": leaseOfHost(1),
@@ -276,7 +276,7 @@ test("what is no lease of another host is left out, and said once", async () => 
   const troubles = logged.filter((line) => line.includes("Ignoring invalid subnet lease"));
   expect(troubles.map((line) => /lease="([^"]*)-2[45]: (.*)"/.exec(line)?.slice(1).join(" "))).toEqual([
     "10.5.20.0 its value is not JSON",
-    '10.5.21.0 its backend is \\"wireguard\\", which is not supported',
+    '10.5.21.0 its backend is \\"ipsec\\", which is not supported',
     "10.5.22.0 it has no public IP address",
     "10.5.1.0 it overlaps this host's 10.5.1.0-24",
     "10.5.26.1 its key must be 10.5.26.0-24",

@@ -122,7 +122,7 @@ test("a node that flannel has not been on has no lease, and one that says too li
     "it has no podCIDR, or no public address of that IP family",
   );
   expect(() => leaseOf(node([], { ...managed, [`${P}public-ip`]: "192.0.2.1" }), names, config)).toThrow("it has no podCIDR");
-  expect(() => leaseOf(node(["10.244.3.0/24"], { ...managed, [`${P}backend-type`]: "wireguard" }), names, config)).toThrow("wireguard");
+  expect(() => leaseOf(node(["10.244.3.0/24"], { ...managed, [`${P}backend-type`]: "ipsec" }), names, config)).toThrow("ipsec");
   expect(() =>
     leaseOf(node(["10.244.3.0/24"], { ...managed, [`${P}public-ip`]: "192.0.2.1", [`${P}backend-data`]: "{" }), names, config),
   ).toThrow('its backend-data is not JSON: "{"');

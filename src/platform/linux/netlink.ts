@@ -7,6 +7,7 @@ const AF_NETLINK = 16;
 const SOCK_RAW = 3;
 const SOCK_CLOEXEC = 0o2000000;
 const NETLINK_ROUTE = 0;
+export const NETLINK_GENERIC = 16;
 const SOL_NETLINK = 270;
 const NETLINK_GET_STRICT_CHK = 12;
 const SOL_SOCKET = 1;
@@ -54,8 +55,8 @@ export class Netlink implements Disposable {
   #sequence = 0;
 
   /** Speaks to the network namespace of the calling thread. */
-  constructor() {
-    this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE), "socket");
+  constructor(protocol: number = NETLINK_ROUTE) {
+    this.#fd = check(libc().socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, protocol), "socket");
     const set = (level: number, option: number, value: number) => libc().setsockopt(this.#fd, level, option, ptr(Int32Array.of(value)), 4);
     // An older kernel doesn't choose what it lists: callers have to look anyway.
     set(SOL_NETLINK, NETLINK_GET_STRICT_CHK, 1);

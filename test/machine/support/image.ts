@@ -13,6 +13,7 @@ const availablePackages: readonly string[] = [
   ...["containerd", "docker.io", "docker-cli"],
   ...["busybox-static", "nfs-kernel-server"],
   ...["uidmap", "passt", "slirp4netns"],
+  ...["tcpdump", "etcd-client"],
 ];
 
 /** Returns the directory with the files `disk`, `kernel` and `initrd`. Building them needs root and Debian's mirror. */

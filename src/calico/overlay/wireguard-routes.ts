@@ -1,0 +1,79 @@
+// Which packets WireGuard carries between Calico's nodes: a routing table that is looked up before the main one. A core.
+import { type Address, formatAddress, formatNetwork, type Network, overlaps, widthOf } from "../../api/rules/ip.ts";
+import type { ListedRoute } from "../../network/kernel/routes.ts";
+import { KEY } from "../../network/wireguard/keys.ts";
+import type { WireGuardPeer } from "../../network/wireguard/messages.ts";
+import type { Share } from "./wanted.ts";
+
+export interface WireGuardHost {
+  name: string;
+  /** Where the other hosts reach it. */
+  address: Address;
+  /** As its Node publishes it. */
+  publicKey: string | undefined;
+}
+
+/** All of one family. */
+export interface WireGuardNetwork {
+  self: string;
+  hosts: readonly WireGuardHost[];
+  /** The pools of pods. */
+  pools: readonly Network[];
+  shares: readonly Share[];
+  port: number;
+  /** Seconds. */
+  keepalive: number;
+}
+
+/** By CIDR: into the device, on to the main table, or nowhere. */
+export type Table = Map<string, "unicast" | "throw" | "unreachable">;
+
+export interface WireGuardPlan {
+  peers: WireGuardPeer[];
+  table: Table;
+  problems: string[];
+}
+
+/** Upstream's Felix sends packets for a node without a key in clear text. Here they are rejected. */
+export function wireguardPlan({ self, hosts, pools, shares, port, keepalive }: WireGuardNetwork): WireGuardPlan {
+  const table: Table = new Map(pools.map((pool) => [formatNetwork(pool), "unreachable"]));
+  const plan: WireGuardPlan = { peers: [], table, problems: [] };
+  const byHost = Map.groupBy(shares, ({ host }) => host);
+  const byKey = Map.groupBy(hosts, ({ publicKey }) => publicKey);
+  for (const { name, address, publicKey = "" } of hosts) {
+    const cidrs = [...new Set((byHost.get(name) ?? []).map(({ network }) => formatNetwork(network)))];
+    const isPeer = name !== self && KEY.test(publicKey) && byKey.get(publicKey)!.length === 1;
+    for (const cidr of cidrs) table.set(cidr, name === self ? "throw" : isPeer ? "unicast" : "unreachable");
+    if (isPeer)
+      plan.peers.push({
+        publicKey,
+        presharedKey: undefined,
+        endpoint: { host: formatAddress(address), port },
+        keepalive,
+        allowedIPs: cidrs,
+      });
+    else if (name !== self && cidrs.length > 0)
+      plan.problems.push(`no route to the pods of node ${name}: it has not published a WireGuard key of its own`);
+  }
+  // The encrypted packets themselves go to these.
+  for (const { address } of hosts) {
+    const network = { family: address.family, base: address.value, prefix: widthOf(address.family) };
+    if (pools.some((pool) => overlaps(pool, network))) table.set(formatNetwork(network), "throw");
+  }
+  return plan;
+}
+
+/** `ip` prints no prefix length for a single address. */
+const cidrOf = ({ dst }: ListedRoute): string => (dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`);
+
+/** The commands of `ip` that bring the routes of a table to what is wanted. */
+export function tableChanges(id: number, device: string, wanted: Table, found: readonly ListedRoute[]): string[] {
+  const has = new Map(found.map((route) => [cidrOf(route), route]));
+  const isRight = (route: ListedRoute | undefined, type: string) => route?.type === type && (type !== "unicast" || route.dev === device);
+  return [
+    ...[...wanted]
+      .filter(([cidr, type]) => !isRight(has.get(cidr), type))
+      .map(([cidr, type]) => `route replace ${type} ${cidr}${type === "unicast" ? ` dev ${device}` : ""} table ${id}`),
+    ...[...has].filter(([cidr]) => !wanted.has(cidr)).map(([cidr, { type }]) => `route delete ${type} ${cidr} table ${id}`),
+  ];
+}

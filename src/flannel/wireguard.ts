@@ -1,0 +1,151 @@
+// The wireguard backend: the kernel encrypts packets for the host whose subnet has their destination.
+import { contains, type Family, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
+import { carryOut } from "../network/host.ts";
+import type { IpRoute } from "../network/iproute.ts";
+import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
+import { WireGuardDevice } from "../network/wireguard/device.ts";
+import { KEY, loadPrivateKey, publicKeyOf } from "../network/wireguard/keys.ts";
+import type { WireGuardPeer } from "../network/wireguard/messages.ts";
+import { dataOf, subnetOf } from "./model/peers.ts";
+import { PROTOCOL } from "./model/protocol.ts";
+import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig } from "./model/types.ts";
+
+/** Bytes of the IPv6, UDP and WireGuard headers; flanneld subtracts them over IPv4 too. */
+const OVERHEAD = 80;
+/** After every other route to the network. */
+const LAST_METRIC = 4_294_967_294;
+/** The devices of flanneld's other backends, whose routes would carry packets in clear text. */
+const CLEAR_TEXT_DEVICE = /^flannel(-v6)?[.\d]+$/;
+
+const privateNetworks = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7"].map(parseNetwork);
+const isPublic = (ip: string | undefined): boolean =>
+  ip !== undefined && !privateNetworks.some((network) => contains(network, parseAddress(ip)!));
+
+export interface WireGuardOptions {
+  config: NetworkConfig & { backend: Extract<BackendConfig, { type: "wireguard" }> };
+  external: ExternalInterface;
+  ip: IpRoute;
+  netns: string | undefined;
+  devices: Partial<Record<Family, string>> | undefined;
+  /** Default: flanneld's. */
+  keyFile: string | undefined;
+}
+
+interface Tunnel {
+  device: WireGuardDevice;
+  port: number;
+  /** The cluster's networks that it carries. */
+  networks: readonly Network[];
+}
+
+export class WireGuard implements Backend {
+  readonly mtu: number;
+  readonly attributes: LeaseAttributes;
+  readonly #options: WireGuardOptions;
+  readonly #privateKey: string;
+  readonly #tunnels: readonly Tunnel[];
+  #own: Lease | undefined;
+
+  constructor(options: WireGuardOptions) {
+    const { config, external, ip, netns, devices, keyFile = "/run/flannel/wgkey" } = options;
+    const { mode, port, portV6, mtu } = config.backend;
+    this.#options = options;
+    this.#privateKey = loadPrivateKey(keyFile);
+    this.mtu = (mtu || external.mtu) - OVERHEAD;
+    const [v4, v6] = [config.ipv4, config.ipv6].map((range) => (range ? [range.network] : [])) as [Network[], Network[]];
+    const isSeparate = mode === "separate";
+    this.#tunnels = [
+      { device: new WireGuardDevice(devices?.IPv4 ?? "flannel-wg", ip, netns), port, networks: isSeparate ? v4 : [...v4, ...v6] },
+      { device: new WireGuardDevice(devices?.IPv6 ?? "flannel-wg-v6", ip, netns), port: portV6, networks: isSeparate ? v6 : [] },
+    ].filter(({ networks }) => networks.length > 0);
+    const PublicKey = publicKeyOf(this.#privateKey);
+    const { publicIP, publicIPv6 } = external;
+    this.attributes = {
+      backendType: "wireguard",
+      ...(publicIP ? { publicIP } : {}),
+      ...(publicIPv6 ? { publicIPv6 } : {}),
+      ...(config.ipv4 ? { backendData: { PublicKey, Port: port } } : {}),
+      // flanneld publishes ListenPortV6 also where nothing listens on it.
+      ...(config.ipv6 ? { backendV6Data: { PublicKey, Port: isSeparate ? portV6 : port } } : {}),
+    };
+  }
+
+  async join(own: Lease): Promise<void> {
+    this.#own = own;
+    await this.#sync(undefined);
+  }
+
+  apply(others: readonly Lease[]): Promise<string[]> {
+    return this.#sync(others);
+  }
+
+  async stop(): Promise<void> {}
+
+  /** @param others undefined while they are unknown, so that a restart keeps the sessions */
+  async #sync(others: readonly Lease[] | undefined): Promise<string[]> {
+    const { ip } = this.#options;
+    const wrong: string[] = [];
+    const networks = this.#tunnels.flatMap((tunnel) => tunnel.networks);
+    const [listed] = await ip.list<ListedRoute>("ip", ["route show table all"]);
+    // Without the device, packets for other hosts' pods must not follow the default route.
+    const guards = networks
+      .map(formatNetwork)
+      .filter((cidr) => !listed!.rows.some(({ dst, metric }) => dst === cidr && metric === LAST_METRIC))
+      .map((cidr) => `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${PROTOCOL}`);
+    const done = await carryOut(ip, "ip", guards, wrong);
+    for (const tunnel of this.#tunnels) {
+      const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(this.#own!, family) ?? []);
+      const peers = others && this.#peers(tunnel, others, wrong);
+      try {
+        done.push(...(await tunnel.device.sync({ privateKey: this.#privateKey, port: tunnel.port, mtu: this.mtu, subnets, peers })));
+      } catch (error) {
+        // The routes of another backend have to go all the same.
+        wrong.push((error as Error).message);
+      }
+    }
+    const [routes] = done.length > 0 ? await ip.list<ListedRoute>("ip", ["route show table all"]) : [listed];
+    const wanted = this.#tunnels.flatMap(({ device, networks }) => networks.map((subnet) => ({ subnet, dev: device.name, onlink: false })));
+    const devices = [
+      ...wanted.map(({ dev }) => dev),
+      ...routes!.rows.flatMap(({ dev = "" }) => (CLEAR_TEXT_DEVICE.test(dev) ? [dev] : [])),
+    ];
+    done.push(...(await carryOut(ip, "ip", routeChanges(wanted, routes!.rows, { protocol: PROTOCOL, networks, devices }), wrong)));
+    if (wrong.length > 0) throw new Error(wrong.join("; "));
+    return done;
+  }
+
+  #peers(tunnel: Tunnel, leases: readonly Lease[], wrong: string[]): WireGuardPeer[] {
+    const { psk, keepalive, mode } = this.#options.config.backend;
+    const peers = new Map<string, WireGuardPeer>();
+    for (const lease of leases) {
+      const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(lease, family) ?? []);
+      if (subnets.length === 0) continue;
+      const allowedIPs = subnets.map(formatNetwork);
+      const { backendType, publicIP, publicIPv6 } = lease.attributes;
+      // With one device for both families, ListenPort is the port of both.
+      const { PublicKey: publicKey, Port } = (dataOf(lease.attributes, subnets[0]!.family) ?? {}) as {
+        PublicKey?: unknown;
+        Port?: unknown;
+      };
+      const hasPort = typeof Port === "number" && Number.isInteger(Port) && Port > 0 && Port < 65_536;
+      const port = hasPort && (mode === "separate" || subnets[0]!.family === "IPv4") ? Port : tunnel.port;
+      const host = this.#outerFamily(subnets[0]!.family, lease.attributes) === "IPv4" ? publicIP : publicIPv6;
+      const skip = (why: string) => wrong.push(`no route to ${allowedIPs.join(" and ")}: ${why}`);
+      if (backendType !== "wireguard") skip(`its host uses the backend ${backendType}, and this host uses wireguard`);
+      else if (typeof publicKey !== "string" || !KEY.test(publicKey)) skip("its lease has no valid PublicKey");
+      else if (peers.has(publicKey) || publicKey === publicKeyOf(this.#privateKey)) skip("another host has the same WireGuard key");
+      else if (host === undefined) skip(`its lease has no public address for Mode ${mode}`);
+      else peers.set(publicKey, { publicKey, presharedKey: psk || undefined, keepalive, allowedIPs, endpoint: { host, port } });
+    }
+    return [...peers.values()];
+  }
+
+  /** The family in which a host is reached. "auto" takes IPv6 if only that is public on both ends, or if there is no IPv4. */
+  #outerFamily(inner: Family, { publicIP, publicIPv6 }: LeaseAttributes): Family {
+    const { config, external } = this.#options;
+    const { mode } = config.backend;
+    if (mode !== "auto") return mode === "separate" ? inner : mode === "ipv4" ? "IPv4" : "IPv6";
+    if (!publicIP || !external.publicIP) return "IPv6";
+    return !isPublic(publicIP) && isPublic(publicIPv6) && isPublic(external.publicIPv6) ? "IPv6" : "IPv4";
+  }
+}

@@ -1,0 +1,28 @@
+// WireGuard's keys: 32 bytes of X25519, written in base64 as wg(8) does.
+import { createPrivateKey, createPublicKey, randomBytes } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { dirname } from "node:path";
+import { readText, writeDurable } from "../../platform/files.ts";
+
+export const KEY: RegExp = /^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/;
+
+/** What precedes an X25519 key in PKCS #8 (RFC 8410). */
+const pkcs8Prefix = Buffer.from("302e020100300506032b656e04220420", "hex");
+
+export function publicKeyOf(privateKey: string): string {
+  const key = createPrivateKey({ key: Buffer.concat([pkcs8Prefix, Buffer.from(privateKey, "base64")]), format: "der", type: "pkcs8" });
+  return createPublicKey(key).export({ format: "der", type: "spki" }).subarray(-32).toString("base64");
+}
+
+/** Reads the private key in a file, or creates the file for its owner only. Throws if the file has other content. */
+export function loadPrivateKey(path: string): string {
+  const stored = readText(path)?.trim();
+  if (stored !== undefined) {
+    if (!KEY.test(stored)) throw new Error(`${path} does not contain a WireGuard private key: delete it to get a new one`);
+    return stored;
+  }
+  const key = randomBytes(32).toString("base64");
+  mkdirSync(dirname(path), { recursive: true });
+  writeDurable(path, key, 0o400);
+  return key;
+}
