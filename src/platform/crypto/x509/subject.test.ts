@@ -124,7 +124,8 @@ test(`random and damaged CSRs are refused, or read as @peculiar/x509 reads them 
       const text = `-----BEGIN CERTIFICATE REQUEST-----\n${Buffer.from(bytes).toString("base64")}\n-----END CERTIFICATE REQUEST-----\n`;
       const ours = attempt(() => readRequest(text));
       const theirs = ours && attempt(() => byLibrary(bytes));
-      if (!theirs) continue;
+      // The library keeps the terminator of a BMPString, which Go removes. The cases above cover NULs.
+      if (!theirs || [theirs.commonName, ...theirs.organizations].some((text) => text.endsWith("\0"))) continue;
       compared++;
       expect(ours).toMatchObject(theirs);
     }
