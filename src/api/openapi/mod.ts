@@ -22,7 +22,7 @@ export interface Document {
 }
 
 /** Milliseconds of work after which other requests get a turn. */
-const SLICE = 10;
+const [MIN_SLICE, MAX_SLICE] = [10, 50];
 
 /** "api/v1" or "apis/apps/v1": the key of a group version in /openapi/v3. */
 const pathOf = (gv: { group: string; version: string }) => `${gv.group === "" ? "api" : "apis"}/${apiVersion(gv)}`;
@@ -32,13 +32,16 @@ const sha = (text: string) => hash("sha512", text).toUpperCase();
 /** Maps items in slices. Results are kept for as long as their item is, which never changes. */
 async function cachedMap<K extends object, V>(items: Iterable<K>, cache: WeakMap<K, V>, make: (item: K) => V): Promise<V[]> {
   const results: V[] = [];
-  let sliceStart = performance.now();
+  let sliceEnd = performance.now() + MIN_SLICE;
   for (const item of items) {
     if (!cache.has(item)) cache.set(item, make(item));
     results.push(cache.get(item)!);
-    if (performance.now() - sliceStart < SLICE) continue;
+    const pausedAt = performance.now();
+    if (pausedAt < sliceEnd) continue;
     await nextTurn();
-    sliceStart = performance.now();
+    // As long as the other requests took: with short slices, a busy server would not finish before kubectl times out.
+    const now = performance.now();
+    sliceEnd = now + Math.min(Math.max(now - pausedAt, MIN_SLICE), MAX_SLICE);
   }
   return results;
 }
