@@ -74,8 +74,10 @@ export async function redirectErrorsToLog(dir: DataDir): Promise<void> {
   check(libc().dup2(log, 2), "dup2");
   closeSync(log);
   // Bun's process.stderr has its own copy of the descriptor, which is still /dev/null.
-  process.stderr.write = (text: string | Uint8Array): boolean => {
+  process.stderr.write = (text: string | Uint8Array, ...rest: unknown[]): boolean => {
     append(2, text);
+    const done = rest.at(-1);
+    if (typeof done === "function") process.nextTick(done);
     return true;
   };
 }
