@@ -1,4 +1,7 @@
 import { expect, test } from "bun:test";
+import { isIP } from "node:net";
+import { damaged } from "../../testing/damaged.ts";
+import { rounds, seed, seeded } from "../../testing/seed.ts";
 import { connectionOf } from "./packets.ts";
 
 const ipv4 = (protocol: string, rest: string) => Buffer.from(`450000280000000040${protocol}00000a0000010a000002${rest}`, "hex");
@@ -22,4 +25,18 @@ test("a packet names its connection", () => {
 test("truncated packets and TCP segments other than SYN open none", () => {
   for (const packet of [Buffer.alloc(0), ipv4("11", "9c40"), ipv4("06", "9c400050"), ipv4("06", tcp("10")), ipv4("06", tcp("12"))])
     expect(connectionOf(packet)).toBeUndefined();
+});
+
+test(`a damaged packet opens no connection, or one between two addresses of its family (seed ${seed})`, () => {
+  const random = seeded();
+  const udp = Buffer.from(`6000000000081140${ipv6Address("1")}${ipv6Address("a2")}9c400035`, "hex");
+  let connections = 0;
+  for (let i = 0; i < rounds(1000); i++)
+    for (const packet of [ipv4("06", tcp("02")), ipv4("01", "08000000"), udp]) {
+      const flow = connectionOf(Buffer.from(damaged(packet, random)));
+      if (!flow) continue;
+      connections++;
+      expect(`IPv${isIP(flow.source)} IPv${isIP(flow.destination)}`).toBe(`${flow.family} ${flow.family}`);
+    }
+  expect(connections).toBeGreaterThan(rounds(1000));
 });
