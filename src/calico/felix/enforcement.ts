@@ -1,15 +1,16 @@
 // What runs while there are policies: the graph, fed by the cluster's pods, and
 // the tables in the kernel that follow it.
+import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
-import { type Clock, wait } from "../../client/clock.ts";
+import { type Clock, type Timer, wait } from "../../client/clock.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { endpointSlices, keyOf } from "../../client/resources.ts";
 import { Conntrack } from "../../network/conntrack.ts";
 import { Resync } from "../../network/resync.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import type { Logger } from "../../platform/log.ts";
-import { type CalicoHostEndpoint, type CalicoNetworkSet, hostEndpointMember } from "./convert/calico.ts";
+import { type CalicoHostEndpoint, type CalicoNetworkSet, hostEndpointMember, type Interfaces } from "./convert/calico.ts";
 import { type Outlet, withOutlets } from "./convert/outlets.ts";
 import { memberOfSlice, namesServices } from "./convert/services.ts";
 import { Dataplane, type DataplaneOptions } from "./dataplane.ts";
@@ -27,6 +28,7 @@ export interface EnforcementOptions extends DataplaneOptions {
   nodeName: string;
   nftablesRefreshInterval: number;
   ownAddresses: () => ReadonlySet<string>;
+  ownInterfaces: () => Interfaces;
   clock: Clock;
   log: Logger;
   metrics: Metrics;
@@ -38,6 +40,8 @@ const FIRST_RETRY = 100;
 const MAX_RETRY = 30_000;
 /** After a change, until connections are looked at: several changes have one look. */
 const FLOWS_DELAY = 20;
+/** Milliseconds between checks of which interface has a host endpoint's address. */
+const INTERFACE_POLL = 1000;
 
 export class Enforcement {
   /** Resolves when the kernel has what was there at the start. */
@@ -50,6 +54,9 @@ export class Enforcement {
   readonly #end = new AbortController();
   /** As they were given. */
   readonly #policies = new Map<string, Policy>();
+  /** This node's host endpoints that name no interface. */
+  readonly #byAddress = new Map<string, CalicoHostEndpoint>();
+  #interfacePoll: Timer | undefined;
   #outlets: readonly Outlet[] = [];
   /** False until the graph knows all pods: what it says before would cut them off. */
   #complete = false;
@@ -100,6 +107,7 @@ export class Enforcement {
   /** The kernel keeps what it has. */
   async stop(): Promise<void> {
     this.#end.abort();
+    this.#interfacePoll?.cancel();
     this.#endpoints.stop();
     await this.#o.informers.stop();
     await Promise.all([this.ready, this.#next, this.#running, this.#flows, this.#resync?.ended]);
@@ -152,8 +160,29 @@ export class Enforcement {
   }
 
   setHostEndpoint(key: string, endpoint: CalicoHostEndpoint | undefined): void {
-    this.#graph.setMember(key, endpoint && hostEndpointMember(endpoint), endpoint?.spec.node === this.#o.nodeName);
+    const isLocal = endpoint?.spec.node === this.#o.nodeName;
+    if (isLocal && !endpoint.spec.interfaceName) {
+      this.#byAddress.set(key, endpoint);
+      this.#followInterfaces();
+      return;
+    }
+    this.#byAddress.delete(key);
+    this.#graph.setMember(key, endpoint && hostEndpointMember(endpoint), isLocal);
     this.#changed();
+  }
+
+  /** An address can appear later, or move to another interface. */
+  #followInterfaces(): void {
+    this.#interfacePoll?.cancel();
+    if (this.#byAddress.size === 0) return;
+    const interfaces = this.#o.ownInterfaces();
+    for (const [key, endpoint] of this.#byAddress) {
+      const member = hostEndpointMember(endpoint, interfaces);
+      if (deepEqual(member, this.#graph.member(key))) continue;
+      this.#graph.setMember(key, member, true);
+      this.#changed();
+    }
+    this.#interfacePoll = this.#o.clock.after(INTERFACE_POLL, () => this.#followInterfaces());
   }
 
   setNetworkSet(key: string, set: CalicoNetworkSet | undefined): void {

@@ -9,7 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { type FelixConfiguration, type FelixSpec, felixSpecFor } from "../resources/felix.ts";
-import { type CalicoHostEndpoint, type CalicoNetworkSet, network } from "./convert/calico.ts";
+import { type CalicoHostEndpoint, type CalicoNetworkSet, type Interfaces, network } from "./convert/calico.ts";
 import { cleanup } from "./dataplane.ts";
 import { Enforcement } from "./enforcement.ts";
 import { Metrics } from "./metrics.ts";
@@ -18,6 +18,7 @@ import { hasGuards, type PodGuards } from "./rules/guards.ts";
 import type { Failsafe, FailsafePort } from "./rules/hosts.ts";
 import { felixOptions } from "./settings.ts";
 import { PolicySources } from "./sources.ts";
+import { TunnelWatch, VXLAN_PORT } from "./tunnels.ts";
 
 type FelixSettings = Settings<typeof felixOptions>;
 
@@ -38,16 +39,26 @@ export interface FelixOptions extends Partial<FelixSettings> {
   commandPrefix?: readonly string[];
   /** This node's own addresses. */
   ownAddresses?: () => ReadonlySet<string>;
+  /** The same by interface. */
+  ownInterfaces?: () => Interfaces;
   /** Take precedence over every FelixConfiguration. */
   overrides?: FelixSpec;
   clock?: Clock;
   log?: Logger;
 }
 
-const VXLAN_PORT = 4789;
-
 export const ownAddresses = (): ReadonlySet<string> =>
   new Set(Object.values(networkInterfaces()).flatMap((list) => (list ?? []).map((a) => a.address)));
+
+function ownInterfaces(): Interfaces {
+  const found: Record<string, string[]> = {};
+  // An address with a label is listed under "eth0:1".
+  for (const [label, list = []] of Object.entries(networkInterfaces())) {
+    const name = label.split(":")[0]!;
+    found[name] = [...(found[name] ?? []), ...list.map(({ address }) => address)];
+  }
+  return found;
+}
 
 function keep<T>(map: Map<string, T>, key: string, value: T | undefined): void {
   if (value === undefined) map.delete(key);
@@ -69,6 +80,8 @@ export class Felix implements Component {
   /** Resolves when all policies are known. */
   readonly #listed = Promise.withResolvers<void>();
   #enforcement: Enforcement | undefined;
+  /** From this node's first host endpoint on. */
+  #tunnels: TunnelWatch | undefined;
   /** The one that ends, whose tables the next must not meet. */
   #ending: Promise<void> = Promise.resolve();
   #trouble: string | undefined = "waiting for the policy caches to sync";
@@ -93,6 +106,7 @@ export class Felix implements Component {
         },
         hostEndpoint: (key, endpoint) => {
           keep(this.#hostEndpoints, key, endpoint);
+          if (endpoint?.spec.node === this.#options.nodeName) this.#watchTunnels();
           if (this.#enforcement) this.#enforcement.setHostEndpoint(key, endpoint);
           this.#settle();
         },
@@ -128,6 +142,7 @@ export class Felix implements Component {
     if (this.#stopped) return;
     this.#stopped = true;
     await this.#informers.stop();
+    await this.#tunnels?.stop();
     await this.#enforcement?.stop();
     await this.#ending;
   }
@@ -136,6 +151,11 @@ export class Felix implements Component {
   async admit(pod: coreV1.Pod, addresses: readonly string[]): Promise<void> {
     await this.#listed.promise;
     await this.#enforcement?.admit(pod, addresses);
+  }
+
+  #watchTunnels(): void {
+    const changed = () => this.#enforcement?.setFailsafe(this.#failsafe());
+    this.#tunnels ??= new TunnelWatch(this.#options.transport, { clock: this.#clock, log: this.#log }, changed);
   }
 
   #spec(): FelixSpec {
@@ -154,6 +174,7 @@ export class Felix implements Component {
     return {
       inbound: read(said.failsafeInboundHostPorts) ?? failsafeInboundHostPorts,
       outbound: read(said.failsafeOutboundHostPorts) ?? failsafeOutboundHostPorts,
+      tunnels: this.#tunnels?.tunnels(said),
     };
   }
 
@@ -206,6 +227,7 @@ export class Felix implements Component {
       ...this.#options,
       failsafe: this.#failsafe(),
       ownAddresses: this.#options.ownAddresses ?? ownAddresses,
+      ownInterfaces: this.#options.ownInterfaces ?? ownInterfaces,
       informers: new InformerFactory(transport, { clock: this.#clock, log: this.#log }),
       clock: this.#clock,
       log: this.#log,

@@ -14,6 +14,9 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
   let api: MemoryApi;
   let felix: Felix;
 
+  /** What Felix sees of the node's interfaces, which are in another network namespace. */
+  let interfaces: Record<string, string[]> = {};
+
   const reaches = async (from: number | "node" | "outside", to: string, port = 8080) => {
     const child = Bun.spawn([...node.prefix(from), "curl", "-s", "--connect-timeout", "0.3", `http://${to}:${port}/`], {
       stdout: "ignore",
@@ -53,6 +56,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
       podNetworks: [node.podCidr],
       bridge: "cni0",
       commandPrefix: node.prefix("node"),
+      ownInterfaces: () => interfaces,
     });
     await felix.start();
   });
@@ -111,6 +115,14 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("host endpoints
     await becomes(false, "outside", node.ip);
     expect(await reaches(0, "10.99.0.1")).toBe(true);
     await api.delete({ ...endpoints, name: "all" });
+    await becomes(true, "outside", node.ip);
+  });
+
+  test("an endpoint without an interface name follows its address", async () => {
+    interfaces = { up0: [node.ip] };
+    await api.create(endpoints, { metadata: { name: "by-address" }, spec: { node: "n1", expectedIPs: [node.ip] } });
+    await becomes(false, "outside", node.ip);
+    interfaces = { up0: [], up1: [node.ip] };
     await becomes(true, "outside", node.ip);
   });
 });

@@ -1,2 +1,3 @@
 export { cleanup } from "./dataplane.ts";
-export { Felix, type FelixOptions } from "./felix.ts";
+export { Felix, type FelixOptions, ownAddresses } from "./felix.ts";
+export { failsafePortsFor } from "./settings.ts";

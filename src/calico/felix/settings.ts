@@ -1,5 +1,6 @@
 // What Felix can be told, by upstream's names and with its defaults.
 import { duration, type Option } from "../../api/options/option.ts";
+import type { Settings } from "../../api/options/settings.ts";
 
 import type { FailsafePort } from "./rules/hosts.ts";
 
@@ -32,3 +33,18 @@ export const felixOptions = {
     "interval between full checks of the nftables tables, in addition to checks after a detected change",
   ),
 };
+
+/**
+ * The default failsafe ports with that of the node's API server, which need not be 6443: a node that has lost it cannot learn of a corrected policy.
+ * @param server "HOST:PORT"
+ * @param own the node's addresses; the port is open inbound only where the API server runs
+ */
+export function failsafePortsFor(server: string, own: ReadonlySet<string>): Partial<Settings<typeof felixOptions>> {
+  const { hostname, port } = new URL(`https://${server}`);
+  const api: FailsafePort = { protocol: "tcp", port: Number(port || 443) };
+  const isHere = hostname === "localhost" || own.has(hostname.replace(/[[\]]/g, ""));
+  return {
+    failsafeInboundHostPorts: [...felixOptions.failsafeInboundHostPorts.fallback, ...(isHere ? [api] : [])],
+    failsafeOutboundHostPorts: [...felixOptions.failsafeOutboundHostPorts.fallback, api],
+  };
+}

@@ -209,7 +209,15 @@ const rows: readonly Row[] = [
           ),
         ),
       },
-      { required: ["node", "interfaceName"] },
+      {
+        required: ["node"],
+        ...checks(
+          check(
+            "has(self.interfaceName) || (has(self.expectedIPs) && size(self.expectedIPs) > 0)",
+            "spec.interfaceName or spec.expectedIPs is required",
+          ),
+        ),
+      },
     ),
     shortNames: ["hep", "heps"],
     columns: [

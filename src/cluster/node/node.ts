@@ -113,7 +113,7 @@ async function startComponents(
   const isOurs = cluster.network?.name !== "none";
   if (isOurs && !network.daemon) connectPods();
   const own = await argumentsOf(settings);
-  const [{ Kubelet }, { Proxy: KubeProxy }, { Felix }, addons, runtime] = await Promise.all([
+  const [{ Kubelet }, { Proxy: KubeProxy }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
     import("../../kubelet/mod.ts"),
     import("../../proxy/mod.ts"),
     import("../../calico/felix/mod.ts"),
@@ -141,6 +141,7 @@ async function startComponents(
     bridge: podLinks,
     ipv4Only,
     setSysctl: host.setSysctl,
+    ...(agent.host ? failsafePortsFor(agent.host, ownAddresses()) : {}),
   });
   const kubelet: InstanceType<typeof Kubelet> = new Kubelet({
     transport: credentials.kubelet,

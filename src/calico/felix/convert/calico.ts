@@ -68,7 +68,8 @@ export interface CalicoPolicy extends KubeObject {
 export interface CalicoHostEndpoint extends KubeObject {
   spec: {
     node: string;
-    interfaceName: string;
+    /** Without it, the endpoint is for the interfaces that have one of the expected IPs. */
+    interfaceName?: string;
     expectedIPs?: string[];
     profiles?: string[];
     ports?: { name: string; protocol: number | string; port: number }[];
@@ -198,29 +199,41 @@ export function calicoPolicy(policy: CalicoPolicy): Policy {
 }
 
 /** The profile by which what no policy is about may pass. */
-const OPEN_PROFILE = "projectcalico-default-allow";
+export const OPEN_PROFILE = "projectcalico-default-allow";
+
+const isInterfaceName = (name: string): boolean => /^[^\s/"\p{Cc}]+$/u.test(name) && Buffer.byteLength(name) <= 15;
 
 /** Throws a RangeError for what nftables must not be given. Upstream's CRDs check less than kubun's. */
 export function checkHostEndpoint({ spec }: CalicoHostEndpoint): void {
   const name = spec?.interfaceName;
-  if (typeof name !== "string") throw new RangeError("spec.interfaceName is required");
-  if (!/^[^\s/"\p{Cc}]+$/u.test(name) || Buffer.byteLength(name) > 15)
-    throw new RangeError(`invalid spec.interfaceName ${JSON.stringify(name)}`);
+  if (!name && !spec?.expectedIPs?.length) throw new RangeError("spec.interfaceName or spec.expectedIPs is required");
+  if (name && !isInterfaceName(name)) throw new RangeError(`invalid spec.interfaceName ${JSON.stringify(name)}`);
   for (const { protocol, port } of spec.ports ?? []) {
     protocolOf(protocol);
     if (!Number.isInteger(port) || port < 1 || port > MAX_PORT) throw new RangeError(`invalid port ${JSON.stringify(port)}`);
   }
 }
 
-export const hostEndpointMember = ({ metadata, spec }: CalicoHostEndpoint): Member => ({
-  labels: [metadata.labels ?? {}],
-  addresses: (spec.expectedIPs ?? []).flatMap((text) => {
+/** The addresses of a host's interfaces, by interface name. */
+export type Interfaces = Readonly<Record<string, readonly string[]>>;
+
+/** @param own those of the endpoint's node, if that is this one */
+export function hostEndpointMember({ metadata, spec }: CalicoHostEndpoint, own: Interfaces = {}): Member {
+  const addresses = (spec.expectedIPs ?? []).flatMap((text) => {
     const address = parseAddress(text);
     return address ? [formatAddress(address)] : [];
-  }),
-  ports: (spec.ports ?? []).map(({ name, protocol, port }) => ({ name, protocol: protocolOf(protocol), port })),
-  host: { interfaceName: spec.interfaceName, open: spec.profiles?.includes(OPEN_PROFILE) ?? false },
-});
+  });
+  const isExpected = (name: string) => isInterfaceName(name) && own[name]!.some((address) => addresses.includes(address));
+  return {
+    labels: [metadata.labels ?? {}],
+    addresses,
+    ports: (spec.ports ?? []).map(({ name, protocol, port }) => ({ name, protocol: protocolOf(protocol), port })),
+    host: {
+      interfaces: spec.interfaceName ? [spec.interfaceName] : Object.keys(own).filter(isExpected),
+      open: spec.profiles?.includes(OPEN_PROFILE) ?? false,
+    },
+  };
+}
 
 /** Networks that can't be read are left out. */
 export const networkSetMember = ({ metadata, spec }: CalicoNetworkSet, inherited: Labels): Member => ({

@@ -83,7 +83,7 @@ export interface NamedPort {
 
 export interface HostInterface {
   /** "*" for all but pods' that no other endpoint names. */
-  readonly interfaceName: string;
+  readonly interfaces: readonly string[];
   /** Whether what no policy is about may pass. */
   readonly open: boolean;
 }

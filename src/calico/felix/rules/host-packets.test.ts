@@ -4,6 +4,7 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { protocols } from "../model/types.ts";
+import { failsafePortsFor } from "../settings.ts";
 import { buildCalico } from "../testing/build-calico.ts";
 import {
   type CalicoWorld,
@@ -15,6 +16,7 @@ import {
   resourceOf,
 } from "../testing/plain-calico.ts";
 import { arbitraryCalicoPolicy } from "../testing/random-calico.ts";
+import { tunnelsOf } from "../tunnels.ts";
 
 const HOST = "192.0.2.1";
 const POD = "10.244.0.5";
@@ -85,4 +87,36 @@ test("an interface lets through exactly what its policies allow at each stage, a
     }),
     { numRuns: 50 },
   );
+});
+
+test("a closed host still passes the tunnels that pools use, between nodes only", () => {
+  const [peer, stranger] = others as [string, string];
+  const node = { metadata: { annotations: { "projectcalico.org/IPv4Address": `${peer}/24` } } };
+  const end: PlainEnd = { labels: {}, nets: [HOST], interfaceName: "*", open: false };
+  const passing = (pool: object, felix: object, other: string): string[] => {
+    const tunnels = tunnelsOf([node as never], [{ metadata: {}, spec: { cidr: "10.244.0.0/16", ...pool } }], felix);
+    const { filter } = buildCalico({ namespaces: {}, accounts: {}, ends: [end], tiers, policies: [] }, { ...failsafe, tunnels });
+    const kinds = { vxlan: [17, 4789], "vxlan on 8472": [17, 8472], ipip: [4], wireguard: [17, 51820] };
+    return Object.entries(kinds).flatMap(([name, [protocol = 0, destinationPort]]) => {
+      const inbound = filter.passes({ source: other, destination: HOST, protocol, destinationPort }, ...ways.in);
+      expect(filter.passes({ source: HOST, destination: other, protocol, destinationPort }, ...ways.out)).toBe(inbound);
+      return inbound ? [name] : [];
+    });
+  };
+  expect(passing({ vxlanMode: "Never" }, {}, peer)).toEqual([]);
+  expect(passing({ vxlanMode: "Always" }, {}, peer)).toEqual(["vxlan"]);
+  expect(passing({ vxlanMode: "CrossSubnet" }, { vxlanPort: 8472 }, peer)).toEqual(["vxlan on 8472"]);
+  expect(passing({ ipipMode: "Always" }, {}, peer)).toEqual(["ipip"]);
+  expect(passing({ vxlanMode: "Always" }, { wireguardEnabled: true }, stranger)).toEqual(["wireguard"]);
+});
+
+test.each([
+  ["127.0.0.1:7443", 7443, true],
+  ["[::1]:7443", 7443, true],
+  ["192.0.2.9:7443", 7443, false],
+  ["api.example", 443, false],
+])("the port of the API server at %s is a failsafe port, inbound only on its own machine", (server, port, inbound) => {
+  const ports = failsafePortsFor(server, new Set(["127.0.0.1", "::1"]));
+  expect(ports.failsafeOutboundHostPorts).toContainEqual({ protocol: "tcp", port });
+  expect(ports.failsafeInboundHostPorts?.some((p) => p.port === port)).toBe(inbound);
 });

@@ -1,6 +1,6 @@
 // Host endpoints: what the interfaces of the node itself let through. Their
 // policies have a say at four stages, each with chains of its own.
-import type { Family, Network } from "../../../api/rules/ip.ts";
+import { type Address, type Family, formatAddress, type Network } from "../../../api/rules/ip.ts";
 import type { NftBase, NftPiece } from "../../../network/table.ts";
 import type { Graph } from "../graph/graph.ts";
 import type { Direction, Stage } from "../model/types.ts";
@@ -15,7 +15,16 @@ export interface FailsafePort {
   readonly net?: Network;
 }
 
+export interface Tunnels {
+  /** The nodes' addresses, which VXLAN and IP-in-IP are limited to. WireGuard authenticates its peers itself. */
+  readonly peers: readonly Address[];
+  readonly vxlanPort: number | undefined;
+  readonly ipip: boolean;
+  readonly wireguardPorts: readonly number[];
+}
+
 export interface Failsafe {
+  readonly tunnels?: Tunnels | undefined;
   readonly inbound: readonly FailsafePort[];
   readonly outbound: readonly FailsafePort[];
 }
@@ -42,7 +51,19 @@ const linkOf = (direction: Direction) => (direction === "ingress" ? "iif" : "oif
 /** For interfaces that no endpoint names. */
 const anyOf = (name: string) => `any-${name}`;
 
-function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, outbound }: Failsafe): string[] {
+const IPIP = 4;
+
+/** @param other the field with the address of the other side */
+function tunnelRules(family: Family, other: string, { peers, vxlanPort, ipip, wireguardPorts }: Tunnels): string[] {
+  const addresses = [...new Set(peers.filter((peer) => peer.family === family).map(formatAddress))].sort();
+  const protocols = [...(vxlanPort ? [`udp dport ${vxlanPort}`] : []), ...(ipip && family === "IPv4" ? [`meta l4proto ${IPIP}`] : [])];
+  return [
+    ...(addresses.length > 0 ? protocols.map((protocol) => `${protocol} ${other} ${oneOf(addresses)} accept`) : []),
+    ...wireguardPorts.map((port) => `udp dport ${port} accept`),
+  ];
+}
+
+function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, outbound, tunnels }: Failsafe): string[] {
   const other = `${family === "IPv4" ? "ip" : "ip6"} ${direction === "ingress" ? "saddr" : "daddr"}`;
   const lines = (ports: readonly FailsafePort[], side: "sport" | "dport") =>
     (["tcp", "udp"] as const).flatMap((protocol) => {
@@ -58,6 +79,7 @@ function failsafeRules(family: Family, { stage, direction }: Hook, { inbound, ou
     });
   if (stage === "forward") return [];
   const [own, others] = direction === "ingress" ? [inbound, outbound] : [outbound, inbound];
+  if (stage === "local" && tunnels) return [...lines(own, "dport"), ...tunnelRules(family, other, tunnels)];
   // Before connections are tracked, an answer is told by its port alone.
   return [...lines(own, "dport"), ...(stage === "untracked" ? lines(others, "sport") : [])];
 }
@@ -115,8 +137,10 @@ export function hostPiece(graph: Graph, key: string, family: Family): { piece: N
       isLast && !host.open ? "drop" : "accept",
     );
     frames.push(frame);
-    if (host.interfaceName === "*") chains.set(anyOf(name), [frame.verdict]);
-    else elements.set(`${name}-by-link "${host.interfaceName}"`, frame.verdict);
+    for (const link of host.interfaces) {
+      if (link === "*") chains.set(anyOf(name), [frame.verdict]);
+      else elements.set(`${name}-by-link "${link}"`, frame.verdict);
+    }
   }
   return { piece: { chains, elements }, frames };
 }

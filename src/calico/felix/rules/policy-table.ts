@@ -43,6 +43,7 @@ export class PolicyTable {
 
   /** Of the host's interfaces, which have chains while an endpoint needs them. */
   setFailsafe(failsafe: Failsafe): void {
+    if (deepEqual(failsafe, this.#base.failsafe)) return;
     this.#base = { ...this.#base, failsafe };
     if (this.#hosts.size > 0) this.table.rebase(policyBase(this.family, this.#base, true));
   }

@@ -1,0 +1,49 @@
+// The tunnels between nodes, which host endpoints let through whatever their policies say, as upstream's do.
+// The pod traffic in them is subject to the pods' own policies.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { Clock } from "../../client/clock.ts";
+import { InformerFactory } from "../../client/informer.ts";
+import { nodes } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import type { Logger } from "../../platform/log.ts";
+import { type IpPool, ipPools } from "../ipam/model/resources.ts";
+import { annotated } from "../model/annotations.ts";
+import type { FelixSpec } from "../resources/felix.ts";
+import type { Tunnels } from "./rules/hosts.ts";
+
+export const VXLAN_PORT = 4789;
+
+export function tunnelsOf(all: readonly coreV1.Node[], pools: readonly IpPool[], felix: FelixSpec): Tunnels {
+  const uses = (mode: "vxlanMode" | "ipipMode") => pools.some(({ spec }) => spec[mode] === "Always" || spec[mode] === "CrossSubnet");
+  const [vxlan, ipip] = [uses("vxlanMode"), uses("ipipMode")];
+  return {
+    peers: vxlan || ipip ? all.flatMap((node) => ["IPv4Address", "IPv6Address"].flatMap((name) => annotated(node, name) ?? [])) : [],
+    vxlanPort: vxlan ? (felix.vxlanPort ?? VXLAN_PORT) : undefined,
+    ipip,
+    wireguardPorts: [
+      ...(felix.wireguardEnabled ? [felix.wireguardListeningPort ?? 51820] : []),
+      ...(felix.wireguardEnabledV6 ? [felix.wireguardListeningPortV6 ?? 51821] : []),
+    ],
+  };
+}
+
+export class TunnelWatch {
+  readonly #informers: InformerFactory;
+
+  /** Starts to watch nodes and pools. */
+  constructor(transport: ApiTransport, options: { clock: Clock; log: Logger }, changed: () => void) {
+    this.#informers = new InformerFactory(transport, { ...options, mayBeUnserved: true });
+    const handler = { add: changed, update: changed, delete: changed };
+    this.#informers.for(nodes, { keep: ({ metadata }) => ({ metadata }) as coreV1.Node }).on(handler);
+    this.#informers.for(ipPools).on(handler);
+    this.#informers.start();
+  }
+
+  tunnels(felix: FelixSpec): Tunnels {
+    return tunnelsOf(this.#informers.for(nodes).lister.list(), this.#informers.for(ipPools).lister.list(), felix);
+  }
+
+  stop(): Promise<void> {
+    return this.#informers.stop();
+  }
+}
