@@ -30,7 +30,7 @@ const heededBy: Record<string, readonly string[]> = {
   IPAMBlock: ["ipam"],
   BlockAffinity: ["ipam", "bgp/config"],
   IPAMHandle: ["ipam"],
-  KubeControllersConfiguration: ["resources/kube-controllers.ts"],
+  KubeControllersConfiguration: ["resources/kube-controllers.ts", "kube-controllers"],
   CalicoNodeStatus: ["node", "bgp/control"],
   ClusterInformation: ["install.ts"],
 };

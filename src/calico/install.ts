@@ -70,13 +70,17 @@ function make<T extends KubeObject>(api: ApiTransport, of: Collection<T>, name: 
   return orThere(resource(api, of).create(object as unknown as T & object));
 }
 
+/** Does nothing if it exists. */
+export const createControllersConfiguration = (api: ApiTransport): Promise<void> =>
+  make(api, kubeControllersConfigurations, "default", { controllers: { node: {} } });
+
 /** Creates what is missing. Where there is any pool, somebody has decided which there are. */
 export async function install(api: ApiTransport, { podNetworks, reserved }: Installation, clock = realClock): Promise<void> {
   await Promise.all(allDefinitions.map((definition) => define(api, definition)));
   const information = { clusterGUID: randomUUID().replaceAll("-", ""), clusterType: "k8s,bgp", datastoreReady: true };
   await onceServed(clock, () => make(api, clusterInformations, "default", information));
   // Without one, upstream's `calicoctl ipam check` gives up.
-  await onceServed(clock, () => make(api, kubeControllersConfigurations, "default", { controllers: { node: {} } }));
+  await onceServed(clock, () => createControllersConfiguration(api));
   if (reserved.length > 0) await onceServed(clock, () => make(api, ipReservations, "kubun-node", { reservedCIDRs: reserved }));
   const { items } = await onceServed(clock, () => resource<IpPool>(api, ipPools).list());
   if (items.length > 0) return;

@@ -111,6 +111,12 @@ export const services: readonly Service[] = [
     load: async () => (await import("./calico-node.ts")).default,
   },
   {
+    name: "calico kube-controllers",
+    service: "Calico controllers",
+    summary: "Runs Calico's controllers: automatic host endpoints and LoadBalancer IPs",
+    load: async () => (await import("./calico-kube-controllers.ts")).default,
+  },
+  {
     name: "calico felix",
     service: "network policies of this node",
     needsBun: true,

@@ -72,6 +72,39 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     });
     await everybodyAnswers();
 
+    // Automatic host endpoints cut nobody off, until a policy selects them. Tunnels and failsafe ports stay open even then.
+    const controllers = { node: { hostEndpoint: { autoCreate: "Enabled" } } };
+    await cluster.kubectl([
+      "patch",
+      "kubecontrollersconfiguration",
+      "default",
+      "--type=merge",
+      "-p",
+      JSON.stringify({ spec: { controllers } }),
+    ]);
+    await until("the first node's host endpoint", async () => (await machine.ok(["nft", "list", "ruleset"])).includes("chain any-host-in"));
+    const remote = items.find(({ spec }) => spec.nodeName !== first)!;
+    const local = items.find(({ spec }) => spec.nodeName === first)!;
+    const node = await cluster.kubectl([
+      "get",
+      "hostendpoint",
+      `${remote.spec.nodeName}-auto-hep`,
+      "-o",
+      "jsonpath={.spec.expectedIPs[0]}",
+    ]);
+    const answers = async (url: string) => (await machine.run(["curl", "-s", "--connect-timeout", "0.5", url])).code === 0;
+    expect(await answers(`http://${node}:10256/healthz`)).toBe(true);
+    const deny = calico("GlobalNetworkPolicy", "hosts", {
+      selector: `kubernetes.io/hostname == '${remote.spec.nodeName}'`,
+      types: ["Ingress", "Egress"],
+    });
+    await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(deny) });
+    await until("the policy of hosts", async () => !(await answers(`http://${node}:10256/healthz`)));
+    const ask = `console.log(await (await fetch("http://${remote.status.podIPs[0]!.ip}:8080/", { signal: AbortSignal.timeout(3000) })).text())`;
+    expect(await cluster.kubectl(["exec", local.metadata.name, "--", "bun", "-e", ask])).toContain(remote.metadata.name);
+    await cluster.kubectl(["delete", "globalnetworkpolicy", "hosts"]);
+    await until("the end of that policy", () => answers(`http://${node}:10256/healthz`));
+
     // Policies hold on pods' own links.
     const [closed, other] = items as [Pods["items"][0], Pods["items"][0]];
     const policy = {

@@ -17,6 +17,7 @@ import { people } from "./roles/people.ts";
 import { ALL, READ, type Rules, rule, urls, WRITE } from "./roles/rule.ts";
 
 const GROUP = "rbac.authorization.k8s.io";
+const CALICO = "projectcalico.org crd.projectcalico.org";
 const METRICS_READER = "system:aggregate-metrics-to-view";
 
 /** What every node may do. The Node authorizer and NodeRestriction narrow it to what belongs to the node. */
@@ -72,9 +73,9 @@ const nodeAgents: Rules = {
     rule("list watch", "discovery.k8s.io", "endpointslices"),
     rule("list watch", "networking.k8s.io", "networkpolicies"),
     rule("list watch", "apiextensions.k8s.io", "customresourcedefinitions"),
-    rule(READ, "projectcalico.org crd.projectcalico.org", "*"),
+    rule(READ, CALICO, "*"),
     rule(READ, "policy.networking.k8s.io", "clusternetworkpolicies"),
-    rule(WRITE, "projectcalico.org crd.projectcalico.org", "ipamblocks blockaffinities ipamhandles caliconodestatuses/status"),
+    rule(WRITE, CALICO, "ipamblocks blockaffinities ipamhandles caliconodestatuses/status"),
   ],
 };
 
@@ -87,6 +88,15 @@ const own: Rules = {
   "system:coredns": [
     rule("list watch", "core", "endpoints services pods namespaces"),
     rule("list watch", "discovery.k8s.io", "endpointslices"),
+  ],
+  "system:calico-kube-controllers": [
+    rule("list watch", "core", "nodes"),
+    rule("create patch update", "core", "events"),
+    rule("list watch", "apiextensions.k8s.io", "customresourcedefinitions"),
+    rule("get list watch create", CALICO, "kubecontrollersconfigurations"),
+    rule("list watch create update delete", CALICO, "hostendpoints"),
+    rule("create", "coordination.k8s.io", "leases"),
+    rule("get update", "coordination.k8s.io", "leases", "calico-kube-controllers"),
   ],
   "system:kubun-gateway": [
     rule("list watch", "core", "services secrets namespaces pods"),
@@ -140,6 +150,7 @@ const bindings: [role: string, ...subjects: rbac.Subject[]][] = [
   ["system:node-proxier", user("system:kube-proxy")],
   ["system:flannel", user("system:flannel")],
   ["system:calico-node", user("system:calico-node")],
+  ["system:calico-kube-controllers", user("system:calico-kube-controllers")],
   ["system:kubun-provisioner", user("system:kubun-provisioner")],
   ["system:coredns", user("system:coredns")],
   ["system:kubun-gateway", user("system:kubun-gateway")],

@@ -23,6 +23,19 @@ export async function addressesOf(link: string, preferred?: string): Promise<Hos
   return { ...(v4 ? { IPv4: v4 } : {}), ...(v6 ? { IPv6: v6 } : {}) };
 }
 
+/** Interfaces of container runtimes and pod networks, which upstream leaves out too. */
+const NOT_THE_HOSTS =
+  /^(docker|cbr|dummy|podman|virbr|lxcbr|veth|lo|br-|cali|tunl|flannel|kube-ipvs|cni|vxlan(-v6)?\.calico|wireguard\.cali|wg-v6\.cali|nodelocaldns|c[viw]6?-[0-9a-f]{8}$)/;
+
+/** The value of the annotation `Interfaces`, from which templates make host endpoints: this host's interfaces that have an address. */
+export async function listInterfaces(): Promise<string> {
+  const [listed] = await new IpRoute().list<ListedAddresses & { ifname: string }>("ip", ["address show"]);
+  const interfaces = listed!.rows
+    .map(({ ifname, addr_info }) => ({ name: ifname, addresses: addr_info.filter(({ scope }) => scope === "global").map((a) => a.local) }))
+    .filter(({ name, addresses }) => addresses.length > 0 && !NOT_THE_HOSTS.test(name));
+  return JSON.stringify(interfaces.sort((a, b) => (a.name < b.name ? -1 : 1)));
+}
+
 /** By name without the prefix. */
 export type Annotations = Readonly<Record<string, string | null>>;
 

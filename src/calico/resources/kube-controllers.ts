@@ -2,10 +2,25 @@
 import { parseDuration } from "../../api/codec/time.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, collection } from "../../client/resources.ts";
-import { definition, ignored, integer, list, mapOf, object, text, unsupported } from "./schema.ts";
+import { definition, ignored, integer, list, mapOf, object, text } from "./schema.ts";
+
+export interface HostEndpointTemplate {
+  generateName?: string;
+  interfaceCIDRs?: string[];
+  /** In RE2's syntax. */
+  interfacePattern?: string;
+  labels?: Record<string, string>;
+  nodeSelector?: string;
+}
+
+export interface AutoHostEndpoints {
+  autoCreate?: "Enabled" | "Disabled";
+  createDefaultHostEndpoint?: "Enabled" | "Disabled";
+  templates?: HostEndpointTemplate[];
+}
 
 export interface KubeControllersConfiguration extends KubeObject {
-  spec?: { controllers?: { node?: { leakGracePeriod?: string } } };
+  spec?: { controllers?: { node?: { leakGracePeriod?: string; hostEndpoint?: AutoHostEndpoints } } };
 }
 
 export const kubeControllersConfigurations: Collection<KubeControllersConfiguration> = collection<KubeControllersConfiguration>(
@@ -28,11 +43,7 @@ const spec = object({
   controllers: object({
     node: object({
       leakGracePeriod: duration,
-      hostEndpoint: object({
-        autoCreate: unsupported("automatic host endpoints", text(), "Disabled"),
-        ...ignored(text(), "createDefaultHostEndpoint"),
-        ...ignored(list(template), "templates"),
-      }),
+      hostEndpoint: object({ autoCreate: onOrOff, createDefaultHostEndpoint: onOrOff, templates: list(template) }),
       ...ignored(text(), "reconcilerPeriod", "syncLabels"),
     }),
     ...ignored(object({ assignIPs: text() }), "loadBalancer"),

@@ -8,6 +8,7 @@ import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { serveConsole } from "../../console/mod.ts";
+import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
 import { type PlanePki, PROXY_NAME } from "../certificates/plane-pki.ts";
@@ -70,6 +71,7 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
   const elected = Object.entries({
     "kube-controller-manager": monitoring.track(controllers),
     "kube-scheduler": monitoring.track(scheduler),
+    ...(spec.network?.name === "calico" ? { "calico-kube-controllers": await calicoControllersOf(transport, place) } : {}),
   }).map(([name, make]) => new LeaderElected({ name, lease: name, identity: candidate, transport: transport(`system:${name}`), make }));
   await group.startTogether(elected);
   for (const port of await monitoring.ports(spec, pki, place, elected, transport)) {
@@ -144,6 +146,11 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       transportAs: (own?.usesAccounts ?? place.usesAccounts) ? asAccount : undefined,
       ...own,
     });
+}
+
+async function calicoControllersOf(transport: Transports, { clock }: Placement): Promise<() => Component> {
+  const { KubeControllers } = await import("../../calico/kube-controllers/kube-controllers.ts");
+  return () => new KubeControllers({ transport: transport("system:calico-kube-controllers"), clock });
 }
 
 async function schedulerOf(spec: ClusterSpec, transport: Transports, place: Placement): Promise<() => Measured> {

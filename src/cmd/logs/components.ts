@@ -15,6 +15,7 @@ export const components: Readonly<Record<string, readonly string[]>> = {
   "kubun-provisioner": ["kubun-provisioner", "provisioner"],
   flannel: ["flannel"],
   calico: ["calico", "felix", "bgp", "bfd"],
+  "calico-kube-controllers": ["calico-kube-controllers"],
   simulate: ["simulation"],
   balancer: ["balancer"],
 };

@@ -4,7 +4,7 @@ import { UsageError } from "./flags.ts";
 
 /** The commands that work with containers, kernel networking or init systems, by their first words. */
 const linuxOnly =
-  /^(join|leave|install|uninstall|hosts|image|node|addon|balancer|control-plane|kubelet|cri|proxy|flannel|dns|calico (?!crds))\b/;
+  /^(join|leave|install|uninstall|hosts|image|node|addon|balancer|control-plane|kubelet|cri|proxy|flannel|dns|calico (?!crds|kube-controllers))\b/;
 
 export const GET_LINUX =
   "Run kubun in a Linux virtual machine or a privileged container (docs/macos-and-windows.md), or simulate nodes with 'kubun up --control-plane-only --simulated-nodes 1'";

@@ -1,0 +1,24 @@
+// What Calico's controllers share.
+import type { Clock } from "../../client/clock.ts";
+import type { EventSink } from "../../client/events.ts";
+import type { InformerFactory } from "../../client/informer.ts";
+import { type Collection, collection } from "../../client/resources.ts";
+import type { Logger } from "../../platform/log.ts";
+import type { CalicoHostEndpoint } from "../felix/convert/calico.ts";
+
+export interface Context {
+  informers: InformerFactory;
+  events: EventSink;
+  clock: Clock;
+  log: Logger;
+  /** Takes the place of `controllers.node.hostEndpoint`, as upstream's AUTO_HOST_ENDPOINTS does. */
+  autoHostEndpoints?: "Enabled" | "Disabled" | undefined;
+}
+
+export const hostEndpoints: Collection<CalicoHostEndpoint> = collection(
+  "projectcalico.org",
+  "v3",
+  "hostendpoints",
+  "HostEndpoint",
+  "Cluster",
+);

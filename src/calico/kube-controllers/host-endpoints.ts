@@ -1,0 +1,132 @@
+// The HostEndpoints that a node gets automatically, with the names, labels and addresses
+// that upstream's calico-kube-controllers gives them. Pure.
+import { createHash } from "node:crypto";
+import { RE2JS } from "re2js";
+import { deepEqual } from "../../api/equal.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { type Address, contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { type CalicoHostEndpoint, OPEN_PROFILE } from "../felix/convert/calico.ts";
+import { matches } from "../felix/model/selector.ts";
+import { parseSelector } from "../felix/model/selector-text.ts";
+import type { AutoHostEndpoints, HostEndpointTemplate } from "../resources/kube-controllers.ts";
+
+const CREATED_BY = "projectcalico.org/created-by";
+const CREATOR = "calico-kube-controllers";
+const SUFFIX = "auto-hep";
+const MAX_NAME = 253;
+
+/** The annotations in which calico-node publishes a node's addresses, in upstream's order. */
+const addressAnnotations = [
+  ...["IPv4Address", "IPv6Address", "IPv4IPIPTunnelAddr", "IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr"],
+  ...["IPv4WireguardInterfaceAddr", "IPv6WireguardInterfaceAddr"],
+].map((name) => `projectcalico.org/${name}`);
+
+interface Interface {
+  name: string;
+  addresses: Address[];
+}
+
+export const isAutomatic = ({ metadata }: CalicoHostEndpoint): boolean => metadata.labels?.[CREATED_BY] === CREATOR;
+
+/** The SHA-256 of a text in the letters and digits of its base64 form, as upstream puts it in names. */
+export const digestOf = (text: string): string => createHash("sha256").update(text).digest("base64url").replace(/[-_]/g, "");
+
+function nameOf(...parts: readonly (string | undefined)[]): string {
+  const name = [...parts.filter(Boolean), SUFFIX].join("-");
+  return name.length <= MAX_NAME ? name : `${digestOf(name).toLowerCase()}-${SUFFIX}`;
+}
+
+const addressesIn = (texts: readonly unknown[]): Address[] =>
+  texts.flatMap((text) => (typeof text === "string" && parseAddress(text.split("/")[0]!)) || []);
+
+/** The node writes this annotation, so one that cannot be read counts as absent. */
+function interfacesOf({ metadata }: coreV1.Node): Interface[] {
+  try {
+    const listed = JSON.parse(metadata.annotations?.["projectcalico.org/Interfaces"] ?? "[]") as Record<string, unknown[]>[];
+    return listed.flatMap(({ name, addresses }) => (typeof name === "string" ? [{ name, addresses: addressesIn(addresses ?? []) }] : []));
+  } catch {
+    return [];
+  }
+}
+
+const addressesOf = (node: coreV1.Node): Address[] => [
+  ...addressesIn(addressAnnotations.map((name) => node.metadata.annotations?.[name])),
+  ...addressesIn((node.status?.addresses ?? []).filter(({ type }) => type === "InternalIP").map(({ address }) => address)),
+  ...interfacesOf(node).flatMap(({ addresses }) => addresses),
+];
+
+function endpointOf(
+  node: coreV1.Node,
+  name: string,
+  addresses: readonly Address[],
+  interfaceName?: string,
+  labels = {},
+): CalicoHostEndpoint {
+  const expectedIPs = [...new Set(addresses.map(formatAddress))];
+  return {
+    apiVersion: "projectcalico.org/v3",
+    kind: "HostEndpoint",
+    metadata: { name, labels: { ...node.metadata.labels, ...labels, [CREATED_BY]: CREATOR } },
+    spec: {
+      node: node.metadata.name!,
+      ...(interfaceName ? { interfaceName } : {}),
+      ...(expectedIPs.length > 0 ? { expectedIPs } : {}),
+      profiles: [OPEN_PROFILE],
+    },
+  };
+}
+
+/** Throws an Error for an invalid template. */
+function fromTemplate(node: coreV1.Node, template: HostEndpointTemplate): CalicoHostEndpoint[] {
+  const { generateName, interfaceCIDRs = [], interfacePattern, labels, nodeSelector = "" } = template;
+  const networks = interfaceCIDRs.map(parseNetwork);
+  const pattern = interfacePattern ? RE2JS.compile(interfacePattern) : undefined;
+  if (pattern && !generateName) throw new Error("interfacePattern needs a generateName");
+  if (!matches(parseSelector(nodeSelector), [node.metadata.labels ?? {}])) return [];
+  const within = addressesOf(node).filter((address) => networks.some((network) => contains(network, address)));
+  const prefix = [node.metadata.name, generateName];
+  if (!pattern) return within.length > 0 ? [endpointOf(node, nameOf(...prefix), within, undefined, labels)] : [];
+  return interfacesOf(node)
+    .filter(({ name }) => pattern.matcher(name).find())
+    .map(({ name, addresses }) => endpointOf(node, nameOf(...prefix, name), [...within, ...addresses], name, labels));
+}
+
+export interface HostEndpointPlan {
+  create: CalicoHostEndpoint[];
+  update: CalicoHostEndpoint[];
+  remove: CalicoHostEndpoint[];
+  /** One message for each invalid template. */
+  problems: string[];
+}
+
+/**
+ * @param node undefined once it is deleted
+ * @param existing the node's automatic host endpoints
+ */
+export function planHostEndpoints(
+  node: coreV1.Node | undefined,
+  { autoCreate, createDefaultHostEndpoint, templates = [] }: AutoHostEndpoints,
+  existing: readonly CalicoHostEndpoint[],
+): HostEndpointPlan {
+  const plan: HostEndpointPlan = { create: [], update: [], remove: [], problems: [] };
+  if (!node || autoCreate !== "Enabled") return { ...plan, remove: [...existing] };
+  const all = createDefaultHostEndpoint === "Disabled" ? [] : [endpointOf(node, nameOf(node.metadata.name), addressesOf(node), "*")];
+  for (const [i, template] of templates.entries()) {
+    try {
+      all.push(...fromTemplate(node, template));
+    } catch (error) {
+      plan.problems.push(`spec.controllers.node.hostEndpoint.templates[${i}]: ${(error as Error).message}`);
+    }
+  }
+  const wanted = new Map(all.map((endpoint) => [endpoint.metadata.name, endpoint]));
+  const managed = ({ metadata, spec }: CalicoHostEndpoint) => [metadata.labels, spec.interfaceName, spec.expectedIPs];
+  for (const [name, endpoint] of wanted) {
+    const found = existing.find(({ metadata }) => metadata.name === name);
+    if (!found) plan.create.push(endpoint);
+    else if (!deepEqual(managed(found), managed(endpoint)))
+      plan.update.push({ ...endpoint, metadata: { ...found.metadata, ...endpoint.metadata } });
+  }
+  // A typo in a template must not take the firewall off its interfaces.
+  if (plan.problems.length === 0) plan.remove = existing.filter(({ metadata }) => !wanted.has(metadata.name));
+  return plan;
+}

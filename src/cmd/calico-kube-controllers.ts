@@ -1,0 +1,58 @@
+// `kubun calico kube-controllers`: calico-kube-controllers for any cluster.
+import { isNotFound } from "../api/status.ts";
+import type { ControllerName } from "../calico/kube-controllers/kube-controllers.ts";
+import { datastoreTransport } from "../calico/model/datastore-transport.ts";
+import { HttpTransport } from "../client/http.ts";
+import { defaultConfig } from "../client/kubeconfig.ts";
+import { setVerbosity } from "../platform/log.ts";
+import { serveHealth } from "./health-server.ts";
+import { command, integer, text, UsageError, verbosity } from "./model/flags.ts";
+import { clientFlags } from "./model/shared-flags.ts";
+import { runComponent } from "./run-component.ts";
+
+/** The values of a variable, in any case; undefined if it is not set. Throws a UsageError for one that is not allowed. */
+function choices<T extends string>(variable: string, allowed: readonly T[]): T[] | undefined {
+  if (!process.env[variable]) return undefined;
+  return process.env[variable].split(",").map((word) => {
+    const found = allowed.find((value) => value.toLowerCase() === word.trim().toLowerCase());
+    if (!found) throw new UsageError(`${variable}: ${JSON.stringify(word)} is not supported; use ${allowed.join(" or ")}`);
+    return found;
+  });
+}
+
+export default command({
+  name: "calico kube-controllers",
+  summary: "Runs Calico's controllers: automatic host endpoints and LoadBalancer IPs",
+  examples: [["kubun calico kube-controllers --kubeconfig admin.kubeconfig", "Run the controllers for a cluster with Calico's CRDs"]],
+  flags: {
+    ...clientFlags,
+    "metrics-host": text("IP", "127.0.0.1", "IP address of /healthz and /readyz"),
+    "metrics-port": integer("N", 9094, "port of /healthz and /readyz; 0 disables them", [0, 65_535]),
+    v: verbosity,
+  },
+  async run(o) {
+    setVerbosity(o.v);
+    const { controllers, KubeControllers } = await import("../calico/kube-controllers/kube-controllers.ts");
+    const { createControllersConfiguration } = await import("../calico/install.ts");
+    choices("DATASTORE_TYPE", ["kubernetes"]);
+    const enabled = choices("ENABLED_CONTROLLERS", Object.keys(controllers) as ControllerName[]);
+    const [autoHostEndpoints] = choices("AUTO_HOST_ENDPOINTS", ["Enabled", "Disabled"]) ?? [];
+    const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
+    const transport = datastoreTransport(new HttpTransport(config, { userAgent: "calico-kube-controllers" }));
+    await createControllersConfiguration(transport).catch((error: unknown) => {
+      throw isNotFound(error) ? new UsageError("the cluster has no Calico CRDs: run 'kubun calico crds | kubectl apply -f -'") : error;
+    });
+    const component = new KubeControllers({ transport, enabled, autoHostEndpoints });
+    const health = serveHealth({
+      flag: "metrics-port",
+      host: o["metrics-host"],
+      port: o["metrics-port"],
+      notReady: () => component.notReady(),
+    });
+    try {
+      return await runComponent(component);
+    } finally {
+      await health.stop();
+    }
+  },
+});
