@@ -83,7 +83,7 @@ export class ControllerManager implements Component {
       events: (component) => this.#recorder(component),
     };
     const rows = enabled(this.#options.controllers ?? ["*"]);
-    const { rootCaPem, tokenKeyPem, authorityOf, admitsNodes, components } = this.#options;
+    const { rootCaPem, tokenKeyPem, authorityOf, admitsNodes, components, loadBalancerClaims } = this.#options;
     const settings: ManagerSettings = {
       ...withDefaults(managerOptions, this.#options),
       rootCaPem,
@@ -91,6 +91,7 @@ export class ControllerManager implements Component {
       authorityOf,
       admitsNodes,
       components,
+      loadBalancerClaims,
     };
     const make = async (name: string) => {
       const row = table[name]!;

@@ -181,7 +181,12 @@ export const table: Record<string, Row> = {
     aliases: ["service"],
     make: async (ctx, s) =>
       s.loadBalancerCidr
-        ? (await import("./loadbalancer/controller.ts")).loadBalancerController(ctx, s.loadBalancerCidr, s.loadBalancerNodeIp)
+        ? (await import("./loadbalancer/controller.ts")).loadBalancerController(
+            ctx,
+            s.loadBalancerCidr,
+            s.loadBalancerNodeIp,
+            s.loadBalancerClaims,
+          )
         : undefined,
   },
   "node-ipam-controller": {

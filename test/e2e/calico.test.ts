@@ -14,9 +14,30 @@ const look = (machine: OwnMachine) =>
 
 const calico = (kind: string, name: string, spec: object) => ({ apiVersion: "projectcalico.org/v3", kind, metadata: { name }, spec });
 
+const onRouter = ["ip", "netns", "exec", "router"];
+const ROUTER_LINK = `ip netns add router
+ip link add to-router type veth peer name eth0 netns router
+ip addr add 192.0.2.1/30 dev to-router && ip link set to-router addrgenmode none up
+ip -n router addr add 192.0.2.2/30 dev eth0 && ip -n router link set eth0 up`;
+
+/** Runs BIRD as a peer of the first node. It has no default route, and ends with the machine. */
+async function startRouter(machine: OwnMachine, cluster: TestCluster, node: string): Promise<void> {
+  const config = join(cluster.dir, "bird.conf");
+  await Bun.write(
+    config,
+    `router id 192.0.2.2;
+    protocol device {}
+    protocol kernel { ipv4 { export all; }; }
+    protocol bgp { local as 65000; neighbor 192.0.2.1 as 64512; passive; ipv4 { import all; export none; }; }`,
+  );
+  await machine.ok([...onRouter, "bird", "-c", config, "-s", join(cluster.dir, "bird.ctl")]);
+  const peer = calico("BGPPeer", "router", { node, peerIP: "192.0.2.2", asNumber: 65_000, sourceAddress: "None" });
+  await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify(peer) });
+}
+
 test("pods of three nodes reach each other and services over BGP, by a mesh and by a reflector, and down undoes all", async () => {
   await using machine = await OwnMachine.boot();
-  await machine.ok(["mkdir", "/run/netns"]);
+  await machine.ok(["sh", "-ec", ROUTER_LINK]);
   const before = await look(machine);
   {
     const both = ["--pod-cidr=10.244.0.0/16,fd44::/56", "--service-cidr=10.96.0.0/16,fd96::/112"];
@@ -56,6 +77,25 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: items2 }) });
     await until("sessions with the reflector", async () => (await sessions()).join() === Array(4).fill("node specific").join());
     await everybodyAnswers();
+
+    // A new Service gets its address from a pool, which a router learns of, and an older one keeps kubun's.
+    const externalIp = (name: string) => cluster.kubectl(["get", "service", name, "-o", "jsonpath={.status.loadBalancer.ingress[*].ip}"]);
+    const expose = async (name: string) => {
+      await cluster.kubectl(["expose", "deployment", "hello", `--name=${name}`, "--type=LoadBalancer", "--port=80", "--target-port=8080"]);
+      return until("an external IP", () => externalIp(name).then((ip) => ip || undefined));
+    };
+    const older = await expose("older");
+    const balancers = [
+      calico("IPPool", "balancers", { cidr: "203.0.113.0/26", allowedUses: ["LoadBalancer"] }),
+      calico("BGPConfiguration", "default", { nodeToNodeMeshEnabled: false, serviceLoadBalancerIPs: [{ cidr: "203.0.113.0/26" }] }),
+    ];
+    await cluster.kubectl(["apply", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items: balancers }) });
+    expect(await expose("pooled")).toBe("203.0.113.0");
+    await startRouter(machine, cluster, first!);
+    await until("an answer by the route that the router has learned", async () =>
+      (await machine.run([...onRouter, "curl", "-s", "--connect-timeout", "1", "http://203.0.113.0/"])).stdout.startsWith("Hello from"),
+    );
+    expect(await externalIp("older")).toBe(older);
 
     // The same pods inside vxlan.
     await cluster.kubectl(["patch", "ippool", "default-ipv4-ippool", "--type=merge", "-p", '{"spec":{"vxlanMode":"Always"}}']);

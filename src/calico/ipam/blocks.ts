@@ -11,26 +11,32 @@ import type { Pool } from "./pools.ts";
 /** Milliseconds for which a new block stays its node's, used or not. */
 const RECLAIM_AGE = 60_000;
 
-const HOST = "host:";
-
 type Affinity = BlockAffinity["spec"];
 const inState = (state: Affinity["state"]) => (spec: Affinity) => ({ ...spec, state });
 
 export class Blocks {
   readonly #store: Datastore;
   readonly #clock: Clock;
+  readonly #type: "host" | "virtual";
 
-  constructor(store: Datastore, clock: Clock) {
+  /** @param type of the blocks' owners: nodes, or the virtual node of LoadBalancer addresses */
+  constructor(store: Datastore, clock: Clock, type: "host" | "virtual") {
+    this.#type = type;
     this.#store = store;
     this.#clock = clock;
   }
 
+  /** What a block of this node has as its affinity. */
+  affinityOf(node: string): string {
+    return `${this.#type}:${node}`;
+  }
+
   /** Of both families where none is named. */
   async affinitiesOf(node: string, family?: Family): Promise<BlockAffinity[]> {
-    const { "projectcalico.org/ip-version": version, ...labels } = affinityLabels(node, "host", { family: family ?? "IPv4" });
+    const { "projectcalico.org/ip-version": version, ...labels } = affinityLabels(node, this.#type, { family: family ?? "IPv4" });
     const found = await this.#store.list(blockAffinities, family ? { ...labels, "projectcalico.org/ip-version": version! } : labels);
     const isOf = ({ spec }: BlockAffinity) =>
-      spec.node === node && (spec.type || "host") === "host" && (!family || parseNetwork(spec.cidr).family === family);
+      spec.node === node && (spec.type || "host") === this.#type && (!family || parseNetwork(spec.cidr).family === family);
     return found.filter(isOf);
   }
 
@@ -38,7 +44,7 @@ export class Blocks {
   async confirm({ spec }: BlockAffinity): Promise<boolean> {
     const block = parseNetwork(spec.cidr);
     const found = await this.#store.find(ipamBlocks, blockName(block));
-    if (found?.spec.affinity === HOST + spec.node && (spec.state === "confirmed" || spec.state === "")) return true;
+    if (found?.spec.affinity === this.affinityOf(spec.node) && (spec.state === "confirmed" || spec.state === "")) return true;
     return this.claim(block, spec.node, false);
   }
 
@@ -46,10 +52,10 @@ export class Blocks {
   async claim(block: Network, node: string, windows: boolean): Promise<boolean> {
     const name = affinityName(node, block);
     const cidr = formatNetwork(block);
-    const spec = { cidr, node, type: "host", state: "pending", deleted: false } as const;
-    if (!(await this.#store.create(blockAffinities, name, spec, affinityLabels(node, "host", block))))
+    const spec = { cidr, node, type: this.#type, state: "pending", deleted: false } as const;
+    if (!(await this.#store.create(blockAffinities, name, spec, affinityLabels(node, this.#type, block))))
       await this.#store.change(blockAffinities, name, (there) => (there.state === "confirmed" ? undefined : inState("pending")(there)));
-    const affinity = HOST + node;
+    const affinity = this.affinityOf(node);
     const made = newBlock(block, { affinity, now: this.#clock.now(), windows });
     if (!(await this.#store.create(ipamBlocks, blockName(block), made))) {
       // Who is about to take it from the node has to see that it is wanted.
@@ -68,7 +74,7 @@ export class Blocks {
   /** Takes a block from its node; what has addresses of it keeps them. False where it is in use and must be empty. */
   async giveUp({ metadata, spec }: BlockAffinity, { onlyEmpty = false } = {}): Promise<boolean> {
     const name = metadata.name ?? "";
-    const affinity = HOST + spec.node;
+    const affinity = this.affinityOf(spec.node);
     const blockId = blockName(parseNetwork(spec.cidr));
     const block = await this.#store.find(ipamBlocks, blockId);
     const isOwn = block?.spec.affinity === affinity;
@@ -95,9 +101,9 @@ export class Blocks {
       const block = parseNetwork(spec.cidr);
       if (!isEmpty(spec) || !pools.some((pool) => pool.blockSize === block.prefix && overlaps(pool.network, block))) continue;
       if (spec.affinity === undefined && (await this.#store.delete(ipamBlocks, found))) return block;
-      const owner = spec.affinity?.startsWith(HOST) ? spec.affinity.slice(HOST.length) : undefined;
+      const [type, owner] = spec.affinity?.split(":") ?? [];
       const age = this.#clock.now() - Date.parse(spec.affinityClaimTime ?? "1970-01-01T00:00:00Z");
-      if (owner === undefined || owner === node || age < RECLAIM_AGE) continue;
+      if (type !== this.#type || owner === undefined || owner === node || age < RECLAIM_AGE) continue;
       const affinity = await this.#store.find(blockAffinities, affinityName(owner, block));
       if (affinity && (await this.giveUp(affinity, { onlyEmpty: true }))) return block;
     }

@@ -65,7 +65,7 @@ export class Collector {
     const specs = blocks.items.map(({ spec }) => spec);
     const gone = vanishedNodes(
       specs,
-      affinities.items.map(({ spec }) => spec.node),
+      affinities.items.filter(({ spec }) => spec.type !== "virtual").map(({ spec }) => spec.node),
       new Set(all.items.map(({ metadata }) => metadata.name ?? "")),
     );
     const found = [...leaksOf(specs, this.#node, own.items), ...gone.flatMap((node) => leaksOf(specs, node, []))];

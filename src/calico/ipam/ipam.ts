@@ -1,7 +1,6 @@
 // Gives addresses of IPPools to containers and takes them back. Each address is
 // given by one compare and swap of its block, so however many nodes ask at once,
 // nobody gets one that another has.
-import type * as coreV1 from "../../api/gen/core/v1.ts";
 import {
   type Address,
   contains,
@@ -29,8 +28,9 @@ import {
   ipamHandles,
   ipPools,
   ipReservations,
+  type Use,
 } from "./model/resources.ts";
-import { blockOf, choosePools, freeBlock, type Pool, poolOf, selectsNode } from "./pools.ts";
+import { blockOf, choosePools, freeBlock, isForLoadBalancers, type Pool, poolOf, selectsNode } from "./pools.ts";
 
 type Configuration = Required<IpamConfiguration["spec"]>;
 
@@ -40,6 +40,9 @@ const MAX_BLOCKS = 20;
 /** Attempts to find another block, where others claim the same ones. */
 const CLAIMS = 100;
 
+/** The virtual node that owns the blocks of LoadBalancer addresses. */
+export const LOAD_BALANCER = "load-balancer";
+
 export interface Owner {
   /** What the addresses are given back by. */
   handle: string;
@@ -48,7 +51,7 @@ export interface Owner {
   attributes?: Readonly<Record<string, string>>;
   /** Of the pod. */
   namespace?: string;
-  use?: "Workload" | "Tunnel";
+  use?: Use;
 }
 
 export interface Request extends Owner {
@@ -61,12 +64,15 @@ interface Cluster {
   configuration: Configuration;
   pools: readonly IpPool[];
   reserved: readonly Network[];
-  node: coreV1.Node;
+  nodeLabels: Readonly<Record<string, string>>;
 }
+
+const isVirtual = ({ use }: Owner): boolean => use === "LoadBalancer";
 
 export class Ipam {
   readonly #store: Datastore;
   readonly #blocks: Blocks;
+  readonly #virtualBlocks: Blocks;
   readonly #clock: Clock;
   /** One after the other: a node's pods would want the same block's next address. */
   #last: Promise<unknown> = Promise.resolve();
@@ -74,7 +80,8 @@ export class Ipam {
   constructor(transport: ApiTransport, clock: Clock = realClock) {
     this.#store = new Datastore(transport);
     this.#clock = clock;
-    this.#blocks = new Blocks(this.#store, clock);
+    this.#blocks = new Blocks(this.#store, clock, "host");
+    this.#virtualBlocks = new Blocks(this.#store, clock, "virtual");
   }
 
   /** Any free address. Throws an Error that says why there is none. */
@@ -98,13 +105,16 @@ export class Ipam {
     );
   }
 
-  /** Takes back all that a handle has; fine where it has nothing. */
-  async releaseHandle(handle: string): Promise<void> {
+  /** Takes back all that a handle has, or only these addresses; fine where it has nothing. */
+  async releaseHandle(handle: string, only?: readonly Address[]): Promise<void> {
     const found = await this.#store.find(ipamHandles, handleName(handle));
     for (const block of Object.keys(found?.spec.block ?? {}).map(parseNetwork)) {
-      await this.#release(block, ({ handle_id }) => handle_id === handle);
+      await this.#release(
+        block,
+        ({ handle_id }, address) => handle_id === handle && (only?.some((a) => a.value === address.value) ?? true),
+      );
       // It may count addresses that it was never given, after a request that was refused.
-      await this.#count(handle, block, Number.NEGATIVE_INFINITY);
+      if (!only) await this.#count(handle, block, Number.NEGATIVE_INFINITY);
     }
   }
 
@@ -125,22 +135,37 @@ export class Ipam {
     for (const affinity of await this.#blocks.affinitiesOf(node)) await this.#blocks.giveUp(affinity);
   }
 
+  /** Deletes the empty blocks of LoadBalancer pools that are gone, which would be in the way of a new pool. */
+  async releaseLoadBalancerBlocks(): Promise<void> {
+    const affinities = await this.#virtualBlocks.affinitiesOf(LOAD_BALANCER);
+    const pools = (await this.#store.list(ipPools)).filter(isForLoadBalancers).map(poolOf);
+    for (const affinity of affinities) {
+      const block = parseNetwork(affinity.spec.cidr);
+      if (!pools.some(({ network, blockSize }) => blockSize === block.prefix && overlaps(network, block)))
+        await this.#virtualBlocks.giveUp(affinity, { onlyEmpty: true });
+    }
+  }
+
+  #blocksOf(owner: Owner): Blocks {
+    return isVirtual(owner) ? this.#virtualBlocks : this.#blocks;
+  }
+
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#last.then(work);
     this.#last = turn.catch(() => {});
     return turn;
   }
 
-  async #cluster(name: string): Promise<Cluster> {
+  async #cluster(owner: Owner): Promise<Cluster> {
     const [configuration, pools, reservations, node] = await Promise.all([
       this.#store.find(ipamConfigurations, "default"),
       this.#store.list(ipPools),
       this.#store.list(ipReservations),
-      this.#store.find(nodes, name),
+      isVirtual(owner) ? undefined : this.#store.find(nodes, owner.node),
     ]);
-    if (!node) throw new Error(`node ${JSON.stringify(name)} not found`);
+    if (!node && !isVirtual(owner)) throw new Error(`node ${JSON.stringify(owner.node)} not found`);
     const reserved = reservations.flatMap(({ spec }) => spec?.reservedCIDRs ?? []).map(parseNetwork);
-    return { configuration: { ...defaults, ...configuration?.spec }, pools, reserved, node };
+    return { configuration: { ...defaults, ...configuration?.spec }, pools, reserved, nodeLabels: node?.metadata.labels ?? {} };
   }
 
   async #labelsOf(namespace: string | undefined): Promise<Readonly<Record<string, string>> | undefined> {
@@ -148,9 +173,9 @@ export class Ipam {
   }
 
   async #assign(request: Request): Promise<Address> {
-    const { node: name, family, use = "Workload" } = request;
-    const [cluster, namespaceLabels] = await Promise.all([this.#cluster(name), this.#labelsOf(request.namespace)]);
-    const nodeLabels = cluster.node.metadata.labels ?? {};
+    const { family, use = "Workload" } = request;
+    const [cluster, namespaceLabels] = await Promise.all([this.#cluster(request), this.#labelsOf(request.namespace)]);
+    const { nodeLabels } = cluster;
     const pools = choosePools(cluster.pools, { family, requested: request.pools ?? [], nodeLabels, namespaceLabels, use });
     const own = await this.#ownBlocks(request, cluster, pools);
     for (const block of own) {
@@ -159,7 +184,7 @@ export class Ipam {
     }
     const { configuration } = cluster;
     const limit = configuration.maxBlocksPerHost || MAX_BLOCKS;
-    if (own.length >= limit)
+    if (own.length >= limit && !isVirtual(request))
       throw new Error(`no free address, and the node has reached its limit of ${limit} blocks (maxBlocksPerHost of the IPAMConfiguration)`);
     const claimed = configuration.autoAllocateBlocks ? await this.#claimAndTake(request, cluster, pools) : undefined;
     if (claimed) return claimed;
@@ -174,31 +199,33 @@ export class Ipam {
   }
 
   /** The node's blocks in these pools. Empty ones of pools that don't select it any more are given up. */
-  async #ownBlocks({ node: name, family }: Request, { pools: all, node }: Cluster, pools: readonly Pool[]): Promise<Network[]> {
+  async #ownBlocks(request: Request, { pools: all, nodeLabels }: Cluster, pools: readonly Pool[]): Promise<Network[]> {
+    const blocks = this.#blocksOf(request);
     const found: Network[] = [];
-    for (const affinity of await this.#blocks.affinitiesOf(name, family)) {
+    for (const affinity of await blocks.affinitiesOf(request.node, request.family)) {
       const block = parseNetwork(affinity.spec.cidr);
       if (pools.some(({ network }) => overlaps(network, block))) {
-        if (await this.#blocks.confirm(affinity)) found.push(block);
+        if (await blocks.confirm(affinity)) found.push(block);
         continue;
       }
       const pool = all.find(({ spec }) => overlaps(parseNetwork(spec.cidr), block));
-      if (pool && !selectsNode(pool, node.metadata.labels ?? {})) await this.#blocks.giveUp(affinity, { onlyEmpty: true });
+      if (pool && !selectsNode(pool, nodeLabels)) await blocks.giveUp(affinity, { onlyEmpty: true });
     }
     return found;
   }
 
   async #claimAndTake(request: Request, cluster: Cluster, pools: readonly Pool[]): Promise<Address | undefined> {
+    const blocks = this.#blocksOf(request);
     const refused: Network[] = [];
     for (let i = 0; i < CLAIMS; i++) {
       const there = await this.#store.list(ipamBlocks);
       const taken = [...there.map(({ spec }) => parseNetwork(spec.cidr)), ...refused];
       const block =
         pools.map((pool) => freeBlock(pool, request.node, [...taken, ...whole(cluster.reserved, pool)])).find((found) => found) ??
-        (await this.#blocks.reclaim(there, pools, request.node));
+        (await blocks.reclaim(there, pools, request.node));
       if (!block) return undefined;
-      const windows = cluster.node.metadata.labels?.["kubernetes.io/os"] === "windows";
-      const address = (await this.#blocks.claim(block, request.node, windows)) && (await this.#takeAny(block, request, cluster, true));
+      const windows = cluster.nodeLabels["kubernetes.io/os"] === "windows";
+      const address = (await blocks.claim(block, request.node, windows)) && (await this.#takeAny(block, request, cluster, true));
       if (address) return address;
       refused.push(block);
     }
@@ -224,7 +251,7 @@ export class Ipam {
   async #takeAny(block: Network, owner: Owner, cluster: Cluster, own: boolean): Promise<Address | undefined> {
     return this.#take(block, owner, (spec) => {
       const rested = this.#rested(spec, cluster);
-      if (own && rested.affinity !== `host:${owner.node}`) return undefined;
+      if (own && rested.affinity !== this.#blocksOf(owner).affinityOf(owner.node)) return undefined;
       const [address] = freeAddresses(rested, cluster.reserved);
       return address && { address, from: rested };
     });
@@ -236,6 +263,7 @@ export class Ipam {
     choose: (spec: BlockSpec) => { address: Address; from: BlockSpec } | undefined,
   ): Promise<Address | undefined> {
     const { handle, node, attributes } = owner;
+    const secondary = isVirtual(owner) ? { ...attributes } : { node, ...attributes };
     const there = await this.#store.find(ipamBlocks, blockName(block));
     if (!there || !choose(there.spec)) return undefined;
     // First, so that an address that is given can always be found by its handle.
@@ -245,7 +273,7 @@ export class Ipam {
       const changed = await this.#store.change(ipamBlocks, blockName(block), (spec) => {
         address = undefined;
         const chosen = choose(spec);
-        const next = chosen && take(chosen.from, [chosen.address], { handle_id: handle, secondary: { node, ...attributes } });
+        const next = chosen && take(chosen.from, [chosen.address], { handle_id: handle, secondary });
         address = chosen?.address;
         return next;
       });
@@ -258,17 +286,17 @@ export class Ipam {
 
   async #assignAddress(address: Address, owner: Owner): Promise<void> {
     const text = formatAddress(address);
-    const cluster = await this.#cluster(owner.node);
+    const cluster = await this.#cluster(owner);
     const found = cluster.pools.find(({ spec }) => !spec.disabled && overlaps(parseNetwork(spec.cidr), asNetwork(address)));
     if (!found) throw new Error(`the provided IP address ${text} is not in a configured pool`);
     if (!(found.spec.allowedUses ?? ["Workload", "Tunnel"]).includes(owner.use ?? "Workload"))
       throw new Error(`the pool ${found.metadata.name} of ${text} does not allow the use ${owner.use ?? "Workload"}`);
     const block = blockOf(poolOf(found), address.value);
     const isOwn = cluster.configuration.strictAffinity;
-    if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocks.claim(block, owner.node, false);
+    if (!(await this.#store.find(ipamBlocks, blockName(block)))) await this.#blocksOf(owner).claim(block, owner.node, false);
     const given = await this.#take(block, owner, (spec) => {
       const rested = this.#rested(spec, cluster);
-      if (isOwn && rested.affinity !== `host:${owner.node}`)
+      if (isOwn && rested.affinity !== this.#blocksOf(owner).affinityOf(owner.node))
         throw new Error(`${text} is in another node's block, and strictAffinity forbids borrowing from it`);
       return { address, from: rested };
     });

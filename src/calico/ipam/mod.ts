@@ -1,2 +1,2 @@
 export { Collector } from "./collector.ts";
-export { Ipam, type Owner, type Request } from "./ipam.ts";
+export { Ipam, LOAD_BALANCER, type Owner, type Request } from "./ipam.ts";

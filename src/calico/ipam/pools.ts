@@ -13,7 +13,7 @@ import {
 } from "../../api/rules/ip.ts";
 import { matches } from "../felix/model/selector.ts";
 import { parseSelector } from "../felix/model/selector-text.ts";
-import type { IpPool } from "./model/resources.ts";
+import type { IpPool, Use } from "./model/resources.ts";
 
 const defaultSize = { IPv4: 26, IPv6: 122 } as const;
 
@@ -31,7 +31,7 @@ export interface PoolRequest {
   nodeLabels: Readonly<Record<string, string>>;
   /** Undefined for what is no pod. */
   namespaceLabels?: Readonly<Record<string, string>> | undefined;
-  use: "Workload" | "Tunnel";
+  use: Use;
 }
 
 export function poolOf({ metadata, spec }: IpPool): Pool {
@@ -45,29 +45,37 @@ const selects = (selector: string | undefined, labels: Readonly<Record<string, s
 /** Those that a node may take blocks of. */
 export const selectsNode = ({ spec }: IpPool, labels: Readonly<Record<string, string>>): boolean => selects(spec.nodeSelector, labels);
 
-const isEnabled = ({ spec }: IpPool) => !spec.disabled;
+const allows = ({ spec }: IpPool, use: Use) => (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
+const enabledOf = (pools: readonly IpPool[], family: Family) =>
+  pools.filter(({ spec }) => !spec.disabled && parseNetwork(spec.cidr).family === family);
+
+export const isForLoadBalancers = (pool: IpPool): boolean => allows(pool, "LoadBalancer");
+
+/** The pools for a request that names none. */
+export const automaticPools = (pools: readonly IpPool[], { family, nodeLabels, namespaceLabels, use }: PoolRequest): Pool[] =>
+  enabledOf(pools, family)
+    .filter(
+      (pool) =>
+        pool.spec.assignmentMode !== "Manual" &&
+        allows(pool, use) &&
+        selectsNode(pool, nodeLabels) &&
+        (!pool.spec.namespaceSelector || (namespaceLabels !== undefined && selects(pool.spec.namespaceSelector, namespaceLabels))),
+    )
+    .map(poolOf);
 
 /** In order of preference. Throws an Error that says why there is none. */
 export function choosePools(pools: readonly IpPool[], request: PoolRequest): Pool[] {
-  const { family, requested = [], nodeLabels, namespaceLabels, use } = request;
-  const enabled = pools.filter(isEnabled).filter(({ spec }) => parseNetwork(spec.cidr).family === family);
-  const mayBeUsed = ({ spec }: IpPool) => (spec.allowedUses ?? ["Workload", "Tunnel"]).includes(use);
+  const { family, requested = [], use } = request;
   if (requested.length > 0)
     return requested.map((wanted) => {
-      const found = enabled.find(({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted);
+      const found = enabledOf(pools, family).find(({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted);
       if (!found) throw new Error(`the given pool (${wanted}) does not exist, or is not enabled`);
-      if (!mayBeUsed(found)) throw new Error(`the given pool (${wanted}) does not allow the use ${use}`);
+      if (!allows(found, use)) throw new Error(`the given pool (${wanted}) does not allow the use ${use}`);
       return poolOf(found);
     });
-  const found = enabled.filter(
-    (pool) =>
-      pool.spec.assignmentMode !== "Manual" &&
-      mayBeUsed(pool) &&
-      selectsNode(pool, nodeLabels) &&
-      (!pool.spec.namespaceSelector || (namespaceLabels !== undefined && selects(pool.spec.namespaceSelector, namespaceLabels))),
-  );
+  const found = automaticPools(pools, request);
   if (found.length === 0) throw new Error(`no configured Calico pools of ${family} select the node and the namespace`);
-  return found.map(poolOf);
+  return found;
 }
 
 /** Where a node begins to look, so that several seldom want the same block at once (FNV-1a). */

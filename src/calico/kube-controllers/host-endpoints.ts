@@ -1,6 +1,5 @@
 // The HostEndpoints that a node gets automatically, with the names, labels and addresses
 // that upstream's calico-kube-controllers gives them. Pure.
-import { createHash } from "node:crypto";
 import { RE2JS } from "re2js";
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -9,6 +8,7 @@ import { type CalicoHostEndpoint, OPEN_PROFILE } from "../felix/convert/calico.t
 import { matches } from "../felix/model/selector.ts";
 import { parseSelector } from "../felix/model/selector-text.ts";
 import type { AutoHostEndpoints, HostEndpointTemplate } from "../resources/kube-controllers.ts";
+import { digestOf } from "./digest.ts";
 
 const CREATED_BY = "projectcalico.org/created-by";
 const CREATOR = "calico-kube-controllers";
@@ -27,9 +27,6 @@ interface Interface {
 }
 
 export const isAutomatic = ({ metadata }: CalicoHostEndpoint): boolean => metadata.labels?.[CREATED_BY] === CREATOR;
-
-/** The SHA-256 of a text in the letters and digits of its base64 form, as upstream puts it in names. */
-export const digestOf = (text: string): string => createHash("sha256").update(text).digest("base64url").replace(/[-_]/g, "");
 
 function nameOf(...parts: readonly (string | undefined)[]): string {
   const name = [...parts.filter(Boolean), SUFFIX].join("-");

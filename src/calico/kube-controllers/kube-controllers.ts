@@ -7,10 +7,12 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { WorkQueue } from "../../client/workqueue.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { ipamBlocks, ipPools } from "../ipam/model/resources.ts";
 import { followServed } from "../model/served-kinds.ts";
 import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
 import { type Context, hostEndpoints } from "./context.ts";
 import { hostEndpointController } from "./host-endpoint-controller.ts";
+import { loadBalancerController } from "./load-balancer-controller.ts";
 
 interface Controller {
   /** It runs while the cluster has the CRDs of these. */
@@ -21,6 +23,7 @@ interface Controller {
 /** By their names in upstream's ENABLED_CONTROLLERS. */
 export const controllers = {
   node: { needs: [kubeControllersConfigurations, hostEndpoints], make: hostEndpointController },
+  loadbalancer: { needs: [kubeControllersConfigurations, ipPools, ipamBlocks], make: loadBalancerController },
 } as const satisfies Record<string, Controller>;
 
 export type ControllerName = keyof typeof controllers;

@@ -18,6 +18,7 @@ import type { Logger } from "../../platform/log.ts";
 import { allocationsOf } from "../ipam/block.ts";
 import type { Ipam } from "../ipam/mod.ts";
 import { type IpamBlock, type IpPool, ipamBlocks, ipPools } from "../ipam/model/resources.ts";
+import { isForLoadBalancers } from "../ipam/pools.ts";
 import { annotate, annotated } from "../model/annotations.ts";
 import { type FelixSpec, felixConfigurations, felixSpecFor } from "../resources/felix.ts";
 import { Translation } from "./translation.ts";
@@ -64,7 +65,7 @@ const alone = ({ family, value }: Address): Network => ({ family, base: value, p
 /** Blocks by their node, and addresses that pods of other nodes have of them. */
 export function sharesOf(blocks: readonly IpamBlock[]): Share[] {
   return blocks.flatMap(({ spec }) => {
-    const owner = spec.affinity?.replace(/^host:/, "");
+    const owner = spec.affinity?.match(/^host:(.*)/)?.[1];
     const lent = allocationsOf(spec).flatMap(({ address, attribute }) => {
       const host = attribute.secondary?.node;
       return host !== undefined && host !== owner ? [{ network: alone(address), host }] : [];
@@ -174,11 +175,12 @@ export class Overlay {
         vxlan: spec.vxlanMode ?? "Never",
         ipip: spec.ipipMode ?? "Never",
       }));
-      this.#podPools = pools.filter(({ spec }) => spec.allowedUses?.join() !== "LoadBalancer").map(({ spec }) => parseNetwork(spec.cidr));
+      const podPools = pools.filter((pool) => !isForLoadBalancers(pool));
+      this.#podPools = podPools.map(({ spec }) => parseNetwork(spec.cidr));
       const shares = await this.#shares();
       for (const family of families) done.push(...(await this.#encrypt(family, shares, problems)));
       for (const family of families) done.push(...(await this.#wrap(family, shares, problems)));
-      done.push(...(await this.#translate(pools)));
+      done.push(...(await this.#translate(podPools)));
     } catch (error) {
       problems.push((error as Error).message);
     }

@@ -21,6 +21,7 @@ test("a cluster takes the definitions, pools that can be, and what IPAM writes",
   };
   expect(await said("v4", { cidr: "10.1.0.0/16", vxlanMode: "CrossSubnet", natOutgoing: true })).toBe("");
   expect(await said("v6", { cidr: "fd00::/64", blockSize: 122 })).toBe("");
+  expect(await said("balancers", { cidr: "192.0.2.0/24", allowedUses: ["LoadBalancer"] })).toBe("");
   const refused: [spec: object, why: string][] = [
     [{ cidr: "10.1.0.0/33" }, "spec.cidr"],
     [{ cidr: "10.1.0.1/24" }, "cidr must be the first address of its network"],
@@ -28,7 +29,11 @@ test("a cluster takes the definitions, pools that can be, and what IPAM writes",
     [{ cidr: "10.1.0.0/16", blockSize: 64 }, "blockSize must be between 20 and 32"],
     [{ cidr: "fd00::/64", ipipMode: "Always" }, "IPIP is not supported on IPv6 pools"],
     [{ cidr: "10.1.0.0/16", ipipMode: "Always", vxlanMode: "Always" }, "ipipMode and vxlanMode cannot both be enabled"],
-    [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"] }, "spec.allowedUses[0]"],
+    [{ cidr: "10.1.0.0/16", allowedUses: ["Service"] }, "spec.allowedUses[0]"],
+    [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer", "Workload"] }, "cannot have other allowedUses"],
+    [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"], vxlanMode: "Always" }, "cannot have IPIP or VXLAN"],
+    [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"], disableBGPExport: true }, "cannot have disableBGPExport"],
+    [{ cidr: "10.1.0.0/16", allowedUses: ["LoadBalancer"], nodeSelector: "has(a)" }, "must have the nodeSelector all()"],
   ];
   for (const [spec, why] of refused) expect(await said("refused", spec)).toContain(why);
 

@@ -6,6 +6,10 @@ const selector = text({ maxLength: 1024 });
 const mode = text({ enum: ["Never", "Always", "CrossSubnet"] });
 const stays = (what: string) => checks(["self == oldSelf", `${what} cannot be changed: create another pool and disable this one`]);
 const isOff = (field: string) => `!has(self.${field}) || self.${field} == 'Never'`;
+const ofLoadBalancers = (rule: string, message: string): [string, string] => [
+  `!has(self.allowedUses) || !('LoadBalancer' in self.allowedUses) || (${rule})`,
+  `a LoadBalancer pool ${message}`,
+];
 
 const pool = object(
   {
@@ -13,7 +17,7 @@ const pool = object(
     blockSize: { ...integer(20, 128), ...stays("blockSize") },
     ...{ ipipMode: mode, vxlanMode: mode, natOutgoing: flag, disabled: flag, disableBGPExport: flag },
     ...{ nodeSelector: { ...selector, default: "all()" }, namespaceSelector: selector },
-    allowedUses: list(text({ enum: ["Workload", "Tunnel"] }), { maxItems: 10, "x-kubernetes-list-type": "set" }),
+    allowedUses: list(text({ enum: ["Workload", "Tunnel", "LoadBalancer"] }), { maxItems: 10, "x-kubernetes-list-type": "set" }),
     assignmentMode: text({ enum: ["Automatic", "Manual"], default: "Automatic" }),
   },
   {
@@ -34,6 +38,10 @@ const pool = object(
         "!(has(self.nodeSelector) && self.nodeSelector.contains('global(')) && !(has(self.namespaceSelector) && self.namespaceSelector.contains('global('))",
         "global() has no meaning for pools",
       ],
+      ofLoadBalancers("size(self.allowedUses) == 1", "cannot have other allowedUses"),
+      ofLoadBalancers(`(${isOff("ipipMode")}) && (${isOff("vxlanMode")})`, "cannot have IPIP or VXLAN enabled"),
+      ofLoadBalancers("!has(self.disableBGPExport) || !self.disableBGPExport", "cannot have disableBGPExport"),
+      ofLoadBalancers("self.nodeSelector in ['', 'all()']", "must have the nodeSelector all()"),
     ),
   },
 );

@@ -19,8 +19,12 @@ export interface AutoHostEndpoints {
   templates?: HostEndpointTemplate[];
 }
 
+export type AssignIps = "AllServices" | "RequestedServicesOnly";
+
 export interface KubeControllersConfiguration extends KubeObject {
-  spec?: { controllers?: { node?: { leakGracePeriod?: string; hostEndpoint?: AutoHostEndpoints } } };
+  spec?: {
+    controllers?: { node?: { leakGracePeriod?: string; hostEndpoint?: AutoHostEndpoints }; loadBalancer?: { assignIPs?: AssignIps } };
+  };
 }
 
 export const kubeControllersConfigurations: Collection<KubeControllersConfiguration> = collection<KubeControllersConfiguration>(
@@ -46,7 +50,7 @@ const spec = object({
       hostEndpoint: object({ autoCreate: onOrOff, createDefaultHostEndpoint: onOrOff, templates: list(template) }),
       ...ignored(text(), "reconcilerPeriod", "syncLabels"),
     }),
-    ...ignored(object({ assignIPs: text() }), "loadBalancer"),
+    loadBalancer: object({ assignIPs: text({ enum: ["AllServices", "RequestedServicesOnly"], default: "AllServices" }) }),
     // They copy Kubernetes objects to an etcd datastore.
     ...ignored(object({ reconcilerPeriod: text() }), "namespace", "policy", "serviceAccount", "workloadEndpoint"),
     ...ignored(object({ enabled: onOrOff }), "policyMigration"),

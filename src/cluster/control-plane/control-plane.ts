@@ -129,6 +129,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
   const own = spec.controllerManagerArgs?.length
     ? await (await configuration()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
+  const calico = spec.network?.name === "calico" ? await import("../../calico/kube-controllers/claims.ts") : undefined;
   const asAccount = (account: string) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
   return () =>
     new ControllerManager({
@@ -140,6 +141,7 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       clusterCidr: rangesOf(spec, "podCidr").join(),
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
+      loadBalancerClaims: calico && new calico.LoadBalancerClaims(transport("system:kube-controller-manager"), place.clock),
       components: monitoredComponents(spec, place),
       ...featuresOf(spec),
       clock: place.clock,

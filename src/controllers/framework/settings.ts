@@ -1,6 +1,7 @@
 // What kube-controller-manager can be told, by upstream's names and with its defaults.
 
 import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { bool, duration, integer, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
@@ -107,6 +108,14 @@ export const managerOptions = {
   clusterSigningDuration: duration(31_536_000_000, "maximum validity of certificates signed for CertificateSigningRequests"),
 };
 
+/** The Services that another controller gives LoadBalancer addresses, although they have no class. */
+export interface ServiceClaims {
+  /** Resolves once `has` can be asked. `changed` is called when its answers may have changed. */
+  start(changed: () => void): Promise<void>;
+  has(service: coreV1.Service): boolean;
+  stop(): Promise<void>;
+}
+
 export interface ManagerSettings extends Settings<typeof managerOptions> {
   /** PEM of what signs the apiserver's certificate; no kube-root-ca.crt is published without. */
   readonly rootCaPem?: string;
@@ -114,6 +123,7 @@ export interface ManagerSettings extends Settings<typeof managerOptions> {
   readonly tokenKeyPem?: string;
   /** The authority of a signer of CertificateSigningRequests, asked for each certificate; nobody signs without. */
   readonly authorityOf?: (signer: string) => KeyPair | undefined;
+  readonly loadBalancerClaims?: ServiceClaims;
   /** Whether the nodes of `kubun join` get their certificates; false. */
   readonly admitsNodes?: boolean;
   /** Components that run as processes, for the endpoints of Services that select them as if they were pods. */

@@ -3,10 +3,11 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
-import { isAlreadyExists } from "../../api/status.ts";
+import { isAlreadyExists, isConflict } from "../../api/status.ts";
 import { ipAddresses, keyOf, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import type { ServiceClaims } from "../framework/settings.ts";
 import { UnseenWrites } from "../framework/unseen-writes.ts";
 import { create, event, patch, remove } from "../framework/write.ts";
 import { hasAddress, plan } from "./core.ts";
@@ -38,7 +39,7 @@ function addressFor(key: string, ip: string): networking.IPAddress {
  * @param ranges networks of the addresses, with a comma between one of IPv4 and one of IPv6
  * @param nodeIp an address of a node that Services get too; "" for none
  */
-export function loadBalancerController(ctx: ControllerContext, ranges: string, nodeIp = ""): Controller {
+export function loadBalancerController(ctx: ControllerContext, ranges: string, nodeIp = "", claims?: ServiceClaims): Controller {
   const networks = ranges.split(",").map((text) => parseNetwork(text.trim()));
   const sink = ctx.events("service-controller");
   const all = ctx.informers.for(services);
@@ -60,11 +61,18 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
     const own = [...fresh].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
     const isTaken = (ip: string) => fresh.has(ip) || addresses.lister.get(ip) !== undefined;
     const shared = nodeIp ? { ip: nodeIp, users: balanced().filter((other) => other !== service && hasAddress(other, nodeIp)) } : undefined;
-    const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...own], isTaken, networks, shared });
+    const isClaimed = service && claims?.has(service);
+    const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...own], isTaken, isClaimed, networks, shared });
     for (const ip of next.take) await hold(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
-      await execute(ctx.transport, sink, patch(services, service, "merge", { status: { loadBalancer: { ingress } } }, "status"));
+      // Never over an address that the other controller has just written.
+      const unchanged = claims && { metadata: { resourceVersion: service.metadata.resourceVersion } };
+      await execute(
+        ctx.transport,
+        sink,
+        patch(services, service, "merge", { ...unchanged, status: { loadBalancer: { ingress } } }, "status"),
+      );
       if (ingress.length > 0)
         await execute(ctx.transport, sink, event(services, service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer"));
     }
@@ -84,8 +92,8 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
         waiting.delete(key);
         return;
       } catch (error) {
-        // The apiserver gave it to a Service at the same time.
-        if (isAlreadyExists(error)) return { requeueAfter: 50 };
+        // The apiserver gave it to a Service at the same time, or the Service has changed.
+        if (isAlreadyExists(error) || isConflict(error)) return { requeueAfter: 50 };
         waiting.add(key);
         const service = all.lister.get(key);
         const message = `Error syncing load balancer: ${(error as Error).message}`;
@@ -114,5 +122,11 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
       for (const key of waiting) queue.add(key);
     },
   });
-  return { start: () => queue.start(), stop: () => queue.stop() };
+  const wakeAll = () => {
+    for (const service of balanced()) queue.add(keyOf(service));
+  };
+  return {
+    start: () => (claims ? void claims.start(wakeAll).then(() => queue.start()) : queue.start()),
+    stop: () => queue.stop().then(() => claims?.stop()),
+  };
 }

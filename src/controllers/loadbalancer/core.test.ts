@@ -38,6 +38,8 @@ test("an address that the user asks for is given, or why not is said", () => {
 });
 
 test("addresses go with their Service, its type, or to another balancer", () => {
+  const claimed = { service: service({}, "10.96.0.14"), held: ["10.96.0.14"], isTaken: () => false, isClaimed: true, networks };
+  expect(plan(claimed)).toEqual({ take: [], free: ["10.96.0.14"], ingress: [] });
   const held = ["10.96.0.14"];
   expect(planOf(undefined, held)).toEqual({ take: [], free: held });
   expect(planOf(service({ type: "ClusterIP" }, ...held), held)).toEqual({ take: [], free: held, ingress: [] });

@@ -13,6 +13,8 @@ export interface Input {
   held: readonly string[];
   /** Whether anybody holds an address. */
   isTaken(ip: string): boolean;
+  /** Whether another controller is to serve it. */
+  isClaimed?: boolean | undefined;
   /** One of each family at most. */
   networks: readonly Network[];
   /** An address of a node, which Services share besides having their own. */
@@ -69,7 +71,7 @@ function obstacle(service: coreV1.Service, { ip, users }: NonNullable<Input["sha
 }
 
 /** Throws an Error in words for the user where there is no address to be had. */
-export function plan({ service, held, isTaken, networks, shared }: Input): Plan {
+export function plan({ service, held, isTaken, isClaimed, networks, shared }: Input): Plan {
   const ingress = service?.status?.loadBalancer?.ingress ?? [];
   const networkOf = (ip: string) => {
     const address = parseAddress(ip);
@@ -77,7 +79,7 @@ export function plan({ service, held, isTaken, networks, shared }: Input): Plan 
   };
   // Somebody else may serve it, and says so in its status.
   const isOthers = ingress.length > 0 && !ingress.some(({ ip = "" }) => held.includes(ip) || networkOf(ip));
-  if (!service || !isOurs(service) || isOthers) {
+  if (!service || !isOurs(service) || isOthers || isClaimed) {
     const isStale = service !== undefined && ingress.some(({ ip = "" }) => held.includes(ip));
     return { take: [], free: [...held], ...(isStale ? { ingress: [] } : {}) };
   }

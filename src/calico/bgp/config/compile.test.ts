@@ -131,6 +131,18 @@ describe("routes of a node", () => {
     expect(routes("n1", ...all)).toEqual(["10.96.0.0/12", "192.0.2.0/24", "10.96.0.7/32", "192.0.2.7/32", "10.1.1.0/24"]);
     expect(routes("n2", ...all)).toEqual(["10.96.0.0/12", "192.0.2.0/24", "10.1.2.0/24"]);
   });
+
+  test("are LoadBalancer ranges, and a range of one address only while a Service can use it", () => {
+    const cidrs = ["192.0.2.0/24", "198.51.100.1/32", "198.51.100.2/32", "198.51.100.3/32"];
+    const configuration = calico("BGPConfiguration", "default", { serviceLoadBalancerIPs: cidrs.map((cidr) => ({ cidr })) });
+    const service = (ip: string, externalTrafficPolicy: string) => ({
+      ...{ apiVersion: "v1", kind: "Service", metadata: { namespace: "d", name: externalTrafficPolicy } },
+      ...{ spec: { externalTrafficPolicy }, status: { loadBalancer: { ingress: [{ ip }] } } },
+    });
+    const block = calico("BlockAffinity", "b", { node: "load-balancer", type: "virtual", cidr: "192.0.2.0/26", state: "confirmed" });
+    const all = [configuration, block, service("198.51.100.1", "Cluster"), service("198.51.100.2", "Local"), node(1)];
+    expect(routes("n1", ...all)).toEqual(["192.0.2.0/24", "198.51.100.1/32", "10.1.1.0/24"]);
+  });
 });
 
 test("peers are told of pools and services only, unless a filter says otherwise", () => {

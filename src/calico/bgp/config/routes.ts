@@ -12,7 +12,9 @@ const EXCLUDED = "node.kubernetes.io/exclude-from-external-load-balancers";
 const SERVICE = "kubernetes.io/service-name";
 
 /** Blocks that IPAM has given the node; where it has none, the networks that the cluster's controllers gave it. */
-function podNetworks({ affinities }: Pick<Resources, "affinities">, node: BgpNode): string[] {
+function podNetworks(resources: Pick<Resources, "affinities">, node: BgpNode): string[] {
+  // Virtual ones are blocks of LoadBalancer addresses.
+  const affinities = resources.affinities.filter(({ spec }) => spec?.type !== "virtual");
   const own = affinities.filter(
     ({ spec }) => spec?.node === node.name && spec.state !== "pending" && String(spec.deleted ?? false) !== "true",
   );
@@ -34,6 +36,9 @@ export const serviceNetworks = ({ spec = {} }: BgpConfiguration): ServiceNetwork
   balancer: networks(spec.serviceLoadBalancerIPs),
 });
 
+/** Such a range is advertised only while a Service has the address, and with externalTrafficPolicy Local only by its pods' nodes. */
+const isSingle = ({ family, prefix }: Network): boolean => prefix === widthOf(family);
+
 const keyOf = (namespace: string | undefined, name: string | undefined) => `${namespace}/${name}`;
 
 /** Services with an endpoint on the node that takes connections. */
@@ -52,8 +57,11 @@ function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNe
     const isLocal = spec.externalTrafficPolicy === "Local";
     const found = [
       ...(isLocal ? [[ranges.cluster, spec.clusterIPs ?? [spec.clusterIP ?? ""]] as const] : []),
-      ...(isLocal ? [[ranges.external, spec.externalIPs ?? []] as const] : []),
-      ...(isLocal || !aggregates ? [[ranges.balancer, (status?.loadBalancer?.ingress ?? []).map(({ ip = "" }) => ip)] as const] : []),
+      [isLocal ? ranges.external : ranges.external.filter(isSingle), spec.externalIPs ?? []] as const,
+      [
+        isLocal || !aggregates ? ranges.balancer : ranges.balancer.filter(isSingle),
+        (status?.loadBalancer?.ingress ?? []).map(({ ip = "" }) => ip),
+      ] as const,
     ];
     const texts = found.flatMap(([within, ips]) =>
       ips.filter((ip) => {
@@ -68,7 +76,7 @@ function serviceAddresses(resources: Resources, node: BgpNode, ranges: ServiceNe
 export function ownRoutes(resources: Resources, node: BgpNode, configuration: BgpConfiguration): OwnRoute[] {
   const ranges = serviceNetworks(configuration);
   const aggregates = configuration.spec?.serviceLoadBalancerAggregation !== "Disabled";
-  const whole = [...ranges.cluster, ...ranges.external, ...(aggregates ? ranges.balancer : [])];
+  const whole = [...ranges.cluster, ...[...ranges.external, ...(aggregates ? ranges.balancer : [])].filter((range) => !isSingle(range))];
   const single = serviceAddresses(resources, node, ranges, aggregates).map((ip) => {
     const address = parseAddress(ip)!;
     return { family: address.family, base: address.value, prefix: widthOf(address.family) };

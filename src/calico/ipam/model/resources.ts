@@ -3,7 +3,7 @@
 import type { KubeObject } from "../../../api/object.ts";
 import { type Collection, collection } from "../../../client/resources.ts";
 
-type Use = "Workload" | "Tunnel" | "LoadBalancer";
+export type Use = "Workload" | "Tunnel" | "LoadBalancer";
 export type Encapsulation = "Never" | "Always" | "CrossSubnet" | "";
 
 export interface IpPool extends KubeObject {
@@ -32,7 +32,7 @@ export interface Attribute {
 
 export interface BlockSpec {
   cidr: string;
-  /** "host:NODE"; absent where no node takes addresses of it for its own. */
+  /** "host:NODE", or "virtual:load-balancer"; absent where no node takes addresses of it for its own. */
   affinity?: string;
   affinityClaimTime?: string;
   strictAffinity: boolean;

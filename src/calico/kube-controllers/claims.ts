@@ -1,0 +1,52 @@
+// Shows kubun's own LoadBalancer controller which Services are Calico's, so that none gets an address from both.
+// It has its own watches, because the two controllers may lead in different processes.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import type { Clock } from "../../client/clock.ts";
+import { InformerFactory } from "../../client/informer.ts";
+import { namespaces } from "../../client/resources.ts";
+import type { ApiTransport } from "../../client/transport.ts";
+import { ipPools } from "../ipam/model/resources.ts";
+import { followServed } from "../model/served-kinds.ts";
+import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
+import { isClaimed, type Surroundings } from "./load-balancers.ts";
+
+export function surroundingsOf(informers: InformerFactory, { metadata }: coreV1.Service): Surroundings {
+  const configuration = informers.for(kubeControllersConfigurations).lister.get("default");
+  return {
+    assignIPs: configuration?.spec?.controllers?.loadBalancer?.assignIPs ?? "AllServices",
+    pools: informers.for(ipPools).lister.list(),
+    namespaceLabels: informers.for(namespaces).lister.get(metadata.namespace!)?.metadata.labels ?? {},
+  };
+}
+
+const kinds = [ipPools, kubeControllersConfigurations];
+
+export class LoadBalancerClaims {
+  readonly #informers: InformerFactory;
+
+  constructor(transport: ApiTransport, clock?: Clock) {
+    this.#informers = new InformerFactory(transport, { clock });
+  }
+
+  /** Resolves once `has` can be asked. `changed` is called when its answers may have changed. */
+  async start(changed: () => void): Promise<void> {
+    const informers = this.#informers;
+    const handler = { add: changed, update: changed, delete: changed };
+    informers.for(namespaces).on(handler);
+    const defined = followServed(informers, kinds, {
+      served: (kind) => informers.for(kind as typeof ipPools).on(handler),
+      gone: (kind) => void informers.drop(kind).then(changed),
+    });
+    informers.start();
+    await defined;
+    await informers.synced();
+  }
+
+  has(service: coreV1.Service): boolean {
+    return kinds.every((kind) => this.#informers.has(kind)) && isClaimed(service, surroundingsOf(this.#informers, service));
+  }
+
+  stop(): Promise<void> {
+    return this.#informers.stop();
+  }
+}

@@ -1,0 +1,110 @@
+// Gives LoadBalancer Services the addresses that load-balancers.ts plans. An address is recorded in IPAM
+// before a status lists it and released after that, so no two Services have one, wherever the process stops.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { type Address, formatAddress } from "../../api/rules/ip.ts";
+import { isNotFound } from "../../api/status.ts";
+import { referenceTo } from "../../client/events.ts";
+import { keyOf, namespaces, services, splitKey } from "../../client/resources.ts";
+import { ExponentialLimiter, WorkQueue } from "../../client/workqueue.ts";
+import { Ipam, LOAD_BALANCER, type Owner } from "../ipam/mod.ts";
+import { type IpamBlock, ipamBlocks, ipPools } from "../ipam/model/resources.ts";
+import { kubeControllersConfigurations } from "../resources/kube-controllers.ts";
+import { surroundingsOf } from "./claims.ts";
+import type { Context } from "./context.ts";
+import { handleOf, holdersIn, type LoadBalancerPlan, nextIngress, planLoadBalancer, type Wish } from "./load-balancers.ts";
+
+const BY_SERVICE = "service";
+/** The queue's key for releasing the blocks of deleted pools. Those of Services have a slash. */
+const BLOCKS = "blocks";
+
+/** The blocks of nodes, which change with every pod, are of no interest here. */
+const withoutPods = (block: IpamBlock): IpamBlock =>
+  block.spec.affinity?.startsWith("host:")
+    ? { ...block, spec: { ...block.spec, allocations: [], unallocated: [], attributes: [] } }
+    : block;
+
+/** Returns its queue, which the caller starts once the informers have synced. */
+export function loadBalancerController({ informers, events, clock, log }: Context): WorkQueue {
+  const { transport } = informers;
+  const ipam = new Ipam(transport, clock);
+  const allServices = informers.for(services);
+  const blocks = informers
+    .for(ipamBlocks, { keep: withoutPods })
+    .addIndex(BY_SERVICE, ({ spec }) => [...new Set(holdersIn(spec).map(({ service }) => service))]);
+  /** Services that could not get an address. */
+  const waiting = new Set<string>();
+
+  const warn = (service: coreV1.Service, message: string): void =>
+    events.event(referenceTo(service, services), "Warning", "SyncLoadBalancerFailed", message);
+
+  const allocate = async (service: coreV1.Service, wish: Wish): Promise<Address> => {
+    const { name = "", namespace = "" } = service.metadata;
+    const attributes = { service: name, namespace, type: "LoadBalancer", timestamp: new Date(clock.now()).toISOString() };
+    const owner: Owner = { handle: handleOf(service), node: LOAD_BALANCER, use: "LoadBalancer", attributes };
+    if (!("address" in wish)) return ipam.assign({ ...owner, ...wish });
+    await ipam.assignAddress(wish.address, owner);
+    return wish.address;
+  };
+
+  const sync = async (service: coreV1.Service): Promise<void> => {
+    const held = await ipam.addressesOf(handleOf(service));
+    let plan: LoadBalancerPlan;
+    try {
+      plan = planLoadBalancer(service, held, surroundingsOf(informers, service));
+    } catch (error) {
+      return warn(service, (error as Error).message);
+    }
+    if (plan.problem) warn(service, plan.problem);
+    const results = await Promise.allSettled(plan.assign.map((wish) => allocate(service, wish)));
+    const addresses = [...plan.keep, ...results.flatMap((result) => (result.status === "fulfilled" ? [result.value] : []))];
+    const released = held.filter((address) => !plan.keep.map(formatAddress).includes(formatAddress(address)));
+    const ingress = nextIngress(service, plan.isManaged, addresses, released);
+    if (ingress) {
+      const target = { ...services, ...splitKey(keyOf(service)), subresource: "status" };
+      await transport.update(target, { ...service, status: { ...service.status, loadBalancer: { ingress } } });
+    }
+    if (released.length > 0) await ipam.releaseHandle(handleOf(service), released);
+    const failure = results.find((result) => result.status === "rejected");
+    if (!failure) return;
+    waiting.add(keyOf(service));
+    warn(service, `Failed to assign an IP address: ${(failure.reason as Error).message}`);
+    throw failure.reason;
+  };
+
+  const reconcile = async (key: string): Promise<void> => {
+    if (key === BLOCKS) return ipam.releaseLoadBalancerBlocks();
+    waiting.delete(key);
+    const holders = blocks.lister.byIndex(BY_SERVICE, key).flatMap(({ spec }) => holdersIn(spec).filter(({ service }) => service === key));
+    if (holders.length === 0 && allServices.lister.get(key)?.spec?.type !== "LoadBalancer") return;
+    // Not from the cache: nothing is released on the word of an old version.
+    const service = await transport
+      .get<coreV1.Service>({ ...services, ...splitKey(key) })
+      .catch((error: unknown) => (isNotFound(error) ? undefined : Promise.reject(error)));
+    // Those of a deleted Service, which may have a successor of the same name.
+    for (const { handle } of holders) if (!service || handle !== handleOf(service)) await ipam.releaseHandle(handle);
+    if (service) await sync(service);
+  };
+
+  // Slow, because most failures last until a pool or a block changes, which queues the Service anyway.
+  const queue = new WorkQueue("load-balancers", reconcile, { clock, log, limiter: new ExponentialLimiter(1000, 300_000) });
+  const queueService = (service: coreV1.Service): void => queue.add(keyOf(service));
+  const queueAll = (namespace?: string): void => {
+    for (const service of allServices.lister.list(namespace)) if (service.spec?.type === "LoadBalancer") queueService(service);
+  };
+  const queueHolders = (before: IpamBlock | undefined, after: IpamBlock | undefined): void => {
+    const [old, now] = [before, after].map((block) => new Set(block && holdersIn(block.spec).map((h) => `${h.service} ${h.address}`)));
+    for (const entry of old!.symmetricDifference(now!)) queue.add(entry.split(" ")[0]!);
+    if (old!.isSubsetOf(now!)) return;
+    for (const key of [...waiting, BLOCKS]) queue.add(key);
+  };
+  const changed = (): void => {
+    queueAll();
+    queue.add(BLOCKS);
+  };
+  allServices.on({ add: queueService, update: queueService, delete: queueService });
+  blocks.on({ add: (block) => queueHolders(undefined, block), update: queueHolders, delete: (block) => queueHolders(block, undefined) });
+  informers.for(ipPools).on({ add: changed, update: changed, delete: changed });
+  informers.for(kubeControllersConfigurations).on({ add: changed, update: changed, delete: changed });
+  informers.for(namespaces).on({ add: ({ metadata }) => queueAll(metadata.name), update: ({ metadata }) => queueAll(metadata.name) });
+  return queue;
+}

@@ -1,0 +1,157 @@
+// Which LoadBalancer Services get addresses from IPPools, and which addresses they keep, get and lose. Pure.
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { type Address, contains, type Family, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
+import { allocationsOf } from "../ipam/block.ts";
+import type { BlockSpec, IpPool } from "../ipam/model/resources.ts";
+import { automaticPools, isForLoadBalancers } from "../ipam/pools.ts";
+import type { AssignIps } from "../resources/kube-controllers.ts";
+import { digestOf } from "./digest.ts";
+
+const CLASS = "calico";
+const ADDRESSES = "projectcalico.org/loadBalancerIPs";
+const poolAnnotations = { IPv4: "projectcalico.org/ipv4pools", IPv6: "projectcalico.org/ipv6pools" } as const;
+
+/** What decides about a Service, besides the Service itself. */
+export interface Surroundings {
+  assignIPs: AssignIps;
+  pools: readonly IpPool[];
+  /** Of the Service's namespace. */
+  namespaceLabels: Readonly<Record<string, string>>;
+}
+
+/** The IPAM handle of a Service, as upstream computes it. */
+export const handleOf = ({ metadata: { name, namespace, uid } }: coreV1.Service): string =>
+  `lb-${digestOf(`${name}-${namespace}-${uid}`.toLowerCase())}`;
+
+/** The addresses of a block that Services have, each with its Service's "namespace/name". */
+export const holdersIn = (block: BlockSpec): { service: string; handle: string; address: string }[] =>
+  allocationsOf(block).flatMap(({ address, attribute: { handle_id: handle, secondary = {} } }) =>
+    handle && secondary.service
+      ? [{ service: `${secondary.namespace}/${secondary.service}`, handle, address: formatAddress(address) }]
+      : [],
+  );
+
+const usable = (pools: readonly IpPool[]): IpPool[] => pools.filter((pool) => isForLoadBalancers(pool) && !pool.metadata.deletionTimestamp);
+const has = ({ spec }: IpPool, address: Address): boolean => contains(parseNetwork(spec.cidr), address);
+const familiesOf = ({ spec }: coreV1.Service): Family[] => (spec?.ipFamilies ?? ["IPv4"]) as Family[];
+const ingressOf = ({ status }: coreV1.Service): readonly coreV1.LoadBalancerIngress[] => status?.loadBalancer?.ingress ?? [];
+
+const automatic = (family: Family, { pools, namespaceLabels }: Surroundings): string[] =>
+  automaticPools(usable(pools), { family, nodeLabels: {}, namespaceLabels, use: "LoadBalancer" }).map(({ name }) => name);
+
+/** Whether a Service asks for Calico, leaves the choice open, or is not Calico's to serve. */
+function choiceOf({ metadata, spec }: coreV1.Service, assignIPs: AssignIps): "calico" | "open" | "other" {
+  if (spec?.type !== "LoadBalancer" || (spec.loadBalancerClass ?? CLASS) !== CLASS) return "other";
+  if (spec.loadBalancerClass || [ADDRESSES, ...Object.values(poolAnnotations)].some((key) => metadata.annotations?.[key])) return "calico";
+  return assignIPs === "AllServices" ? "open" : "other";
+}
+
+/** Whether another controller has to leave the Service to Calico. */
+export function isClaimed(service: coreV1.Service, around: Surroundings): boolean {
+  const choice = choiceOf(service, around.assignIPs);
+  if (choice !== "open") return choice === "calico" && usable(around.pools).length > 0;
+  return ingressOf(service).length === 0 && familiesOf(service).some((family) => automatic(family, around).length > 0);
+}
+
+/** One address to allocate: this very one, or any of these pools. */
+export type Wish = { address: Address } | { family: Family; pools: readonly string[] };
+
+export interface LoadBalancerPlan {
+  /** False if the status is another controller's, and only loses Calico's addresses. */
+  isManaged: boolean;
+  /** The addresses that it has and keeps. The others are released. */
+  keep: Address[];
+  assign: Wish[];
+  /** What the Service asks for and cannot get. */
+  problem?: string;
+}
+
+/** Undefined without the annotation. Throws an Error if it is no list of strings. */
+function listIn({ metadata }: coreV1.Service, key: string): string[] | undefined {
+  const text = metadata.annotations?.[key];
+  if (!text) return undefined;
+  const invalid = `the annotation ${key} must be a JSON list of one or more strings, not ${text}`;
+  let list: unknown;
+  try {
+    list = JSON.parse(text);
+  } catch (cause) {
+    throw new Error(invalid, { cause });
+  }
+  if (!Array.isArray(list) || list.length === 0 || list.some((item) => typeof item !== "string")) throw new Error(invalid);
+  return list;
+}
+
+function requestedAddresses(service: coreV1.Service, pools: readonly IpPool[]): Address[] | undefined {
+  const families = familiesOf(service);
+  const addresses = listIn(service, ADDRESSES)?.map((text) => {
+    const address = parseAddress(text);
+    if (!address || !families.includes(address.family)) throw new Error(`${ADDRESSES}: ${text} is not an ${families.join(" or ")} address`);
+    if (!pools.some((pool) => has(pool, address)))
+      throw new Error(`${ADDRESSES}: ${text} is in no IPPool with allowedUses: [LoadBalancer]`);
+    return address;
+  });
+  if (addresses && new Set(addresses.map(({ family }) => family)).size < addresses.length)
+    throw new Error(`${ADDRESSES}: a Service can have only one address of each IP family`);
+  return addresses;
+}
+
+function requestedPools(service: coreV1.Service, family: Family, pools: readonly IpPool[]): IpPool[] | undefined {
+  return listIn(service, poolAnnotations[family])?.map((wanted) => {
+    const found = pools.find(({ metadata, spec }) => metadata.name === wanted || spec.cidr === wanted);
+    if (!found || parseNetwork(found.spec.cidr).family !== family)
+      throw new Error(`${poolAnnotations[family]}: ${wanted} is not an ${family} IPPool with allowedUses: [LoadBalancer]`);
+    return found;
+  });
+}
+
+/**
+ * Throws an Error for an invalid annotation, after which the Service stays as it is.
+ * @param held the addresses of its handle
+ */
+export function planLoadBalancer(service: coreV1.Service, held: readonly Address[], around: Surroundings): LoadBalancerPlan {
+  const pools = usable(around.pools);
+  const choice = choiceOf(service, around.assignIPs);
+  const unmanaged: LoadBalancerPlan = { isManaged: false, keep: [], assign: [] };
+  if (choice === "calico" && pools.length === 0) return { ...unmanaged, problem: "no IPPool has allowedUses: [LoadBalancer]" };
+  const isHeld = (address: Address) => held.some(({ family, value }) => family === address.family && value === address.value);
+  const isForeign = ({ ip = "" }: coreV1.LoadBalancerIngress) => {
+    const address = parseAddress(ip);
+    return !address || !(isHeld(address) || pools.some((pool) => has(pool, address)));
+  };
+  // Upstream overwrites another controller's address, and the two then take turns.
+  if (choice === "other" || pools.length === 0 || (choice === "open" && ingressOf(service).some(isForeign))) return unmanaged;
+
+  const addresses = requestedAddresses(service, pools);
+  if (addresses)
+    return { isManaged: true, keep: addresses.filter(isHeld), assign: addresses.filter((a) => !isHeld(a)).map((address) => ({ address })) };
+  const plan: LoadBalancerPlan = { isManaged: true, keep: [], assign: [] };
+  for (const family of familiesOf(service)) {
+    const requested = requestedPools(service, family, pools);
+    const mayKeep = (address: Address) =>
+      requested?.some((pool) => has(pool, address)) ?? !pools.some((pool) => pool.spec.assignmentMode === "Manual" && has(pool, address));
+    const kept = held.find((address) => address.family === family && mayKeep(address));
+    const names = requested?.map(({ metadata }) => metadata.name!) ?? automatic(family, around);
+    if (kept) plan.keep.push(kept);
+    else if (names.length > 0) plan.assign.push({ family, pools: names });
+    else if (choice === "calico") plan.problem = `no enabled ${family} IPPool for LoadBalancers is automatic and selects the namespace`;
+  }
+  return plan;
+}
+
+/**
+ * What the Service's status has to list; undefined if it does already.
+ * @param addresses what it has now
+ * @param released what it is about to lose
+ */
+export function nextIngress(
+  service: coreV1.Service,
+  isManaged: boolean,
+  addresses: readonly Address[],
+  released: readonly Address[],
+): coreV1.LoadBalancerIngress[] | undefined {
+  const now = ingressOf(service);
+  const next = isManaged
+    ? familiesOf(service).flatMap((family) => addresses.filter((a) => a.family === family).map((a) => ({ ip: formatAddress(a) })))
+    : now.filter(({ ip }) => !released.some((address) => formatAddress(address) === ip));
+  return next.length === now.length && next.every(({ ip }) => now.some((entry) => entry.ip === ip)) ? undefined : next;
+}
