@@ -6,6 +6,7 @@ import { parseAddress } from "../../api/rules/ip.ts";
 import { badRequest, isNotFound, StatusError } from "../../api/status.ts";
 import { type Collection, collection, endpointSlices, namespaces, networkPolicies, pods, serviceAccounts } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
+import { collectionsOf, unpacked } from "../model/either-group.ts";
 import type { ClusterNetworkPolicy } from "../resources/cluster-policy.ts";
 import { GROUP, VERSION } from "../resources/policies.ts";
 import type { CalicoNetworkSet, CalicoPolicy, CalicoTier } from "./convert/calico.ts";
@@ -24,12 +25,14 @@ async function policiesOf(api: ApiTransport): Promise<PolicyObjects> {
   const list = async <T extends KubeObject>(of: Collection<T>) => (await api.list<T>(of)).items;
   /** Of clusters without the definition there are none. */
   const calico = async <T extends KubeObject>(plural: string, group = GROUP, version = VERSION): Promise<T[]> => {
-    try {
-      return await list(collection<T>(group, version, plural, "", "Cluster"));
-    } catch (error) {
-      if (isNotFound(error)) return [];
-      throw error;
+    for (const of of collectionsOf(collection<T>(group, version, plural, "", "Cluster"))) {
+      try {
+        return (await list(of)).map(unpacked);
+      } catch (error) {
+        if (!isNotFound(error)) throw error;
+      }
     }
+    return [];
   };
   const [all, accounts, slices, own, local, global, tiers, sets, globalSets, clusterPolicies] = await Promise.all([
     list(namespaces),

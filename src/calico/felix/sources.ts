@@ -4,7 +4,7 @@ import type { KubeObject } from "../../api/object.ts";
 import type { InformerFactory } from "../../client/informer.ts";
 import { type Collection, collection, keyOf, networkPolicies } from "../../client/resources.ts";
 import type { Logger } from "../../platform/log.ts";
-import { followServed } from "../model/served-kinds.ts";
+import { followObjects, type ObjectHandler } from "../model/either-group.ts";
 import { type ClusterNetworkPolicy, clusterPolicyDefinition } from "../resources/cluster-policy.ts";
 import { type FelixConfiguration, felixConfigurations } from "../resources/felix.ts";
 import { policyDefinitions } from "../resources/policies.ts";
@@ -39,8 +39,6 @@ export class PolicySources {
   readonly #informers: InformerFactory;
   readonly #sink: PolicySink;
   readonly #log: Logger;
-  /** Of each kind that the cluster has, when the sink has been told of all its objects. */
-  readonly #served = new Map<Collection, Promise<void>>();
   /** Fields without effect, by object. */
   readonly #vain = new Map<string, string>();
 
@@ -55,10 +53,9 @@ export class PolicySources {
     const own = this.#informers.for(networkPolicies);
     const put = (p: Parameters<typeof networkPolicy>[0]) => this.#put(networkPolicyName(p), () => networkPolicy(p));
     own.on({ add: put, update: (_, p) => put(p), delete: (p) => this.#sink.policy(networkPolicyName(p), undefined) });
-    const defined = followServed(this.#informers, kinds, { served: (of) => this.#follow(of), gone: (of) => void this.#drop(of) });
+    const calico = followObjects(this.#informers, kinds, (of) => this.#follow(of));
     this.#informers.start();
-    await defined;
-    await Promise.all([own.synced, ...this.#served.values()]);
+    await Promise.all([own.synced, calico]);
   }
 
   /** Definitions and checks keep out what can't be read; what got past them is logged, and has no effect. */
@@ -83,7 +80,7 @@ export class PolicySources {
   }
 
   /** What to do with an object of Calico's, and with its end. */
-  #handlerOf(of: Collection): { put(o: KubeObject): void; remove(o: KubeObject): void } {
+  #handlerOf(of: Collection): ObjectHandler {
     const sink = this.#sink;
     if (of.kind === "Tier")
       return { put: (o) => sink.tier(o.metadata.name!, tierOf(o as CalicoTier)), remove: (o) => sink.tier(o.metadata.name!, undefined) };
@@ -117,23 +114,12 @@ export class PolicySources {
     };
   }
 
-  #follow(of: Collection): void {
+  #follow(of: Collection): ObjectHandler {
     const { put, remove } = this.#handlerOf(of);
-    const informer = this.#informers.for(of);
     const take = (o: KubeObject) => {
-      void this.#name({ apiVersion: `${of.group}/${of.version}`, kind: of.kind, ...o });
+      void this.#name({ ...o, apiVersion: `${of.group}/${of.version}`, kind: of.kind });
       put(o);
     };
-    informer.on({ add: take, update: (_, o) => take(o), delete: remove });
-    this.#served.set(of, informer.synced);
-  }
-
-  /** With their definition all objects are gone, which nobody tells of any more. */
-  async #drop(of: Collection): Promise<void> {
-    this.#served.delete(of);
-    const { remove } = this.#handlerOf(of);
-    const last = this.#informers.for(of).lister.list();
-    await this.#informers.drop(of);
-    for (const object of last) remove(object);
+    return { put: take, remove };
   }
 }

@@ -17,7 +17,7 @@ import { type Flow as Connection, type Verdict, verdicts } from "../felix/graph/
 import { type Member, type Policy, protocols } from "../felix/model/types.ts";
 import { followNameServer } from "../felix/name-server.ts";
 import { PolicySources } from "../felix/sources.ts";
-import { followServed } from "../model/served-kinds.ts";
+import { followObjects } from "../model/either-group.ts";
 import { replacedBy, stagedKinds, stagedPolicy } from "./staged.ts";
 
 const protocolNames = new Map(Object.entries(protocols).map(([name, number]) => [number, name.toUpperCase()]));
@@ -93,7 +93,6 @@ export class ClusterView {
     const slices = this.#informers.for(endpointSlices);
     const putSlice = (slice: discoveryV1.EndpointSlice) => setMember(`slice ${keyOf(slice)}`, memberOfSlice(slice));
     slices.on({ add: putSlice, update: (_, s) => putSlice(s), delete: (s) => setMember(`slice ${keyOf(s)}`, undefined) });
-    const stagedSynced: Promise<void>[] = [];
     await Promise.all([
       slices.synced,
       this.#informers.for(nodes).addIndex("address", (node) => (node.status?.addresses ?? []).map((a) => a.address)).synced,
@@ -102,26 +101,12 @@ export class ClusterView {
         this.#outlets = outlets;
         for (const name of [...this.#policies.keys(), ...this.#staged.keys()]) this.#place(name);
       }),
-      followServed(this.#informers, stagedKinds, {
-        served: (of) => void stagedSynced.push(this.#followStaged(of)),
-        gone: (of) => {
-          for (const object of this.#informers.for(of).lister.list()) this.#stage(of, object, false);
-          void this.#informers.drop(of);
-        },
-      }),
+      followObjects(this.#informers, stagedKinds, (of) => ({
+        put: (object) => this.#stage(of, object, true),
+        remove: (object) => this.#stage(of, object, false),
+      })),
       sources.start(),
     ]);
-    await Promise.all(stagedSynced);
-  }
-
-  #followStaged(of: Collection): Promise<void> {
-    const informer = this.#informers.for(of);
-    informer.on({
-      add: (o) => this.#stage(of, o, true),
-      update: (_, o) => this.#stage(of, o, true),
-      delete: (o) => this.#stage(of, o, false),
-    });
-    return informer.synced;
   }
 
   #stage({ kind }: Collection, object: KubeObject, exists: boolean): void {

@@ -1,0 +1,84 @@
+// Follows Calico's objects in whichever API group has their CRD: v3, or else v1. CRDs may come and go at any time.
+import type { KubeObject } from "../../api/object.ts";
+import { nameIn, unpackMetadata, V1_GROUP, V3_GROUP } from "../../api/rules/calico-groups.ts";
+import type { InformerFactory } from "../../client/informer.ts";
+import { type Collection, keyOf } from "../../client/resources.ts";
+import { followServed } from "./served-kinds.ts";
+
+export interface ObjectHandler {
+  put(object: KubeObject): void;
+  remove(object: KubeObject): void;
+}
+
+/** The collections that may hold a kind, in order of preference. */
+export const collectionsOf = <T>(kind: Collection<T>): Collection<T>[] =>
+  kind.group === V3_GROUP ? [kind, { ...kind, group: V1_GROUP, version: "v1", resource: nameIn(V1_GROUP, kind.resource) }] : [kind];
+
+/** With the labels that upstream's clients pack into an annotation of v1 objects. */
+export const unpacked = <T extends KubeObject>(object: T): T => {
+  const metadata = unpackMetadata(object.metadata);
+  return metadata === object.metadata ? object : { ...object, metadata };
+};
+
+class KindFollower {
+  readonly candidates: readonly Collection[];
+  readonly #informers: InformerFactory;
+  readonly #handler: ObjectHandler;
+  /** What the handler has, by key. */
+  readonly #known = new Map<string, KubeObject>();
+  #source: Collection | undefined;
+
+  constructor(informers: InformerFactory, kind: Collection, handler: ObjectHandler) {
+    this.candidates = collectionsOf(kind);
+    this.#informers = informers;
+    this.#handler = handler;
+  }
+
+  /** The old group's objects stay until the new group's are listed, so that no policy lapses in between. */
+  async choose(served: ReadonlySet<Collection>): Promise<void> {
+    const [before, source] = [this.#source, this.candidates.find((of) => served.has(of))];
+    if (source === before) return;
+    this.#source = source;
+    if (before) void this.#informers.drop(before);
+    const informer = source && this.#informers.for(source);
+    const put = (object: KubeObject): void => {
+      this.#known.set(keyOf(object), object);
+      this.#handler.put(unpacked(object));
+    };
+    informer?.on({ add: put, update: (_, object) => put(object), delete: (object) => this.#remove(object) });
+    await informer?.synced;
+    if (this.#source !== source) return;
+    for (const [key, object] of this.#known) if (!informer?.lister.get(key)) this.#remove(object);
+  }
+
+  #remove(object: KubeObject): void {
+    this.#known.delete(keyOf(object));
+    this.#handler.remove(object);
+  }
+}
+
+/** Resolves, after `informers` have been started, when the handlers have all objects that exist. */
+export async function followObjects(
+  informers: InformerFactory,
+  kinds: readonly Collection[],
+  handlerOf: (kind: Collection) => ObjectHandler,
+): Promise<void> {
+  const followers = kinds.map((kind) => new KindFollower(informers, kind, handlerOf(kind)));
+  const served = new Set<Collection>();
+  const choose = () => Promise.all(followers.map((follower) => follower.choose(served)));
+  let isListed = false;
+  const changed = (): void => void (isListed && choose());
+  const candidates = followers.flatMap((follower) => follower.candidates);
+  await followServed(informers, candidates, {
+    served: (of) => {
+      served.add(of);
+      changed();
+    },
+    gone: (of) => {
+      served.delete(of);
+      changed();
+    },
+  });
+  isListed = true;
+  await choose();
+}
