@@ -78,6 +78,7 @@ export class Bgp implements Component {
     this.speaker = new Speaker(options.config.speaker, {
       now: () => performance.now(),
       random: Math.random,
+      localAddress: (connection) => this.#connections.localAddress(connection),
       ...(isBack ? { restart: RESTART, unfound: [...options.config.transports.values()].filter((t) => t.bfd).map((t) => t.address) } : {}),
     });
     this.#connections = new Connections(this.speaker, () => this.#soon());

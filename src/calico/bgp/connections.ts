@@ -16,6 +16,8 @@ interface Connection {
   /** What has arrived and waits for its turn. */
   inbox: Uint8Array;
   attempt: AbortController;
+  /** The address that the kernel chose for this end, if no source address is configured. */
+  local?: Uint8Array | undefined;
 }
 
 /** Seconds for which a closed connection waits for the peer to do the same. */
@@ -28,6 +30,12 @@ const IPV6_ANY = "::";
 
 /** The bytes of an address as the system writes it; one of a link has its name behind it. */
 const bytesOfText = (text: string) => bytesOf(parseAddress(text.split("%")[0]!)!);
+
+/** Undefined for a link-local address, which cannot be a route's only next hop. */
+function chosenSource(socket: TcpSocket<Connection>, transport: Transport | undefined): Uint8Array | undefined {
+  const { localAddress } = socket as unknown as { localAddress?: string };
+  return transport?.source || !localAddress || /^fe[89ab]/i.test(localAddress) ? undefined : bytesOfText(localAddress);
+}
 
 export class Connections {
   readonly #speaker: Speaker;
@@ -83,10 +91,15 @@ export class Connections {
     this.#connections.set(id, connection);
     const { address: to, port, source: from, password, hops } = transport;
     const options = { ...(from ? { from } : {}), ...(password ? { password } : {}), ...(hops ? { hops } : {}) };
-    const handler = { ...this.#handler, open: (socket: TcpSocket<Connection>) => this.#opened(socket, connection) };
+    const handler = { ...this.#handler, open: (socket: TcpSocket<Connection>) => this.#opened(socket, connection, transport) };
     connectPeer({ to, port, ...options, signal: connection.attempt.signal }, handler).catch((error: Error) => {
       if (connection.id !== 0) this.#ended(connection, error.message);
     });
+  }
+
+  /** As with BIRD, it is the next hop: the peer may have no route to the node's own address. */
+  localAddress(id: number): Uint8Array | undefined {
+    return this.#connections.get(id)?.local;
   }
 
   send(id: number, bytes: Uint8Array): void {
@@ -132,10 +145,11 @@ export class Connections {
     },
   };
 
-  #opened(socket: TcpSocket<Connection>, connection: Connection): void {
+  #opened(socket: TcpSocket<Connection>, connection: Connection, transport: Transport): void {
     socket.data = connection;
     if (connection.id === 0) return socket.terminate();
     connection.socket = socket;
+    connection.local = chosenSource(socket, transport);
     this.#speaker.connected(connection.id);
     this.#changed();
   }
@@ -156,6 +170,7 @@ export class Connections {
       return socket.terminate();
     }
     const connection: Connection = { id, socket, backlog: [], inbox: nothing, attempt: new AbortController() };
+    connection.local = chosenSource(socket, transport);
     socket.data = connection;
     this.#connections.set(id, connection);
     this.#changed();

@@ -28,6 +28,7 @@ export interface Surroundings {
   /** Milliseconds. */
   now(): number;
   random(): number;
+  localAddress?(connection: number): Uint8Array | undefined;
   /** The speaker itself has restarted, and waits for its peers' routes. */
   isRestarting(): boolean;
   connect(neighbor: Neighbor): number;
@@ -397,6 +398,8 @@ export class Neighbor implements Source {
 
   /** This host, for packets that the peer sends. */
   #nextHop(family: Family): Uint8Array | undefined {
+    const local = this.#s.localAddress?.(this.peer.connection);
+    if (local?.length === (family === IPV4 ? 4 : 16)) return local;
     const { addresses } = this.#s.self;
     return addresses[family] ?? (this.session!.extendedNextHop ? addresses[IPV6] : undefined);
   }

@@ -35,6 +35,8 @@ export interface SpeakerOptions {
    * in a row they drop the routes that they have kept (RFC 4724 section 4.2).
    */
   unfound?: readonly Uint8Array[];
+  /** This host's address on a connection, where that is to be the next hop instead of the configured address. */
+  localAddress?(connection: number): Uint8Array | undefined;
 }
 
 /** The most milliseconds that a neighbour waits for BFD to find it: its own may not run. */
