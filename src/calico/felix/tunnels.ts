@@ -3,11 +3,12 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Clock } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
-import { nodes } from "../../client/resources.ts";
+import { keyOf, nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Logger } from "../../platform/log.ts";
 import { type IpPool, ipPools } from "../ipam/model/resources.ts";
 import { annotated } from "../model/annotations.ts";
+import { followObjects } from "../model/either-group.ts";
 import type { FelixSpec } from "../resources/felix.ts";
 import type { Tunnels } from "./rules/hosts.ts";
 
@@ -29,18 +30,28 @@ export function tunnelsOf(all: readonly coreV1.Node[], pools: readonly IpPool[],
 
 export class TunnelWatch {
   readonly #informers: InformerFactory;
+  readonly #pools = new Map<string, IpPool>();
 
   /** Starts to watch nodes and pools. */
   constructor(transport: ApiTransport, options: { clock: Clock; log: Logger }, changed: () => void) {
-    this.#informers = new InformerFactory(transport, { ...options, mayBeUnserved: true });
+    this.#informers = new InformerFactory(transport, options);
     const handler = { add: changed, update: changed, delete: changed };
     this.#informers.for(nodes, { keep: ({ metadata }) => ({ metadata }) as coreV1.Node }).on(handler);
-    this.#informers.for(ipPools).on(handler);
+    void followObjects(this.#informers, [ipPools], () => ({
+      put: (pool) => {
+        this.#pools.set(keyOf(pool), pool as IpPool);
+        changed();
+      },
+      remove: (pool) => {
+        this.#pools.delete(keyOf(pool));
+        changed();
+      },
+    }));
     this.#informers.start();
   }
 
   tunnels(felix: FelixSpec): Tunnels {
-    return tunnelsOf(this.#informers.for(nodes).lister.list(), this.#informers.for(ipPools).lister.list(), felix);
+    return tunnelsOf(this.#informers.for(nodes).lister.list(), [...this.#pools.values()], felix);
   }
 
   stop(): Promise<void> {
