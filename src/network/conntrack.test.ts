@@ -17,3 +17,15 @@ test("a tracked flow tells the client, what it sent to and where it went", () =>
   expect(parseFlow(closed)).toMatchObject({ protocol: "tcp", ended: true });
   expect(parseFlow("conntrack v1.4.7 (conntrack-tools): 1 flow entries have been shown.")).toBeUndefined();
 });
+
+test.each([
+  ["tcp      6 431999 ESTABLISHED", "[ASSURED]", true],
+  ["tcp      6 117 TIME_WAIT", "[ASSURED]", undefined],
+  ["tcp      6 117 FIN_WAIT", "[ASSURED]", undefined],
+  ["tcp      6 117 SYN_SENT", "", undefined],
+  ["udp      17 118", "[ASSURED]", true],
+  ["udp      17 28", "", undefined],
+])("only an open connection or a UDP stream is established: %s %s", (start, flags, established) => {
+  const line = `${start} src=10.0.0.1 dst=10.0.0.2 sport=1 dport=80 src=10.0.0.2 dst=10.0.0.1 sport=80 dport=1 ${flags} mark=0 use=1`;
+  expect(parseFlow(line)!.established).toBe(established as true | undefined);
+});

@@ -18,6 +18,8 @@ export interface TrackedFlow {
   backendPort: number;
   /** Both ends have said that it is over. */
   ended?: true;
+  /** Its handshake is complete and neither end has closed it; for UDP, the kernel has seen a stream in both directions. */
+  established?: true;
 }
 
 /** Reads a line of `conntrack -L`; undefined for what has no ports. */
@@ -34,6 +36,7 @@ export function parseFlow(line: string): TrackedFlow | undefined {
     backend: backend!,
     backendPort: Number(backendPort),
     ...(/\b(TIME_WAIT|CLOSE|CLOSED|SHUTDOWN_ACK_SENT)\b/.test(line) ? { ended: true } : {}),
+    ...(/^udp.*\[ASSURED\]|\bESTABLISHED\b/.test(line) ? { established: true } : {}),
   };
 }
 

@@ -117,9 +117,10 @@ export class FlowRecorder {
     const conntrack = new Conntrack([], this.#o.log, "flow logs lack the connections that were already open");
     const own = ownAddresses();
     for (const family of this.#families)
-      for (const { protocol: name, source, sourcePort, backend, backendPort } of await conntrack.list(family)) {
+      for (const { protocol: name, source, sourcePort, backend, backendPort, established } of await conntrack.list(family)) {
         const protocol = protocols[name];
-        if (protocol === undefined || own.has(source)) continue;
+        // The kernel keeps closed connections for minutes, by when their addresses can belong to other pods.
+        if (!established || protocol === undefined || own.has(source)) continue;
         const connection = { family, protocol, source, sourcePort, destination: backend, destinationPort: backendPort };
         this.#add({ connection, time: this.#started });
       }
