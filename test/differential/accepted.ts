@@ -39,7 +39,8 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
   },
   {
-    matches: /^Service (cause |warning [^;]* \(rejected\); .*upstream: \[\]; steps)/,
+    matches:
+      /^Service (cause spec\.(clusterIPs|ipFamil|ports\[\]\.nodePort|healthCheckNodePort)|warning [^;]* \(rejected\); .*upstream: \[\]; steps)/,
     difference:
       "A Service that is invalid, and also asks for an IP address or port that it cannot have, is rejected for being invalid. A valid one gets its warnings with the rejection.",
     reason: "kubun validates before it allocates. Upstream allocates first.",
@@ -74,9 +75,9 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (object \.metadata\.managedFields|watch |(additional )?cause \.spec\.replicas: FieldManagerConflict|status (200\/409|409\/200) ).*steps: .*\/scale/,
+      /^\w+ object \.metadata\.managedFields(\[\]\.time; ours: "NOW"; upstream: undefined|; .*upstream: .*\{"f:spec":\{"f:replicas":\{\}\}\}(,"manager":"[^"]*","operation":"Update")?\}.*); steps: .*\/scale[^;]*; get$/,
     difference: "A write to `/scale` records its time in `managedFields`, and changes no owner if it leaves the replicas as they are.",
-    reason: "Upstream loses both when it converts the entries to those of the Scale and back.",
+    reason: "Upstream loses the time when it converts the entries to those of the Scale and back, and lists a manager twice.",
   },
   {
     matches: /^\w+Review object \.metadata\.managedFields;/,
@@ -203,6 +204,12 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     matches: /^ResourceClaim object \.metadata\.managedFields.*\/status[^;]*metadata[^;]*$/,
     difference: "A write to a ResourceClaim's status manages no metadata.",
     reason: "1.34.3 records the metadata that it discards.",
+    onlyAgainst: "1.34",
+  },
+  {
+    matches: /^CSINode status 200\/422 spec\.drivers: .*steps: .*allocatable/,
+    difference: "A CSINode's count of allocatable volumes can be changed.",
+    reason: "`MutableCSINodeAllocatableCount` is on from 1.35.",
     onlyAgainst: "1.34",
   },
   {

@@ -13,24 +13,29 @@ function setOf(path: readonly string[]): FieldSet {
   return set;
 }
 
-const managersOf = ({ metadata }: KubeObject): Managers => decodeManagers(metadata.managedFields) ?? new Map<string, Manager>();
+type Entries = readonly ManagedFieldsEntry[] | undefined;
+
+const managersOf = (entries: Entries): Managers => decodeManagers(entries) ?? new Map<string, Manager>();
 
 const inScale = setOf(["spec", "replicas"]);
-const owning = (set: FieldSet, object: KubeObject) => [...managersOf(object)].filter(([, manager]) => intersects(manager.set, set));
+const owning = (set: FieldSet, entries: Entries) => [...managersOf(entries)].filter(([, manager]) => intersects(manager.set, set));
 
 /** The managers of an object's Scale. */
 export function ofScale(object: KubeObject, path: readonly string[]): ManagedFieldsEntry[] {
-  return encodeManagers(new Map(owning(setOf(path), object).map(([id, manager]) => [id, { ...manager, set: inScale }])));
+  return encodeManagers(
+    new Map(owning(setOf(path), object.metadata.managedFields).map(([id, manager]) => [id, { ...manager, set: inScale }])),
+  );
 }
 
-/** The managers of an object after its Scale was applied. */
-export function afterScale(object: KubeObject, path: readonly string[], scale: KubeObject): ManagedFieldsEntry[] {
-  const [managers, own] = [managersOf(object), setOf(path)];
+/** The managers of an object after a write to its Scale. */
+export function afterScale(object: KubeObject, path: readonly string[], scale: Entries): ManagedFieldsEntry[] | undefined {
+  const [managers, own] = [managersOf(object.metadata.managedFields), setOf(path)];
   const now = new Map(owning(inScale, scale));
   for (const [id, manager] of managers) if (!now.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
   for (const [id, manager] of now) {
     const before = managers.get(id);
     managers.set(id, { ...manager, apiVersion: before?.apiVersion ?? object.apiVersion!, set: before ? union(before.set, own) : own });
   }
-  return withSharedFields(encodeManagers(managers));
+  const entries = encodeManagers(managers);
+  return entries.length > 0 ? withSharedFields(entries) : undefined;
 }

@@ -29,3 +29,19 @@ test("who applies a scale meets the managers of the replicas, and becomes one", 
   const mislabeled = api.patch({ ...at, subresource: "scale" }, "merge", { metadata: { labels: { a: "b/c" } } });
   await expect(mislabeled).rejects.toThrow('Scale.autoscaling "web" is invalid: metadata.labels');
 });
+
+test("scaling takes the replicas from their manager, and scaling to zero leaves them without one", async () => {
+  await using s = await startApiServer();
+  const api = s.api.transport({ name: "admin", groups: ["system:masters"] });
+  const [metadata, at] = [{ name: "web" }, { ...deployments, namespace: "default", name: "web" }];
+  const template = { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "c" }] } };
+  const spec = { replicas: 2, selector: { matchLabels: { a: "b" } }, template };
+  const deploy = () => api.patch(at, "apply", { apiVersion: "apps/v1", kind: "Deployment", metadata, spec }, { fieldManager: "chart" });
+  const scale = (replicas: number) => api.patch({ ...at, subresource: "scale" }, "merge", { spec: { replicas } }, { fieldManager: "user" });
+
+  await deploy();
+  await scale(3);
+  await expect(deploy()).rejects.toThrow('conflict with "user" with subresource "scale" using apps/v1: .spec.replicas');
+  await scale(0);
+  expect(await deploy()).toMatchObject({ spec: { replicas: 2 } });
+});

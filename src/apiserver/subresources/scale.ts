@@ -6,10 +6,12 @@ import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { kindOf } from "../../api/kinds/mod.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
+import { timestamp } from "../../api/rules/time.ts";
 import { conflict, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { objectMeta } from "../../api/validation/meta.ts";
 import { admitted } from "../registry/admit.ts";
+import { managedFieldsOf } from "../registry/managed.ts";
 import { fresh } from "../registry/patch.ts";
 import { named } from "../registry/read.ts";
 import type { Subresource } from "../registry/registry.ts";
@@ -59,11 +61,16 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
     kind: info,
     read,
     async write(registry, resource, context, target, next, patchType) {
-      const isApply = patchType === "apply";
       const scaled = async (current: KubeObject | undefined) => {
         const [object, old] = [fresh(current!), scaleOf(current!)];
-        const sent = await next(isApply ? { ...old, metadata: { ...old.metadata, managedFields: ofScale(object, replicas.path) } } : old);
-        if (isApply) object.metadata.managedFields = afterScale(object, replicas.path, sent);
+        // Ownership changes on the Scale. It omits zero replicas, so scaling to zero leaves them without a manager.
+        const managed = { ...old, metadata: { ...old.metadata, managedFields: ofScale(object, replicas.path) } };
+        const sent = await next(patchType === "apply" ? managed : old);
+        const entries =
+          patchType === "apply"
+            ? sent.metadata.managedFields
+            : managedFieldsOf(info, managed, sent, context, "scale", timestamp(registry.now()));
+        object.metadata.managedFields = afterScale(object, replicas.path, entries);
         const asked = { operation: "update", resource, subresource: "scale", body: info, old, context } as const;
         const wanted = await admitted(registry, { ...asked, object: sent });
         if (!registry.gates.atLeast("1.37") && !resource.info.definition)
@@ -75,7 +82,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
         replicas.write(object, wanted.spec?.replicas ?? (patchType ? undefined : 0));
         return object;
       };
-      const options = { subresource: "scale", prepare: () => {}, tracked: isApply };
+      const options = { subresource: "scale", prepare: () => {}, tracked: true };
       const { entry, created } = await update(
         registry,
         resource,

@@ -67,7 +67,9 @@ export function randomScript(kind: string, sample: number, random: Random, versi
   // The second create takes over where the first is refused.
   const first: Step[] = [step(random.pick(["create", "create", "apply"] as const)), { verb: "create", edits: [] }];
   const watch = !target.hasStatusController && random.chance(0.3);
-  return { kind, sample, watch, steps: [...first, ...Array.from({ length: STEPS }, later)] };
+  // A Scale does not show what a write did to its object.
+  const checked = (one: Step): Step[] => (one.subresource === "scale" ? [one, { verb: "get", edits: [] }] : [one]);
+  return { kind, sample, watch, steps: [...first, ...Array.from({ length: STEPS }, later).flatMap(checked)] };
 }
 
 const valueAt = (object: JsonObject, path: Edit["path"]): Json | undefined =>
