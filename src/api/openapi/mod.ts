@@ -8,6 +8,7 @@ import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion } from "../object.ts";
 import { type MessageSchema, schemaIn, schemaText } from "../schema.ts";
 import { type KubernetesVersion, releaseOf } from "../version.ts";
+import { annotationsText } from "./annotations.ts";
 import { docsText } from "./docs.ts";
 import { type Format, v2Json, v2Protobuf, v3Json } from "./formats.ts";
 import type { v2MediaTypes } from "./media.ts";
@@ -62,7 +63,7 @@ class Builder {
       const bodies = all.flatMap((path) => path.operations.flatMap((operation) => [operation.body, operation.answer]));
       return { part: format.paths(all), schemas: [...new Set(bodies.filter((body) => typeof body === "object"))] };
     });
-    const define = definer(format.dialect, kinds);
+    const define = definer(format.dialect, kinds, version);
     const schemas = [...reach(paths.flatMap((p) => p.schemas.map((schema) => schemaIn(version, schema))))].sort((a, b) =>
       a.name < b.name ? -1 : 1,
     );
@@ -105,7 +106,7 @@ export class OpenApi {
 
   /** Of all that goes into a document, so that the index builds none. */
   async #hash(kinds: readonly Kind[], format = ""): Promise<string> {
-    builtinHash ??= sha(schemaText() + docsText());
+    builtinHash ??= sha(schemaText() + docsText() + annotationsText());
     return sha([builtinHash, this.#version, format, ...(await this.#kindHashes(kinds))].join());
   }
 

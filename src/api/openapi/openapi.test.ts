@@ -234,3 +234,17 @@ test("every built-in type and field has a description, for kubectl explain", asy
   expect(schemas.length).toBeGreaterThan(500);
   expect(missing).toEqual([]);
 });
+
+test("required fields and enums are those that upstream documents in each version", async () => {
+  const schemaOf = async (version: "1.35" | "1.37", group: string, name: string): Promise<Json> => {
+    const document = read(await bytesOf(new OpenApi(kinds, version).v3(`apis/${group}/v1`)));
+    return (document.components as unknown as { schemas: Record<string, Json> }).schemas[`io.k8s.api.${name}`]!;
+  };
+  expect((await schemaOf("1.35", "networking.k8s.io", "networking.v1.ParentReference")).required).toEqual(["name", "resource"]);
+  expect((await schemaOf("1.35", "networking.k8s.io", "networking.v1.IPAddress")).required).toBeUndefined();
+  expect((await schemaOf("1.37", "networking.k8s.io", "networking.v1.IPAddress")).required).toEqual(["spec"]);
+  expect(await schemaOf("1.37", "discovery.k8s.io", "discovery.v1.EndpointSlice")).toMatchObject({
+    required: ["addressType"],
+    properties: { addressType: { enum: ["FQDN", "IPv4", "IPv6"] } },
+  });
+});

@@ -5,6 +5,8 @@ import { allKinds, kinds } from "../kinds/mod.ts";
 import type { Kind } from "../kinds/model/kind.ts";
 import { apiVersion, type GroupVersionKind } from "../object.ts";
 import type { FieldSchema, MessageSchema } from "../schema.ts";
+import type { KubernetesVersion } from "../version.ts";
+import { enumOf, isRequired } from "./annotations.ts";
 import { docOf } from "./docs.ts";
 
 export type Dialect = 2 | 3;
@@ -48,10 +50,11 @@ const forms: Record<string, (dialect: Dialect) => Json> = {
   SCHEMA_OR_STRING_ARRAY: () => ({ description: "A schema, or a list of strings." }),
 };
 
-function valueSchema(f: FieldSchema, dialect: Dialect): Json {
+function valueSchema(message: string, f: FieldSchema, dialect: Dialect): Json {
   if (f.any) return { type: "object" };
   if (f.message === undefined) {
-    return { ...scalars[f.type!]!, ...(f.values?.closed ? { enum: [...f.values.values].sort() } : {}) };
+    const values = enumOf(message, f);
+    return { ...scalars[f.type!]!, ...(values && { enum: values }) };
   }
   return reference(f.message, dialect);
 }
@@ -72,7 +75,7 @@ function withDefault(f: FieldSchema, schema: Json, dialect: Dialect, inList: boo
 const isStruct = (f: FieldSchema) => f.message!.json === "OBJECT";
 
 function property(message: string, f: FieldSchema, dialect: Dialect): Json {
-  const value = valueSchema(f, dialect);
+  const value = valueSchema(message, f, dialect);
   let schema: Json;
   if (f.list) schema = { type: "array", items: withDefault(f, value, dialect, true) };
   else if (f.map) schema = { type: "object", additionalProperties: withDefault(f, value, dialect, true) };
@@ -126,7 +129,7 @@ function groupVersionKinds(schema: MessageSchema, kindsOf: KindsOf): Json[] {
 }
 
 /** The schema of one message. */
-function definition(schema: MessageSchema, dialect: Dialect, kindsOf: KindsOf): Json {
+function definition(schema: MessageSchema, dialect: Dialect, kindsOf: KindsOf, version: KubernetesVersion): Json {
   const gvks = groupVersionKinds(schema, kindsOf);
   const kinds = gvks.length > 0 ? { "x-kubernetes-group-version-kind": gvks } : {};
   if (schema.own) return { ...schema.own.document(dialect), ...kinds };
@@ -137,7 +140,7 @@ function definition(schema: MessageSchema, dialect: Dialect, kindsOf: KindsOf): 
   const inlines = schema.fields.some((f) => f.inline);
   for (const f of schema.jsonFields) {
     properties[f.json] = property(inlines ? ownerOf(schema, f) : schema.name, f, dialect);
-    if (f.required) required.push(f.json);
+    if (isRequired(schema.name, f, version)) required.push(f.json);
   }
   return {
     ...(description ? { description } : {}),
@@ -174,7 +177,7 @@ export function reach(roots: Iterable<MessageSchema>): Set<MessageSchema> {
 }
 
 /** Makes the schema of a message. `served` are the kinds that the document is of. */
-export function definer(dialect: Dialect, served: readonly Kind[]): (schema: MessageSchema) => Json {
+export function definer(dialect: Dialect, served: readonly Kind[], version: KubernetesVersion): (schema: MessageSchema) => Json {
   const kindsOf = kindsAmong(served);
-  return (schema) => definition(schema, dialect, kindsOf);
+  return (schema) => definition(schema, dialect, kindsOf, version);
 }
