@@ -1,7 +1,8 @@
 // Request bodies into values, by their Content-Type.
-import { bodyFormat, mediaTypes, patchFormat } from "../../api/codec/media.ts";
+import { bodyFormat, type Format, mediaTypes, patchFormat } from "../../api/codec/media.ts";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import { MAX_BODY_BYTES } from "../../api/limits.ts";
-import { entityTooLarge, timeout, unsupportedMediaType } from "../../api/status.ts";
+import { badRequest, entityTooLarge, isReason, timeout, unsupportedMediaType } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
 import type { UserInfo } from "../model/request.ts";
 import { parseBody } from "../offload/codec.ts";
@@ -26,6 +27,29 @@ async function bytesOf(request: Incoming): Promise<Uint8Array> {
   throw entityTooLarge(`limit is ${MAX_BODY_BYTES}`);
 }
 
+/** Rethrows a parser's error in upstream's words. */
+const reworded =
+  (text: (cause: string) => string) =>
+  (error: unknown): never => {
+    throw isReason(error, "BadRequest") ? badRequest(text((error as Error).message)) : error;
+  };
+
+function objectError(format: Format, cause: string): string {
+  if (format === "json")
+    return `the object provided is unrecognized (must be of type ): couldn't get version/kind; json parse error: ${cause}`;
+  return format === "yaml" ? `error decoding YAML: ${cause}` : `unable to decode the body of the request: ${cause}`;
+}
+
+/** From 1.37 on, upstream first converts a patch to JSON for the audit log, and fails there. */
+function patchError(type: PatchType, format: Format, gates: FeatureGates, cause: string): string {
+  if (gates.atLeast("1.37")) {
+    if (format === "json") return "invalid JSON patch";
+    return `error ${format === "yaml" ? "encoding" : "decoding"} patch: ${cause}`;
+  }
+  if (type === "strategic") return cause;
+  return `error decoding ${type === "apply" ? "YAML" : "patch"}: ${cause}`;
+}
+
 /**
  * The body of a create, update or delete; undefined where there is none. Throws 415 on a type that is not known.
  * @param isExact keeps whole numbers that are beyond what a double holds, which only custom kinds take
@@ -34,12 +58,20 @@ export async function readBody({ incoming, user }: Sender, isExact = false): Pro
   const format = bodyFormat(incoming.header("content-type"));
   if (!format) throw unsupportedMediaType(Object.values(mediaTypes));
   const bytes = await bytesOf(incoming);
-  return bytes.length === 0 ? undefined : parseBody(bytes, format, isExact, user.name);
+  if (bytes.length === 0) return undefined;
+  return parseBody(bytes, format, isExact, user.name).catch(reworded((cause) => objectError(format, cause)));
 }
 
 /** The type of a patch, and a function that reads its body. Throws 415 with the media types that there are. */
-export function patchOf({ incoming, user }: Sender, types: readonly string[], isExact = false): { type: PatchType; read(): Promise<Body> } {
+export function patchOf(
+  { incoming, user }: Sender,
+  types: readonly string[],
+  gates: FeatureGates,
+  isExact = false,
+): { type: PatchType; read(): Promise<Body> } {
   const found = patchFormat(incoming.header("content-type"));
   if (!found) throw unsupportedMediaType([...types]);
-  return { type: found.patch, read: async () => parseBody(await bytesOf(incoming), found.format, isExact, user.name) };
+  const { patch: type, format } = found;
+  const failed = reworded((cause) => patchError(type, format, gates, cause));
+  return { type, read: async () => parseBody(await bytesOf(incoming), format, isExact, user.name).catch(failed) };
 }

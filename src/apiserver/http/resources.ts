@@ -131,7 +131,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
     case "PATCH": {
       needName(target, "patch");
       const form = await formOf(api, request, kind);
-      const { type, read } = patchOf(request, kind ? patchTypesOf(kind) : patchMediaTypes, isCustom(kind));
+      const { type, read } = patchOf(request, kind ? patchTypesOf(kind) : patchMediaTypes, api.registry.gates, isCustom(kind));
       const { entry, created } = await api.patch(writing("PatchOptions", type), target as Named, type, read);
       return written(api, request, entry, created ? 201 : 200, form, warnings);
     }

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { send, types } from "../testing/raw-requests.ts";
 
 let s: TestApiServer;
 beforeAll(async () => {
@@ -160,4 +161,12 @@ test("a field that nothing can be selected by is refused in the server's words, 
   const said = async (plural: string) => (await call("GET", `/api/v1/${plural}?fieldSelector=x%3Dy`)).body.message;
   expect(await said("pods")).toBe("field label not supported: x");
   expect(await said("configmaps")).toBe('"x" is not a known field selector: only "metadata.name", "metadata.namespace"');
+});
+
+test("the error for a body that cannot be parsed depends on the verb and the media type", async () => {
+  const refusal = async (method: string, type: string): Promise<string> =>
+    JSON.parse((await send(s, { method, path: "/api/v1/namespaces/default?fieldManager=m", type, body: "a: [" })).text).message;
+  expect(await refusal("PUT", types.json)).toStartWith("the object provided is unrecognized");
+  expect(await refusal("PATCH", types.merge)).toStartWith("error decoding patch: ");
+  expect(await refusal("PATCH", types.apply)).toStartWith("error decoding YAML: ");
 });

@@ -27,7 +27,7 @@ function decoded<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    throw badRequest(`unable to decode the body of the request: ${(error as Error).message}`);
+    throw badRequest((error as Error).message);
   }
 }
 
@@ -39,9 +39,7 @@ async function parse(bytes: Uint8Array, format: Format, isExact: boolean): Promi
       return parseJson(bytes, isExact);
     } catch (error) {
       if (!(error instanceof JsonSyntaxError)) throw error;
-      throw badRequest(
-        `the object provided is unrecognized (must be of type ): couldn't get version/kind; json parse error: ${error.message}`,
-      );
+      throw badRequest(error.message);
     }
   }
   if (format === "yaml") {
@@ -49,7 +47,7 @@ async function parse(bytes: Uint8Array, format: Format, isExact: boolean): Promi
     try {
       return decodeYaml(bytes, isExact, MAX_YAML_TOKENS);
     } catch (error) {
-      if (error instanceof YamlError) throw badRequest(`error decoding YAML: ${error.message}`);
+      if (error instanceof YamlError) throw badRequest(error.message);
       throw error;
     }
   }
@@ -86,7 +84,7 @@ function asPlainJson(bytes: Uint8Array, isExact: boolean): Parsed | undefined {
 }
 
 /**
- * The value of a request body. Throws 400.
+ * The value of a request body. Throws 400 with the parser's message.
  * @param isExact keeps integers that a double would round, as BigInts
  * @param user whose turn in the worker it takes
  */

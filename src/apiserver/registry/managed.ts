@@ -50,7 +50,7 @@ export function applied(scope: Scope, current: KubeObject | undefined, body: Bod
   const { info, gates, context } = scope;
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
-    throw badRequest("error decoding YAML: the configuration is not an object");
+    throw badRequest(`error decoding ${gates.atLeast("1.37") ? "patch" : "YAML"}: the configuration is not an object`);
   const { apiVersion: given, kind } = value as { apiVersion?: unknown; kind?: unknown };
   if (typeof given === "string" && !kind) throw badRequest(`invalid object type: ${given.includes("/") ? given : `/${given}`}, Kind=`);
   const result = apply(current, value, {
