@@ -34,6 +34,7 @@ import { resourceClaim as resourceResourceClaim } from "../kinds/resource/resour
 import { deviceClass as resourceDeviceClass } from "../kinds/resource/device-class.ts";
 import { resourceClaimTemplate as resourceResourceClaimTemplate } from "../kinds/resource/resource-claim-template.ts";
 import { deviceTaintRule as resourceDeviceTaintRule } from "../kinds/resource/device-taint-rule.ts";
+import { csiNode as storageCsiNode } from "../kinds/storage/csi-node.ts";
 
 export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = {
   "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicy": admissionregistrationValidatingAdmissionPolicy,
@@ -69,4 +70,5 @@ export const strategies: { readonly [K in keyof Kinds]?: Strategy<Kinds[K]> } = 
   "resource.k8s.io/v1/DeviceClass": resourceDeviceClass,
   "resource.k8s.io/v1/ResourceClaimTemplate": resourceResourceClaimTemplate,
   "resource.k8s.io/v1/DeviceTaintRule": resourceDeviceTaintRule,
+  "storage.k8s.io/v1/CSINode": storageCsiNode,
 };

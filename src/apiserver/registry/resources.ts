@@ -3,7 +3,7 @@
 
 import { FeatureGates } from "../../api/features/gates.ts";
 import { resourceKinds } from "../../api/kinds/mod.ts";
-import { type Kind, storageVersionOf } from "../../api/kinds/model/kind.ts";
+import { type Kind, kindIn, storageVersionOf } from "../../api/kinds/model/kind.ts";
 import { nameOfKind } from "../../api/object.ts";
 import { logger } from "../../platform/log.ts";
 import { isAvailable, isServed, type RuntimeConfig, runtimeConfigWarnings } from "../model/runtime-config.ts";
@@ -17,7 +17,7 @@ export const virtualKinds: readonly Kind[] = resourceKinds.filter((k) => k.virtu
 
 /** Whether another version of the kind has the same fields, and so needs no conversion. */
 const hasTwin = (kind: Kind): boolean =>
-  resourceKinds.some((k) => k !== kind && k.group === kind.group && k.kind === kind.kind && !k.storedAs && !kind.storedAs);
+  resourceKinds.some((k) => k.version !== kind.version && k.group === kind.group && k.kind === kind.kind && !k.storedAs && !kind.storedAs);
 
 const indexesOf = ({ fields, indexes }: Kind): Record<string, Index> =>
   Object.fromEntries(indexes.map((name) => [name, (e) => fields[name]!(e.object) ?? ""]));
@@ -41,9 +41,10 @@ export class ResourceTable implements Resources {
     config: RuntimeConfig = {},
   ) {
     this.#storages = storages;
-    this.off = new Set(resourceKinds.filter((info) => !isServed(info, gates, config)));
+    const kinds = resourceKinds.map((kind) => kindIn(gates.version, kind));
+    this.off = new Set([...resourceKinds, ...kinds].filter((info) => !isServed(info, gates, config)));
     for (const warning of runtimeConfigWarnings(config, resourceKinds, gates)) logger("kube-apiserver").warn(warning);
-    for (const info of resourceKinds) {
+    for (const info of kinds) {
       if (info.virtual || !isAvailable(info, gates)) continue;
       const strategy = strategies[nameOfKind(info)] ?? {};
       const versions = hasTwin(info) ? { versions: alikeVersions(info, storageVersionOf(info, gates.version)) } : {};

@@ -1,6 +1,7 @@
 // Behavior in which the differential test found kubun to differ from kube-apiserver.
 import { afterAll, expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
+import { send, types } from "../testing/raw-requests.ts";
 
 const s = await startApiServer({ kubernetesVersion: "1.37", disabledAdmission: ["ServiceAccount"] });
 afterAll(() => s[Symbol.asyncDispose]());
@@ -63,4 +64,20 @@ test("the first apply gives the fields of an object without managers to before-f
 test("an access review without attributes is rejected for its spec", async () => {
   const { body } = await s.call("POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", { spec: {} });
   expect(body.details.causes).toMatchObject([{ field: "spec" }]);
+});
+
+test("a write to a CSINode's status changes neither its spec nor its labels", async () => {
+  const nodes = "/apis/storage.k8s.io/v1/csinodes";
+  const { body } = await create(nodes, { metadata: { name: "b" }, spec: { drivers: [{ name: "d", nodeID: "n" }] } });
+  expect(body.status).toEqual({});
+  const patch = { metadata: { labels: { a: "b" } }, spec: { drivers: [] }, status: { storageHealth: [{ name: "d" }] } };
+  const patched = await s.call("PATCH", `${nodes}/b/status`, patch, "application/merge-patch+json");
+  expect([patched.code, patched.body.spec, patched.body.status, patched.body.metadata.labels]).toEqual([200, body.spec, {}, undefined]);
+});
+
+test("a patch that cannot be parsed is rejected in the words of 1.37", async () => {
+  const path = "/api/v1/namespaces/default?fieldManager=m";
+  const refusal = async (type: string): Promise<string> => (await send(s, { method: "PATCH", path, type, body: "a: [" })).text;
+  expect(await refusal(types.merge)).toContain('"message":"invalid JSON patch"');
+  expect(await refusal(types.apply)).toContain('"message":"error encoding patch: ');
 });

@@ -14,7 +14,7 @@ import type { GroupVersionKind, KubeObject } from "../../object.ts";
 import { generic, type Printer } from "../../printers/column.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../schema.ts";
 import type { Validator } from "../../validation/errors.ts";
-import { type KubernetesVersion, minorOf } from "../../version.ts";
+import { existsIn, type KubernetesVersion, minorOf } from "../../version.ts";
 
 /** What a kind is called, and where it is served. */
 export interface KindInfo {
@@ -58,6 +58,8 @@ export interface Traits {
   readonly statusKeeps?: "labels" | "metadata";
   /** status is part of an ordinary write, although there is a subresource. */
   readonly statusWithSpec: boolean;
+  /** The Kubernetes version that added the status subresource, where proto/ lists none. */
+  readonly statusSince?: KubernetesVersion;
   /** Finalizers can be without a domain, which those of most kinds that come with Kubernetes can't. */
   readonly anyFinalizer: boolean;
   /** metadata.generation is 1 from the beginning, where it is counted at all. */
@@ -188,6 +190,10 @@ export function storageVersionOf(kind: Kind, version: KubernetesVersion): string
   const isOver = stored.storageVersionUntil && minorOf(version) >= minorOf(stored.storageVersionUntil);
   return isOver ? stored.version.replace(/(alpha|beta).*/, "") : (stored.storageVersion ?? stored.version);
 }
+
+/** A kind with the subresources that it has in a Kubernetes version. */
+export const kindIn = (version: KubernetesVersion, kind: Kind): Kind =>
+  kind.statusSince && existsIn(version, { since: kind.statusSince }) ? { ...kind, subresources: [...kind.subresources, "status"] } : kind;
 
 /** A kind out of its names and rules. */
 export function makeKind(info: KindInfo, rules: AnyRules = {}): Kind {

@@ -10,10 +10,12 @@ export const csiNode: Rules<storage.CSINode> = {
   defaults(node, gates) {
     if (gates.atLeast("1.37")) node.status ??= {};
   },
-  resetFields: { "": ["status"] },
+  statusSince: "1.37",
+  statusKeeps: "metadata",
   unconditionalUpdate: false,
   returnsDeleted: true,
-  validate({ spec }, errors, old) {
+  validate({ spec }, errors, old, subresource) {
+    if (subresource === "status") return;
     const names = new Set<string>();
     (spec.drivers ?? []).forEach((driver, i) => {
       const at = `spec.drivers[${i}]`;

@@ -1,0 +1,8 @@
+import type * as storage from "../../../api/gen/storage/v1.ts";
+import type { Strategy } from "../../registry/registry.ts";
+
+export const csiNode: Strategy<storage.CSINode> = {
+  prepareCreate(node, _, gates) {
+    if (gates.atLeast("1.37")) node.status = {};
+  },
+};
