@@ -233,7 +233,8 @@ export function apply(live: object | undefined, config: object, options: ApplyOp
   const changes = union(c.added, c.modified);
   if (!options.force) refuseConflicts(type, base, managers, id, changes, options);
   takeFrom(managers, union(changes, c.removed), id);
-  const isSame = isEmpty(whole.added) && isEmpty(whole.modified) && isEmpty(whole.removed);
+  // The comparison does not see a list whose elements have only changed their order.
+  const isSame = isEmpty(whole.added) && isEmpty(whole.modified) && isEmpty(whole.removed) && deepEqual(base, object);
   if (isEmpty(set)) managers.delete(id);
   else managers.set(id, { ...applier, time: isSame ? last?.time : options.time });
   capManagers(managers);

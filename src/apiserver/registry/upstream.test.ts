@@ -81,3 +81,13 @@ test("a patch that cannot be parsed is rejected in the words of 1.37", async () 
   expect(await refusal(types.merge)).toContain('"message":"invalid JSON patch"');
   expect(await refusal(types.apply)).toContain('"message":"error encoding patch: ');
 });
+
+test("an apply that only reorders a list records its time", async () => {
+  const maps = "/api/v1/namespaces/default/configmaps";
+  const finalizers = ["example.com/a", "example.com/b"];
+  await create(maps, { metadata: { name: "reordered", finalizers: finalizers.toReversed() } });
+  const config = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "reordered", finalizers } };
+  const { metadata } = (await s.call("PATCH", `${maps}/reordered?fieldManager=m`, config, types.apply)).body;
+  expect(metadata.finalizers).toEqual(finalizers);
+  expect(metadata.managedFields[0]).toMatchObject({ manager: "m", time: expect.any(String) });
+});
