@@ -10,6 +10,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Sandbox } from "../../../scripts/tests/sandbox.ts";
+import { cgroups } from "../../../src/platform/linux/cgroup.ts";
 import { ok, program, type Result, type RunOptions, run } from "./cluster.ts";
 
 type Holder = Bun.Subprocess<"pipe", "pipe", "inherit">;
@@ -81,10 +82,11 @@ export class TestHost implements AsyncDisposable {
 
   /** The command that runs this one on the host. */
   inside(command: readonly string[]): string[] {
-    const namespaces = ["--mount", "--net", "--pid", "--uts", "--ipc", "--cgroup"];
+    const namespaces = ["--mount", "--net", "--pid", "--uts", "--ipc"];
     const environment = ["--unset=KUBUN_HOME", `HOME=${this.home}`, `PATH=${this.dir}/bin:${process.env.PATH}`];
-    // Entering a cgroup namespace does not move a process into its cgroups.
-    const enter = 'for procs in /sys/fs/cgroup/*/cgroup.procs; do echo 0 >"$procs"; done 2>/dev/null; exec "$@"';
+    // Entering a cgroup namespace does not move a process into its cgroups, and with v2's nsdelegate it cannot move afterwards.
+    const cgroup = cgroups().version === 2 ? "init" : "*";
+    const enter = `for procs in /sys/fs/cgroup/${cgroup}/cgroup.procs; do echo 0 >"$procs"; done 2>/dev/null; exec nsenter --target=1 --cgroup -- "$@"`;
     return [
       "nsenter",
       `--target=${this.#inner}`,
