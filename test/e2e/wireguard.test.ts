@@ -70,9 +70,10 @@ for (const [type, needs, mtu] of [
     TIMEOUT,
   );
 
-for (const [name, mtu] of [
-  ["flannel", "1420"],
-  ["calico", "1440"],
+// The NAT is for IPv4 only.
+for (const [name, deviceMtus] of [
+  ["flannel", [1420, 1420]],
+  ["calico", [1420, 1440]],
 ] as const)
   test.skipIf(lacks(wireguard, "tcpdump"))(
     `--wireguard encrypts ${name} through NAT, and switching it off removes its devices`,
@@ -80,19 +81,37 @@ for (const [name, mtu] of [
       await using network = await TestNetwork.create();
       const [one, two] = [await network.host("one"), await network.host("two", { subnet: 1, behindNat: true })];
       const admin = new Admin(one);
-      await one.sh(`kubun up --name test --detach --network ${name} --wireguard`, { timeout: TIMEOUT });
+      const dualStack = "--pod-cidr 10.244.0.0/16,fd44::/48 --service-cidr 10.96.0.0/12,fd96::/112";
+      await one.sh(`kubun up --name test --detach --network ${name} --wireguard ${dualStack}`, { timeout: TIMEOUT });
       await buildBoxOn(one);
       await two.sh(await admin.joinLine(), { timeout: TIMEOUT });
-      await admin.apply(webPod(PAYLOAD, "one"), webPod("b", "two"));
+      const service = {
+        apiVersion: "v1",
+        kind: "Service",
+        metadata: { name: "web" },
+        spec: { selector: { app: PAYLOAD }, ports: [{ port: 80, targetPort: 8080 }] },
+      };
+      await admin.apply(webPod(PAYLOAD, "one"), webPod("b", "two"), service);
       await admin.untilPodsReady();
-      const urlOf = async (pod: string) => `http://${await admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIP}")}:8080`;
+      const urlsOf = async (pod: string) => {
+        const [v4, v6] = (await admin.kubectl("get", "pod", pod, "-o", "jsonpath={.status.podIPs[*].ip}")).split(" ");
+        return [`http://${v4}:8080`, `http://[${v6}]:8080`];
+      };
+      const [onOne, onTwo] = [await urlsOf(PAYLOAD), await urlsOf("b")];
       const packets = await capture(one, async () => {
-        expect(await admin.fetchFrom("b", await urlOf(PAYLOAD))).toEqual([PAYLOAD]);
-        expect(await admin.fetchFrom(PAYLOAD, await urlOf("b"))).toEqual(["b"]);
-        expect(await admin.kubectl("exec", "b", "--", "sh", "-c", `wget -qO- ${await urlOf(PAYLOAD)}/large | wc -c`)).toBe("1000000");
+        expect(await admin.fetchFrom("b", ...onOne, "http://web")).toEqual([PAYLOAD, PAYLOAD, PAYLOAD]);
+        expect(await admin.fetchFrom(PAYLOAD, ...onTwo)).toEqual(["b", "b"]);
+        const download = `for url in '${onOne.join("' '")}'; do wget -qO- "$url/large"; done | wc -c`;
+        expect(await admin.kubectl("exec", "b", "--", "sh", "-c", download)).toBe("2000000");
       });
       expect([packets.length > 100_000, packets.includes(PAYLOAD)]).toEqual([true, false]);
-      expect(await admin.kubectl("exec", "b", "--", "cat", "/sys/class/net/eth0/mtu")).toBe(mtu);
+
+      expect(await admin.kubectl("exec", "b", "--", "cat", "/sys/class/net/eth0/mtu")).toBe("1420");
+      const devices = JSON.parse(await two.sh("ip -json link show type wireguard")) as { mtu?: number }[];
+      expect(devices.flatMap(({ mtu }) => mtu ?? []).sort()).toEqual([...deviceMtus]);
+      // With an MTU that is too large, the transfer still works: the kernel fragments the encrypted packets.
+      const { kernel } = JSON.parse(await one.sh("nstat --json --ignore --noupdate --zeros IpFragCreates Ip6FragCreates"));
+      expect(kernel).toEqual({ IpFragCreates: 0, Ip6FragCreates: 0 });
 
       await one.sh("kubun down --name test; kubun up --name test --detach --wireguard=false", { timeout: TIMEOUT });
       await until("the devices to be removed", async () => (await one.sh("ip -br link show type wireguard")) === "");

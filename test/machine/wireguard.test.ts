@@ -12,11 +12,14 @@ test.skipIf(lacks(...virtualMachines, upstreamFlanneld))(
     const copy = Bun.spawn([...vm.ssh("root"), "install /dev/stdin /usr/local/bin/flanneld"], { stdin: Bun.file(Bun.which(flanneld)!) });
     expect(await copy.exited).toBe(0);
     const output = await vm.root(`
+    # busybox-static would rebuild the initrd, which takes minutes.
+    echo update_initramfs=no >/etc/initramfs-tools/update-initramfs.conf
     apt-get update -qq
     apt-get install -qq --no-install-recommends runc conmon containernetworking-plugins nftables iptables conntrack busybox-static tcpdump etcd-client
     modprobe -a wireguard br_netfilter
-    bin/bun scripts/test.ts test/e2e/wireguard.test.ts 2>&1`);
-    expect(output).toContain("4 passed, 0 failed, 2 skipped");
+    # Not scripts/test.ts, which downloads programs.
+    bin/bun test ./test/e2e/wireguard.test.ts 2>&1`);
+    expect(output).toMatch(/ 4 pass\n 2 skip\n 0 fail\n/);
   },
   TEST_TIMEOUT,
 );
