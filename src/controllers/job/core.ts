@@ -111,7 +111,7 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     ...counts.status,
     ...(conditions.length > 0 ? { conditions } : {}),
     ...(startTime ? { startTime } : {}),
-    ...(plan.finished?.type === "Complete" ? { completionTime: plan.finished.lastTransitionTime } : {}),
+    ...(plan.finished?.type === "Complete" ? { completionTime: notBefore(startTime, plan.finished.lastTransitionTime!) } : {}),
     ...(staying.length + plan.create.length > 0 ? { active: staying.length + plan.create.length } : {}),
     ready: staying.filter(isReady).length,
     terminating: pods.filter(isTerminating).length + leaving.size,
@@ -120,6 +120,9 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
 }
 
 const endingOf = (target: Condition | undefined) => target?.type as "SuccessCriteriaMet" | "FailureTarget" | undefined;
+
+/** The API server rejects a completion before the start, so a Job could not finish after the clock was set back. */
+const notBefore = (start: string | undefined, time: string): string => (start && Date.parse(start) > Date.parse(time) ? start : time);
 
 /** Why the Job has failed, if it has. */
 function failure(job: Job, pods: readonly coreV1.Pod[], counts: Tally, startTime: string | undefined, now: number): Condition | undefined {

@@ -277,3 +277,10 @@ describe("failures", () => {
     expect(remaining({ failures: 30, lastFailure: 1e12 }, 1e12)).toBe(600_000);
   });
 });
+
+test("a Job completes after the clock was set back to before its start", () => {
+  const c = new Cluster({});
+  c.now -= 3_600_000;
+  c.end(c.made[0]!, "Succeeded").settle();
+  expect(c.job.status).toMatchObject({ succeeded: 1, startTime: "2026-01-01T00:00:00Z", completionTime: "2026-01-01T00:00:00Z" });
+});
