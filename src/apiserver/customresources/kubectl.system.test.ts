@@ -167,6 +167,9 @@ describe.skipIf(lacks("kubectl"))("kubectl on custom resources", () => {
 
     test("writes the status, and conflicts with kubectl scale", async () => {
       await ssa(`${bakery("east", "{}")}status: {ovens: 1}`, "--subresource=status");
+      // Replicas that have no manager, such as defaulted ones, get none by scaling.
+      await k("scale", "bk/east", "--replicas=5");
+      await ssa(bakery("east", "{town: Gera, ovens: 4}"));
       await k("scale", "bk/east", "--replicas=2");
       const stdin = bakery("east", "{town: Gera, ovens: 3}");
       expect(await s.kubectl(["apply", "--server-side", "-f", "-"], { stdin, fails: true })).toContain('subresource "scale"');
