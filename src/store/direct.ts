@@ -34,10 +34,16 @@ const reasons: Partial<Record<Refusal, StoreError["reason"]>> = {
   "storage-failed": "unavailable",
   "too-many-requests": "unavailable",
   corrupt: "unavailable",
+  "no-leader": "unavailable",
+  "leader-changed": "unavailable",
+  "not-for-learner": "unavailable",
+  unhealthy: "unavailable",
   timeout: "timeout",
+  "timeout-leader-failure": "timeout",
+  "timeout-connection-lost": "timeout",
 };
 
-function storeError(error: unknown): unknown {
+export function storeError(error: unknown): unknown {
   if (!(error instanceof Refused)) return error;
   return new StoreError(reasons[error.refusal] ?? "invalid", error.message, { cause: error });
 }

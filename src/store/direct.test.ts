@@ -1,0 +1,24 @@
+import { expect, test } from "bun:test";
+import type { StoreError } from "../client/etcd.ts";
+import { storeError as overGrpc } from "../client/etcd-grpc-messages.ts";
+import { isUnanswered } from "../client/external-etcd.ts";
+import { storeError } from "./direct.ts";
+import { rpcError } from "./model/rpc-errors.ts";
+import { type Refusal, Refused } from "./mvcc/errors.ts";
+
+const withoutLeader: Refusal[] = [
+  "timeout",
+  "timeout-leader-failure",
+  "timeout-connection-lost",
+  "no-leader",
+  "leader-changed",
+  "not-for-learner",
+  "unhealthy",
+  "unavailable",
+];
+
+test.each(withoutLeader)("%s can be retried, and has the same reason in-process as over gRPC", (refusal) => {
+  const error = storeError(new Refused(refusal)) as StoreError;
+  expect(isUnanswered(error)).toBe(true);
+  expect(error.reason).toBe((overGrpc(rpcError(new Refused(refusal))) as StoreError).reason);
+});
