@@ -25,7 +25,12 @@ export async function pass(body: ReadableStream<Uint8Array>, sink: Sink): Promis
   const cancel = () => void reader.cancel().catch(() => undefined);
   if (sink.signal.aborted) return cancel();
   sink.signal.addEventListener("abort", cancel);
-  for (let part = await reader.read(); !part.done && !sink.signal.aborted; part = await reader.read()) await sink.write(part.value);
+  try {
+    for (let part = await reader.read(); !part.done && !sink.signal.aborted; part = await reader.read()) await sink.write(part.value);
+  } finally {
+    // The signal of a complete response never aborts, and on Bun its listener would keep the request in memory.
+    sink.signal.removeEventListener("abort", cancel);
+  }
 }
 
 export class Reply extends Response {

@@ -242,6 +242,7 @@ async function startWatch(api: Api, request: ResourceRequest, context: RequestCo
         }
       } finally {
         clearTimeout(timer);
+        sink.signal.removeEventListener("abort", stop);
         undo();
         watcher.close();
       }
