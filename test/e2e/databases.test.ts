@@ -1,8 +1,8 @@
 // A database that keeps what it has acknowledged, whatever happens to it.
 import { afterAll, beforeAll, expect, setDefaultTimeout, test } from "bun:test";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { identify } from "../../src/platform/process.ts";
+import { identify, signal } from "../../src/platform/process.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { buildPostgres, POSTGRES, POSTGRES_USER, postgres } from "./support/postgres.ts";
@@ -121,9 +121,9 @@ test.skipIf(lacks(...postgres))("so it is after kill -9 of kubun, and of the dat
   const { pid } = cluster.state;
   process.kill(pid, "SIGKILL");
   await until("the process to end", () => !identify(pid));
-  for (const server of new Bun.Glob("[0-9]*/comm").scanSync({ cwd: "/proc", onlyFiles: false, followSymlinks: false })) {
-    const own = `/proc/${server.split("/")[0]}`;
-    if (isPostgresOf(own)) process.kill(Number(own.slice(6)), "SIGKILL");
+  for (const name of readdirSync("/proc")) {
+    const server = /^\d+$/.test(name) && isPostgresOf(`/proc/${name}`) && identify(Number(name));
+    if (server) signal(server, "SIGKILL");
   }
   await cluster.start();
   await expectAll();
