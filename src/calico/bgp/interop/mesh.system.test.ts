@@ -54,6 +54,16 @@ describe.skipIf(lacks("root", "ip", "nsenter", "birdc", "ping"))("nodes whose po
       (p) => p === "Mesh 4, Node 1, Node 2",
     );
     await until("reflectors with all routes", () => routesOf(hosts[0]!), hasAll);
+    // The mesh can go without a loss only when both of its nodes have the other's route from a reflector too.
+    for (const [host, other] of [
+      [third, fourth],
+      [fourth, third],
+    ] as const)
+      await until(
+        `a reflected route on n${host.n}`,
+        () => host.ask(`show route 10.${other.n}.0.0/24`),
+        (text) => text.includes("[Node_"),
+      );
     tell(resources(true, false));
     await until(
       "reflectors alone",
