@@ -22,3 +22,8 @@ test.each(withoutLeader)("%s can be retried, and has the same reason in-process 
   expect(isUnanswered(error)).toBe(true);
   expect(error.reason).toBe((overGrpc(rpcError(new Refused(refusal))) as StoreError).reason);
 });
+
+test("a full proposal queue is busy in-process as over gRPC, so that clients get 429 and retry", () => {
+  const refused = new Refused("too-many-requests");
+  expect([storeError(refused), overGrpc(rpcError(refused))]).toMatchObject([{ reason: "busy" }, { reason: "busy" }]);
+});

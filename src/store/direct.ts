@@ -32,7 +32,7 @@ const reasons: Partial<Record<Refusal, StoreError["reason"]>> = {
   "lease-not-found": "lease-not-found",
   unavailable: "unavailable",
   "storage-failed": "unavailable",
-  "too-many-requests": "unavailable",
+  "too-many-requests": "busy",
   corrupt: "unavailable",
   "no-leader": "unavailable",
   "leader-changed": "unavailable",
