@@ -18,6 +18,11 @@ export function memoryOf(pids: readonly number[]): MemoryUse {
   return sum;
 }
 
+/** The sum of the most that each has had resident, in MiB. */
+export function peakMemoryOf(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => sum + Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024, 0);
+}
+
 /** What they hold once four readings, a second apart, are alike; after fifteen at the latest. */
 export async function settledMemory(pids: readonly number[]): Promise<MemoryUse> {
   let last = memoryOf(pids);

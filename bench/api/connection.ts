@@ -15,7 +15,19 @@ import {
 } from "../../src/rpc/http2/frame.ts";
 import { HpackDecoder } from "../../src/rpc/http2/hpack/decoder.ts";
 import { Output } from "../../src/rpc/model/output.ts";
-import { NUMBER, type Prepared } from "./requests.ts";
+
+/** A request as it stands on the wire, but for NUMBER in its path or body. */
+export interface Prepared {
+  method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
+  /** With the query. */
+  path: string;
+  accept?: string;
+  type?: string;
+  body?: string;
+}
+
+/** Stands for seven digits: the number that each request has of its own. */
+export const NUMBER = "#######";
 
 /** Hears of what comes on a connection. */
 export interface Handler {
@@ -51,7 +63,7 @@ export class Template {
   readonly #frames: number[] = [0];
   readonly #numbers: number[] = [];
 
-  constructor({ method, accept = "application/json", type, body }: Prepared, path: string, host: string, token: string) {
+  constructor({ method, path, accept = "application/json", type, body }: Prepared, host: string, token: string) {
     const fields = { ":method": method, ":scheme": "https", ":path": path, ":authority": host, accept, authorization: `Bearer ${token}` };
     const more = type ? { "content-type": type, "content-length": String(Buffer.byteLength(body!)) } : {};
     const block = Buffer.concat(Object.entries({ ...fields, ...more }).map(([name, value]) => literal(name, value)));

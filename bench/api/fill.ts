@@ -2,7 +2,7 @@
 // it in transactions, which is how a server finds them that others have written.
 import { connect, createClient } from "../../src/rpc/client.ts";
 import { KV } from "../../src/rpc/gen/etcd/rpc_pb.ts";
-import { NAMESPACE, pod } from "./requests.ts";
+import { pod } from "./objects.ts";
 import type { Server } from "./servers.ts";
 
 const nameOf = (i: number) => `web-7d4b9c8f6d-${String(i).padStart(6, "0")}`;
@@ -10,10 +10,10 @@ const PODS_ON_NODE = 100;
 const BATCH = 100;
 
 /** Resolves when the API server lists all of them. */
-export async function createPods(server: Server, count: number): Promise<void> {
+export async function createPods(server: Server, namespace: string, count: number): Promise<void> {
   const nodeOf = (i: number) => `node-${Math.floor(i / PODS_ON_NODE)}`;
-  const path = `/api/v1/namespaces/${NAMESPACE}/pods`;
-  const key = (name: string) => Buffer.from(`/registry/pods/${NAMESPACE}/${name}`);
+  const path = `/api/v1/namespaces/${namespace}/pods`;
+  const key = (name: string) => Buffer.from(`/registry/pods/${namespace}/${name}`);
   const [host, port] = server.store.split(":") as [string, string];
   using channel = connect({ host, port: Number(port) });
   const store = createClient(KV, channel);

@@ -1,78 +1,92 @@
-// Load in a process of its own: `bun load.ts JOB` sends a job's requests, so many
-// at a time, and says a line of JSON.
-import { Connection, type Handler, Template } from "./connection.ts";
-import type { Prepared } from "./requests.ts";
+// Load in a process of its own: `bun load.ts JOB` says "ready" when it is connected,
+// sends the job's requests, and says a line of JSON. SIGTERM ends the job early.
+import { Connection, type Handler, type Prepared, Template } from "./connection.ts";
 
-export interface Job {
+export interface Load {
+  request: Prepared;
+  /** It ends after so many requests, or with the first answer after so many seconds. */
+  requests?: number;
+  seconds?: number;
+  /** The first request's number; 0. */
+  from?: number;
+  /** After so many requests the numbers repeat. */
+  among?: number;
+  /** Requests under way, on up to four connections; 1. */
+  inFlight?: number;
+  /** The most requests that are begun in a second. */
+  perSecond?: number;
+}
+
+export interface Job extends Load {
   /** "127.0.0.1:6443" */
   host: string;
   token: string;
-  request: Prepared;
-  requests: number;
-  /** The first request's number. */
-  from?: number;
-  connections: number;
-  /** Requests that each connection has under way. */
-  streams: number;
 }
 
 export interface Loaded {
+  requests: number;
   perSecond: number;
   /** Milliseconds. */
-  p50: number;
   p99: number;
-  /** Of the answers. */
-  bytes: number;
   /** Share of the time in which this process had work. */
   busy: number;
 }
 
-async function run({ host, token, request, requests, from = 0, connections, streams }: Job): Promise<Loaded> {
-  const templates = request.paths.map((path) => new Template(request, path, host, token));
+async function run(job: Job): Promise<Loaded> {
+  const { host, requests = Infinity, seconds = Infinity, from = 0, among = Infinity, inFlight = 1, perSecond = Infinity } = job;
+  const template = new Template(job.request, host, job.token);
+  const connections = Math.min(inFlight, 4);
   const took: number[] = [];
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   let sent = 0;
-  let bytes = 0;
+  let begun = 0;
+  let last = seconds * 1000;
+  process.on("SIGTERM", () => (last = 0));
   const open = async () => {
-    const begun = new Map<number, number>();
+    const asked = new Map<number, number>();
     const refused = new Map<number, number>();
+    const ask = (number: number) => asked.set(connection.ask(template, from + (number % among)), performance.now());
     const next = () => {
-      if (sent === requests) return;
-      begun.set(connection.ask(templates[sent % templates.length]!, from + sent), performance.now());
-      sent++;
+      const now = performance.now() - begun;
+      if (sent === requests || (sent > 0 && now > last)) return took.length === sent ? resolve() : undefined;
+      const number = sent++;
+      const early = (number / perSecond) * 1000 - now;
+      if (early <= 0) return void ask(number);
+      setTimeout(() => {
+        ask(number);
+        connection.flush();
+      }, early);
     };
     const handler: Handler = {
       head(stream, status) {
         if (status >= 300) refused.set(stream, status);
       },
       data(stream, chunk, start, end) {
-        bytes += end - start;
         if (refused.has(stream)) reject(new Error(`${refused.get(stream)}: ${Buffer.from(chunk.subarray(start, end))}`));
       },
       end(stream) {
-        took.push(performance.now() - begun.get(stream)!);
-        begun.delete(stream);
-        if (took.length === requests) resolve();
+        took.push(performance.now() - asked.get(stream)!);
+        asked.delete(stream);
         next();
       },
       failed: reject,
     };
     const connection = await Connection.open(host, handler);
     return () => {
-      for (let i = 0; i < streams; i++) next();
+      for (let i = 0; i < inFlight / connections; i++) next();
       connection.flush();
     };
   };
   const starts = await Promise.all(Array.from({ length: connections }, open));
+  console.log("ready");
   const cpu = process.cpuUsage();
-  const begun = performance.now();
+  begun = performance.now();
   for (const start of starts) start();
   await promise;
-  const seconds = (performance.now() - begun) / 1000;
+  const elapsed = (performance.now() - begun) / 1000;
   const { user, system } = process.cpuUsage(cpu);
   took.sort((a, b) => a - b);
-  const at = (share: number) => took[Math.min(took.length - 1, Math.floor(took.length * share))]!;
-  return { perSecond: requests / seconds, p50: at(0.5), p99: at(0.99), bytes, busy: (user + system) / 1e6 / seconds };
+  return { requests: sent, perSecond: sent / elapsed, p99: took[Math.floor(sent * 0.99)]!, busy: (user + system) / 1e6 / elapsed };
 }
 
 if (import.meta.main) {

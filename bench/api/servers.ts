@@ -9,8 +9,6 @@ import { compile } from "../../src/cmd/install/program.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { until } from "../processes.ts";
 
-const main = join(import.meta.dirname, "../../src/main.ts");
-
 /** The programs of one side: command lines up to their flags. */
 export interface Programs {
   name: string;
@@ -31,13 +29,6 @@ export async function compiled(): Promise<Programs & Disposable> {
   });
   return { name: OURS, store: [program, "store"], apiserver: [program, "apiserver"], [Symbol.dispose]: remove };
 }
-
-/** What `bun run` starts in a checkout. */
-export const checkout: Programs = {
-  name: OURS,
-  store: [process.execPath, main, "store"],
-  apiserver: [process.execPath, main, "apiserver"],
-};
 
 export class Server implements AsyncDisposable {
   readonly token = "bench-token";
@@ -123,11 +114,11 @@ export class Server implements AsyncDisposable {
     return this.#running.map((p) => p.pid);
   }
 
-  /** Gets a path, or posts an object there. Throws what is refused. */
-  async ask(path: string, object?: object): Promise<Response> {
+  /** Gets a path, or posts an object there, by default as an administrator. Throws what is refused. */
+  async ask(path: string, object?: object, token = this.token): Promise<Response> {
     const answer = await fetch(`https://${this.host}${path}`, {
       method: object ? "POST" : "GET",
-      headers: { authorization: `Bearer ${this.token}`, "content-type": "application/json" },
+      headers: { authorization: `Bearer ${token}`, "content-type": "application/json" },
       body: object && JSON.stringify(object),
       tls: { rejectUnauthorized: false },
       keepalive: false,

@@ -2,14 +2,14 @@
 // says "ready" when all stand, and a line of JSON when each has had its events.
 import { Connection, type Handler, Template } from "./connection.ts";
 
-export interface WatchJob {
-  host: string;
-  token: string;
+export interface Watches {
   path: string;
   watchers: number;
   /** That each is to get. */
   events: number;
 }
+
+type WatchJob = Watches & { host: string; token: string };
 
 export interface Watched {
   /** From the first event to the last. */
@@ -22,7 +22,7 @@ export interface Watched {
 const STREAMS = 100;
 
 async function run({ host, token, path, watchers, events }: WatchJob): Promise<Watched> {
-  const template = new Template({ method: "GET", paths: [path] }, path, host, token);
+  const template = new Template({ method: "GET", path }, host, token);
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const expected = watchers * events;
   let standing = 0;

@@ -1,0 +1,70 @@
+// A client of a server: a service account with a Role in a namespace of its own,
+// whose requests come from processes of their own.
+import { join } from "node:path";
+import { createInterface } from "node:readline";
+import { Readable } from "node:stream";
+import { until } from "../processes.ts";
+import type { Load, Loaded } from "./load.ts";
+import { role, roleBinding } from "./objects.ts";
+import type { Server } from "./servers.ts";
+import type { Watched, Watches } from "./watchers.ts";
+
+/** A process of load that has connected. */
+export interface Running<T> extends Disposable {
+  readonly result: Promise<T>;
+  /** Ends it with the next answer. */
+  stop(): void;
+}
+
+export class Client {
+  readonly server: Server;
+  readonly namespace: string;
+  readonly #token: string;
+  readonly #cpus: string;
+
+  private constructor(server: Server, namespace: string, token: string, cpus: string) {
+    this.server = server;
+    this.namespace = namespace;
+    this.#token = token;
+    this.#cpus = cpus;
+  }
+
+  static async make(server: Server, namespace: string, cpus: string): Promise<Client> {
+    const core = `/api/v1/namespaces/${namespace}`;
+    const rbac = `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}`;
+    await server.ask("/api/v1/namespaces", { metadata: { name: namespace } });
+    await server.ask(`${core}/serviceaccounts`, { metadata: { name: "default" } });
+    await server.ask(`${rbac}/roles`, role);
+    await server.ask(`${rbac}/rolebindings`, roleBinding(namespace));
+    const answer = await server.ask(`${core}/serviceaccounts/default/token`, { spec: {} });
+    const { token } = ((await answer.json()) as { status: { token: string } }).status;
+    const allowed = () => server.ask(`${core}/pods`, undefined, token).catch(() => undefined);
+    await until(`${server.name} does not authorize the service account`, 30, allowed, 10);
+    return new Client(server, namespace, token, cpus);
+  }
+
+  load(load: Load): Promise<Running<Loaded>> {
+    return this.#start("load.ts", load);
+  }
+
+  watch(watches: Watches): Promise<Running<Watched>> {
+    return this.#start("watchers.ts", watches);
+  }
+
+  async #start<T>(script: string, work: object): Promise<Running<T>> {
+    const job = JSON.stringify({ ...work, host: this.server.host, token: this.#token });
+    const command = ["taskset", "-c", this.#cpus, process.execPath, join(import.meta.dirname, script), job];
+    const child = Bun.spawn(command, { stdout: "pipe", stderr: "inherit" });
+    const lines = createInterface(Readable.from(child.stdout))[Symbol.asyncIterator]();
+    const line = async () => {
+      const { done, value } = await lines.next();
+      if (done) throw new Error(`${script} failed against ${this.server.name}`);
+      return value;
+    };
+    await line();
+    const result = line().then((text) => JSON.parse(text) as T);
+    // Its caller may wait for another process first, or have given up.
+    result.catch(() => {});
+    return { result, stop: () => child.kill("SIGTERM"), [Symbol.dispose]: () => child.kill("SIGKILL") };
+  }
+}

@@ -1,0 +1,69 @@
+// What a client asks of a server, in the order in which it is measured.
+import { NUMBER, type Prepared } from "./connection.ts";
+import type { Load } from "./load.ts";
+import { configMap, database, deployment, pod } from "./objects.ts";
+
+export interface Workload extends Load {
+  what: string;
+  /** What another client does meanwhile. */
+  beside?: Load & { what: string };
+  /** The ratio to upstream's rate that a new server on all CPUs is to reach. */
+  aim?: string;
+}
+
+export interface Sizes {
+  /** Requests of each workload that changes or deletes objects. */
+  changes: number;
+  /** Of each workload that reads. */
+  seconds: number;
+}
+
+const FIRST = 300;
+const BULK = 2000;
+const MANY = 16;
+const NAME = `shop-${NUMBER}`;
+const STRATEGIC = "application/strategic-merge-patch+json";
+
+const send = (method: Prepared["method"], path: string, object: object, type = "application/json"): Prepared => ({
+  method,
+  path,
+  type,
+  body: JSON.stringify(object),
+});
+
+export const updateConfigMap = (namespace: string, name: string): Prepared =>
+  send("PUT", `/api/v1/namespaces/${namespace}/configmaps/${name}`, configMap(name, NUMBER));
+
+/** Each uses the objects that those before it left in the namespace. */
+export function workloads(namespace: string, { changes, seconds }: Sizes): Workload[] {
+  const pods = `/api/v1/namespaces/${namespace}/pods`;
+  const deployments = `/apis/apps/v1/namespaces/${namespace}/deployments`;
+  const databases = `/apis/example.com/v1/namespaces/${namespace}/databases`;
+  const create = send("POST", pods, pod(NAME));
+  const get: Load = { request: { method: "GET", path: `${pods}/${NAME}` }, among: FIRST + BULK, seconds };
+  const list = (query = "", accept?: string): Load => ({ request: { method: "GET", path: pods + query, accept }, seconds });
+  // At one rate for both servers, and with a value that no pod has yet.
+  const changing = (value: string) => ({
+    what: "changes",
+    request: send("PATCH", `${pods}/${NAME}`, { metadata: { annotations: { "example.com/build": value } } }, STRATEGIC),
+    among: FIRST + BULK,
+    perSecond: 50,
+  });
+  const status = { status: { phase: "Running", conditions: [{ type: "Ready", status: "True" }] } };
+  const apply = send("PATCH", `${deployments}/${NAME}?fieldManager=bench`, deployment(NAME, 1), "application/apply-patch+yaml");
+  const some = { requests: changes, inFlight: MANY };
+  return [
+    { what: `create ${FIRST} pods, one at a time`, request: create, requests: FIRST, aim: "≥ 3×" },
+    { what: "create pods", request: create, from: FIRST, requests: BULK, inFlight: MANY, aim: "≥ 6×" },
+    { what: "get a pod", ...get, inFlight: MANY },
+    { what: "patch a pod's status", request: send("PATCH", `${pods}/${NAME}/status`, status, STRATEGIC), ...some },
+    { what: "apply a new Deployment", request: apply, ...some },
+    { what: "update a Deployment", request: send("PUT", `${deployments}/${NAME}`, deployment(NAME, 2)), ...some },
+    { what: "create custom objects", request: send("POST", databases, database(NAME)), requests: BULK, inFlight: MANY, aim: "≥ 6×" },
+    { what: "list changing pods", ...list(), beside: changing("2") },
+    { what: "list changing pods in protobuf", ...list("", "application/vnd.kubernetes.protobuf"), beside: changing("3") },
+    { what: "list 500 changing pods", ...list("?limit=500"), beside: changing("4") },
+    { what: "get a pod, one at a time, beside lists", ...get, beside: { what: "lists", request: list().request }, aim: "≥ 3×" },
+    { what: "delete a pod", request: { method: "DELETE", path: `${pods}/${NAME}` }, ...some },
+  ];
+}
