@@ -6,7 +6,11 @@ import { logger } from "../../platform/log.ts";
 
 const log = logger("kube-apiserver");
 const key = Buffer.from("compact_rev_key");
+/** When the last round was, in milliseconds since 1970. Upstream has no such key. */
+const timeKey = Buffer.from("kubun_compact_time");
 const DEFAULT_INTERVAL = 300_000;
+/** Milliseconds in which watchers catch up after a start, before any history goes. */
+const SETTLE = 20_000;
 
 export class Compactor {
   readonly #client: StoreClient;
@@ -14,28 +18,52 @@ export class Compactor {
   #round = 0;
   /** The store's revision then. */
   #revision = 0;
-  #timer: ReturnType<typeof setInterval> | undefined;
+  #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(client: StoreClient) {
     this.#client = client;
   }
 
   start(interval = DEFAULT_INTERVAL): void {
-    this.#timer = setInterval(() => {
-      this.run().catch((error: unknown) => log.error("Failed to compact etcd", error));
-    }, interval);
-    this.#timer.unref?.();
+    const after = (delay: number, round: () => Promise<void>): void => {
+      this.#timer = setTimeout(() => {
+        after(interval, () => this.run());
+        round().catch((error: unknown) => log.error("Failed to compact etcd", error));
+      }, delay);
+      this.#timer.unref?.();
+    };
+    after(Math.min(SETTLE, interval), () => this.resume(interval));
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
+  }
+
+  /**
+   * Runs the round that is overdue at a start. Upstream waits for two intervals first,
+   * so a cluster that never runs for that long keeps all of its history.
+   */
+  async resume(interval: number): Promise<void> {
+    const [last] = (await this.#client.range(key)).kvs;
+    const [time] = (await this.#client.range(timeKey)).kvs;
+    // The time of a round that upstream or an earlier release ran is unknown.
+    const isDated = time !== undefined && time.modRevision === last?.modRevision;
+    const age = isDated ? Date.now() - Number(Buffer.from(time.value).toString()) : Number.POSITIVE_INFINITY;
+    // A time far in the future is that of a clock that was set back since.
+    if (Math.abs(age) < interval) return;
+    this.#round = last?.version ?? 0;
+    this.#revision = isDated ? time.modRevision : 0;
+    await this.run();
   }
 
   /** One round. Only the server that is first in it compacts, up to where the store was in its own last round. */
   async run(): Promise<void> {
     const { succeeded, revision, results } = await this.#client.txn(
       [{ key, target: "version", op: "=", value: this.#round }],
-      [{ type: "put", key, value: Buffer.from(String(this.#revision)) }],
+      [
+        { type: "put", key, value: Buffer.from(String(this.#revision)) },
+        { type: "put", key: timeKey, value: Buffer.from(String(Date.now())) },
+      ],
       [{ type: "range", key }],
     );
     const before = this.#revision;
