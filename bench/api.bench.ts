@@ -17,9 +17,9 @@ interface Cpus {
   client: string;
 }
 
-const LAST_CPU = availableParallelism() - 1;
-const allCpus: Cpus = { server: `0-${LAST_CPU}`, client: `0-${LAST_CPU}` };
-const oneCpu: Cpus = { server: "0", client: String(LAST_CPU) };
+const lastCpu = availableParallelism() - 1;
+const allCpus: Cpus = { server: `0-${lastCpu}`, client: `0-${lastCpu}` };
+const oneCpu: Cpus = { server: "0", client: String(lastCpu) };
 
 /** New servers on all CPUs, of which the median counts. */
 const ROUNDS = 3;
