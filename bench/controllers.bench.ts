@@ -1,22 +1,21 @@
 // How fast controllers bring a cluster to what its objects say, and what they cost when
-// nothing changes. KUBUN_KUBE_CONTROLLER_MANAGER, the path of upstream's, puts that beside
-// ours on the same apiserver.
+// nothing changes. Upstream's controller manager, if it is found, runs beside ours on the
+// same apiserver.
 import { join } from "node:path";
 import { Manager } from "./controllers/manager.ts";
 import { Lines } from "./lines.ts";
+import { findPeer, withoutRateLimit } from "./peers.ts";
 import type { BenchOptions, Row } from "./report.ts";
 
 const ours = [process.execPath, join(import.meta.dirname, "../src/main.ts"), "controller-manager"];
-/** Upstream's sends 20 requests a second unless it is told otherwise. */
-const unlimited = ["--kube-api-qps=100000", "--kube-api-burst=100000"];
 
 export default async function controllers({ quick }: BenchOptions): Promise<Row[]> {
-  const peer = process.env.KUBUN_KUBE_CONTROLLER_MANAGER;
+  const peer = findPeer("kube-controller-manager");
   const [replicas, updated, objects, pods, seconds] = quick ? [1000, 200, 1000, 5000, 5] : [10_000, 1000, 10_000, 100_000, 30];
   const lines = new Lines("controllers");
   const sides: [isOurs: boolean, command: string[]][] = [
     [true, ours],
-    ...(peer ? [[false, [peer, ...unlimited]] as [boolean, string[]]] : []),
+    ...(peer ? [[false, [peer.path, ...withoutRateLimit]] as [boolean, string[]]] : []),
   ];
   for (const [isOurs, command] of sides) {
     {
@@ -36,5 +35,5 @@ export default async function controllers({ quick }: BenchOptions): Promise<Row[
     await using manager = await Manager.start(command, pods);
     lines.add(isOurs, await manager.memory(), `memory with ${pods} pods`, "MiB", "less than upstream's", false);
   }
-  return lines.rows("kube-controller-manager");
+  return lines.rows(peer?.title ?? null);
 }

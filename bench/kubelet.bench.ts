@@ -1,11 +1,12 @@
 // Pods on a node of kubun's beside containerd, of which nothing but calls of its
-// CRI is asked: any kubelet on top of it takes longer.
+// CRI is asked: any kubelet on top of it takes longer. containerd, its shim and ctr are those on PATH.
 import { startContainerd } from "../src/kubelet/testing/containerd.ts";
 import { containerdContainers, unmet } from "../src/testing/needs.ts";
 import { Account } from "./kubelet/account.ts";
 import { type CriPod, CriPods } from "./kubelet/cri.ts";
 import { KubunNode } from "./kubelet/node.ts";
 import { Lines } from "./lines.ts";
+import { findPeer } from "./peers.ts";
 import type { BenchOptions, Row } from "./report.ts";
 
 const LOG_MIB = 64;
@@ -117,5 +118,5 @@ export default async function kubelet({ quick }: BenchOptions): Promise<Row[]> {
     atOnce + more,
     quick ? 10 : 60,
   );
-  return lines.rows(containerd ? "containerd's CRI" : null);
+  return lines.rows(containerd ? `the CRI of ${findPeer("containerd")!.title}` : null);
 }

@@ -26,6 +26,8 @@ export interface Row {
 export interface BenchOptions {
   /** End within a minute. */
   quick: boolean;
+  /** Matches the names of the workloads to run, in benchmarks that name theirs. */
+  only: RegExp;
 }
 
 export type Benchmark = (options: BenchOptions) => Promise<Row[]>;
@@ -36,6 +38,10 @@ export function spread(values: number[]): Spread {
   const median = sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2;
   return { min: sorted[0]!, median, max: sorted.at(-1)! };
 }
+
+/** The value that so large a part of the others does not exceed. */
+export const quantile = (values: readonly number[], part: number): number =>
+  [...values].sort((a, b) => a - b)[Math.min(values.length - 1, Math.floor(part * values.length))] ?? Number.NaN;
 
 const figure = (n: number) => (n >= 100 ? n.toFixed(0) : n >= 10 ? n.toFixed(1) : n.toFixed(3));
 

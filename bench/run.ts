@@ -1,5 +1,5 @@
-// `bun run bench NAME… [--quick] [--json FILE]`: runs the named benchmarks, or
-// all of them.
+// `bun run bench NAME… [--quick] [--only REGEX] [--json FILE]`: runs the named
+// benchmarks, or all of them.
 import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { benchPackages } from "../scripts/debian.ts";
@@ -9,6 +9,7 @@ import { type Benchmark, type Row, table } from "./report.ts";
 
 const flags = {
   quick: bool(false, "end within a minute"),
+  only: text("REGEX", "", "of tasks and scheduler, run only the workloads whose names match"),
   json: text("FILE", "", "write the rows there too"),
 };
 
@@ -20,7 +21,7 @@ const names = readdirSync(import.meta.dirname)
 try {
   const { values, args, help } = parseFlags({ name: "bench", flags, maxArguments: names.length }, process.argv.slice(2));
   if (help) {
-    console.log(`bun run bench [NAME…] [--quick] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`);
+    console.log(`bun run bench [NAME…] [--quick] [--only REGEX] [--json FILE]\n\nBenchmarks: ${names.join(", ")}`);
     process.exit(0);
   }
   const unknown = args.find((a) => !names.includes(a));
@@ -30,7 +31,7 @@ try {
   for (const name of args.length > 0 ? args : names) {
     console.error(`bench ${name} ...`);
     const { default: benchmark } = (await import(join(import.meta.dirname, `${name}.bench.ts`))) as { default: Benchmark };
-    rows.push(...(await benchmark({ quick: values.quick as boolean })));
+    rows.push(...(await benchmark({ quick: values.quick as boolean, only: new RegExp(values.only as string) })));
   }
   console.log(table(rows));
   if (values.json) writeFileSync(values.json as string, `${JSON.stringify(rows, null, 2)}\n`);

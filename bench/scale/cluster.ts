@@ -10,6 +10,7 @@ import { loadKubeconfig } from "../../src/client/kubeconfig.ts";
 import { deployments, namespaces, pods, resource } from "../../src/client/resources.ts";
 import { residentMiB } from "../cluster.ts";
 import { cpuSecondsOf, until } from "../processes.ts";
+import { quantile } from "../report.ts";
 
 const NAMESPACE = "scale";
 const PER_DEPLOYMENT = 500;
@@ -22,10 +23,6 @@ const bytesIn = (path: string): number => {
   // Blocks, as files are filled ahead of time.
   return found.isDirectory() ? readdirSync(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0) : found.blocks * 512;
 };
-
-/** The value that so large a part of the others does not exceed. */
-const quantile = (values: readonly number[], part: number): number =>
-  [...values].sort((a, b) => a - b)[Math.min(values.length - 1, Math.floor(part * values.length))] ?? Number.NaN;
 
 export interface Turnover {
   /** Milliseconds that 99 of 100 calls take at most. */
