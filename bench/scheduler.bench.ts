@@ -1,33 +1,46 @@
 // How many pods a second find a node: by the scheduler's cycle without an apiserver,
 // for workloads of upstream's scheduler_perf, and by the scheduler as a process on an
-// apiserver. KUBUN_KUBE_SCHEDULER, the path of upstream's, puts that beside it.
+// apiserver. Upstream's scheduler, if it is found, runs beside the latter.
 import { join } from "node:path";
 import { Lines } from "./lines.ts";
-import { type BenchOptions, type Row, spread } from "./report.ts";
-import { bindingRate } from "./scheduler/whole.ts";
+import { findPeer, withoutRateLimit } from "./peers.ts";
+import { type BenchOptions, quantile, type Row, spread } from "./report.ts";
+import { bind } from "./scheduler/whole.ts";
 import { type Workload, workloads } from "./scheduler/workloads.ts";
 
 const ours = [process.execPath, join(import.meta.dirname, "../src/main.ts"), "scheduler"];
-/** Upstream's sends 50 requests a second unless it is told otherwise. */
-const unlimited = ["--kube-api-qps=100000", "--kube-api-burst=100000"];
 
-/** Pods that are there before, and that are measured, of a workload on an apiserver. */
+/** Pods that are measured, of a workload on an apiserver. */
 const MOST = 5000;
 
-/** Every workload on an apiserver; when it has to be quick the first one alone, in a small cluster. */
-async function bound(quick: boolean): Promise<Row[]> {
-  const peer = process.env.KUBUN_KUBE_SCHEDULER;
+/** A tenth of its nodes and pods. */
+function shrunk(workload: Workload): Workload {
+  const { nodes, before, measured, each } = workload;
+  const sizes = { nodes: Math.ceil(nodes / 10), before: before / 10, measured: Math.min(measured, MOST) / 10 };
+  // Each of the first pods stands for ten, and the measured ones follow as they are.
+  return { ...workload, ...sizes, each: each && ((i) => each(i < sizes.before ? 10 * i : before + i - sizes.before)) };
+}
+
+/** Workloads on an apiserver; when it has to be quick the first one alone, in a small cluster. */
+async function bound(chosen: readonly Workload[], quick: boolean): Promise<Row[]> {
+  const peer = findPeer("kube-scheduler");
   const lines = new Lines("scheduler", ", on an apiserver");
   const add = async (isOurs: boolean, command: readonly string[], workload: Workload) => {
-    const { rate, memory } = await bindingRate(command, workload, quick ? 1000 : MOST);
-    lines.add(isOurs, rate, workload.name, "pods/s", "5 times upstream's");
-    lines.add(isOurs, memory, `${workload.name}, memory`, "MiB", "< 500", false);
+    const { rate, waits, cpu, memory, preempted } = await bind(command, workload, MOST);
+    const { name, arrival = Number.POSITIVE_INFINITY } = workload;
+    if (Number.isFinite(arrival)) {
+      lines.add(isOurs, quantile(waits, 0.5), `${name}, p50 until bound`, "ms", "", false);
+      lines.add(isOurs, quantile(waits, 0.99), `${name}, p99 until bound`, "ms", "", false);
+    } else lines.add(isOurs, rate, name, "pods/s", "5 times upstream's");
+    if (preempted > 0) lines.add(isOurs, preempted, `${name}, preempted`, "pods", "");
+    lines.add(isOurs, cpu, `${name}, CPU time per pod`, "ms", "", false);
+    lines.add(isOurs, memory, `${name}, memory`, "MiB", "< 500", false);
   };
-  for (const workload of quick ? [{ ...workloads[0]!, nodes: 500 }] : workloads) {
+  for (const workload of quick ? chosen.slice(0, 1).map(shrunk) : chosen) {
     await add(true, ours, workload);
-    if (peer) await add(false, [peer, ...unlimited], workload);
+    if (peer) await add(false, [peer.path, ...withoutRateLimit], workload);
   }
-  return lines.rows("kube-scheduler");
+  return lines.rows(peer?.title ?? null);
 }
 
 interface Run {
@@ -44,9 +57,10 @@ async function bare(workload: Workload, most: number): Promise<Run> {
   return JSON.parse(text);
 }
 
-export default async function scheduler({ quick }: BenchOptions): Promise<Row[]> {
+export default async function scheduler({ quick, only }: BenchOptions): Promise<Row[]> {
+  const chosen = workloads.filter(({ name }) => only.test(name));
   const rows: Row[] = [];
-  for (const workload of workloads) {
+  for (const workload of chosen.filter(({ arrival }) => arrival === undefined)) {
     const runs: Run[] = [];
     for (let i = 0; i < (quick ? 1 : 3); i++) runs.push(await bare(workload, quick ? 1000 : Number.MAX_SAFE_INTEGER));
     const row = (metric: string, unit: string, values: number[], aim: string): Row => ({
@@ -61,10 +75,10 @@ export default async function scheduler({ quick }: BenchOptions): Promise<Row[]>
     });
     const of = (key: keyof Run) => runs.map((r) => r[key]);
     rows.push(
-      row("bare cycle", "pods/s", of("rate"), `> ${workload.aim} on ${workload.nodes} nodes`),
+      row("bare cycle", "pods/s", of("rate"), workload.aim ? `> ${workload.aim} on ${workload.nodes} nodes` : ""),
       row("p50 of an attempt", "ms", of("p50"), ""),
       row("p99 of an attempt", "ms", of("p99"), ""),
     );
   }
-  return [...rows, ...(await bound(quick))];
+  return [...rows, ...(await bound(chosen, quick))];
 }

@@ -10,18 +10,25 @@ import type { ApiTransport } from "../../src/client/transport.ts";
 import { Store } from "../../src/store/mod.ts";
 import { startApiServer } from "../../src/testing/api-server.ts";
 import { freePorts } from "../../src/testing/ports.ts";
-import { memoryOf, until } from "../processes.ts";
-import { gatedPod, nodeOf, otherPod, pauseOf, podOf, selects } from "./objects.ts";
+import { cpuSecondsOf, memoryOf, until } from "../processes.ts";
+import { gatedPod, nodeOf, otherPod, pauseOf, pod, podOf, selects } from "./objects.ts";
 import type { Workload } from "./workloads.ts";
 
 /** Objects that are written at the same time. */
 const WIDTH = 64;
+const PROBE = "probe";
 /** Pods here have no account, and neither classes of priority nor a kubelet. */
 const disabledAdmission = ["ServiceAccount", "TaintNodesByCondition", "Priority"];
 
 export interface Bound {
-  /** Pods a second, from the first that is bound to the last. */
+  /** Pods a second, from the first that is bound, or the first that arrives, to the last that is bound. */
   rate: number;
+  /** Milliseconds from each arrival to its binding. */
+  waits: number[];
+  /** Milliseconds of the scheduler's CPU time for each pod, over the same time as the rate. */
+  cpu: number;
+  /** Pods that the scheduler has deleted. */
+  preempted: number;
   /** MiB that the scheduler has in the end. */
   memory: number;
 }
@@ -42,17 +49,31 @@ async function makeNode(api: ApiTransport, node: coreV1.Node): Promise<void> {
 const makePod = (api: ApiTransport, pod: coreV1.Pod) => api.create({ ...pods, namespace: pod.metadata.namespace }, pod);
 
 /** The cluster as it is before: the first pods have their nodes. */
-async function fill(api: ApiTransport, workload: Workload, before: number, measured: number): Promise<void> {
+async function fill(api: ApiTransport, workload: Workload, measured: number): Promise<void> {
   const all = ["sched-0", "sched-1", ...Array.from({ length: 100 }, (_, i) => `ns-${i}`)];
   for (const name of all) await api.create(namespaces, { metadata: { name, labels: { team: "devops" } }, spec: {} });
   await each(workload.nodes, (i) => makeNode(api, nodeOf(workload, i)));
   if (workload.service) await api.create({ ...services, namespace: "sched-0" }, selects(workload));
   if (workload.meanwhile === "gated") await each(Math.min(10_000, measured), (i) => makePod(api, gatedPod(i)));
-  await each(before, (i) => {
+  await each(workload.before, (i) => {
     const pod = podOf(workload, i);
     return makePod(api, { ...pod, spec: { ...pod.spec, nodeName: `node-${i % workload.nodes}` } });
   });
-  await each(measured, (i) => makePod(api, podOf(workload, workload.before + i)));
+  // Its binding shows that the scheduler has started.
+  if (workload.arrival) await makePod(api, pod(PROBE, { spec: { containers: [{ name: "c", image: "pause" }] } }));
+  else await each(measured, (i) => makePod(api, podOf(workload, workload.before + i)));
+}
+
+/** Creates the measured pods at the workload's pace, and notes when each was sent. */
+async function arrive(api: ApiTransport, workload: Workload, measured: number, sent: Map<string, number>): Promise<void> {
+  const began = performance.now();
+  await each(measured, async (i) => {
+    const pause = began + (1000 * i) / workload.arrival! - performance.now();
+    if (pause > 0) await Bun.sleep(pause);
+    const made = podOf(workload, workload.before + i);
+    sent.set(made.metadata.name!, performance.now());
+    await makePod(api, made);
+  });
 }
 
 /** A pod that fits nowhere or preempts others, or a node, a Service and a pod that come and go. */
@@ -70,9 +91,9 @@ async function happen(api: ApiTransport, workload: Workload, i: number): Promise
 
 /**
  * @param command that of kube-scheduler, up to its flags
- * @param most pods that are there before, and that are measured
+ * @param most pods that are measured
  */
-export async function bindingRate(command: readonly string[], workload: Workload, most: number): Promise<Bound> {
+export async function bind(command: readonly string[], workload: Workload, most: number): Promise<Bound> {
   await using parts = new AsyncDisposableStack();
   const dataDir = mkdtempSync(join(tmpdir(), "kubun-bench-scheduler-"));
   parts.defer(() => rmSync(dataDir, { recursive: true, force: true }));
@@ -82,16 +103,23 @@ export async function bindingRate(command: readonly string[], workload: Workload
   const server = parts.use(await startApiServer({ store: store.client(), disabledAdmission }));
   const api = server.api.transport({ name: "admin", groups: ["system:masters"] });
   const measured = Math.min(workload.measured, most);
-  await fill(api, workload, Math.min(workload.before, most), measured);
+  await fill(api, workload, measured);
 
   const waiting = new Set(Array.from({ length: measured }, (_, i) => `pod-${workload.before + i}`));
-  let [first, last] = [0, 0];
+  const sent = new Map<string, number>();
+  const waits: number[] = [];
+  let started: { at: number; cpu: number } | undefined;
+  let [last, preempted] = [0, 0];
   const informers = new InformerFactory(api);
   informers.for(pods).on({
-    update(_, { metadata, spec }) {
-      if (!spec.nodeName || !waiting.delete(metadata.name!)) return;
+    update(_, { metadata: { name = "" }, spec }) {
+      if (!spec.nodeName || !(waiting.delete(name) || name === PROBE)) return;
       last = performance.now();
-      first ||= last;
+      started ??= { at: last, cpu: cpuSecondsOf([scheduler.pid]) };
+      if (sent.has(name)) waits.push(last - sent.get(name)!);
+    },
+    delete({ metadata }) {
+      if (metadata.name!.startsWith("pod-")) preempted++;
     },
   });
   informers.start();
@@ -101,18 +129,26 @@ export async function bindingRate(command: readonly string[], workload: Workload
   const [port] = freePorts(1);
   const flags = [`--kubeconfig=${server.kubeconfig}`, `--secure-port=${port}`, "--bind-address=127.0.0.1", "--leader-elect=false"];
   const scheduler = Bun.spawn([...command, ...flags], { stdout: "ignore", stderr: "ignore" });
+  const reach = <T>(what: string, look: () => T | undefined) =>
+    until(`${command[0]} has not ${what}`, 300, async () => {
+      if (scheduler.exitCode !== null) throw new Error(`${command.join(" ")} ended with ${scheduler.exitCode}`);
+      return look();
+    });
   let others = 0;
   let happening = Promise.resolve();
-  const timer = setInterval(() => {
-    if (first > 0 && workload.meanwhile && workload.meanwhile !== "gated")
-      happening = happening.then(() => happen(api, workload, others++));
-  }, pauseOf(workload));
+  const disturb = () => {
+    if (workload.meanwhile && workload.meanwhile !== "gated") happening = happening.then(() => happen(api, workload, others++));
+  };
+  let timer: ReturnType<typeof setInterval> | undefined;
   try {
-    await until(`${command[0]} has not bound all pods`, 300, async () => {
-      if (scheduler.exitCode !== null) throw new Error(`${command.join(" ")} ended with ${scheduler.exitCode}`);
-      return waiting.size === 0 || undefined;
-    });
-    return { rate: (1000 * measured) / (last - first), memory: memoryOf([scheduler.pid]).pss };
+    const { at, cpu } = await reach("bound a pod", () => started);
+    disturb();
+    timer = setInterval(disturb, pauseOf(workload));
+    if (workload.arrival) await arrive(api, workload, measured, sent);
+    await reach("bound all pods", () => waiting.size === 0 || undefined);
+    const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / measured;
+    if (workload.preempts && preempted === 0) throw new Error(`${command[0]} has preempted no pod in ${workload.name}`);
+    return { rate: (1000 * measured) / (last - at), waits, cpu: spent, preempted, memory: memoryOf([scheduler.pid]).pss };
   } finally {
     clearInterval(timer);
     await happening;

@@ -1,4 +1,4 @@
-// Workloads of upstream's test/integration/scheduler_perf.
+// Workloads of upstream's test/integration/scheduler_perf, and two of mixed templates.
 import type * as coreV1 from "../../src/api/gen/core/v1.ts";
 
 export interface Workload {
@@ -9,7 +9,7 @@ export interface Workload {
   /** Pods that are there before. */
   before: number;
   measured: number;
-  /** Pods a second: ten times what upstream's CI holds kube-scheduler to. */
+  /** Pods a second: ten times what upstream's CI holds kube-scheduler to; 0 for none. */
   aim: number;
   labels?: Record<string, string>;
   spec?: Partial<coreV1.PodSpec>;
@@ -19,6 +19,10 @@ export interface Workload {
   each?: (i: number) => Pick<Workload, "labels" | "spec"> & { namespace?: string };
   /** What happens while the pods are placed. */
   meanwhile?: "preemptors" | "unschedulable" | "churn" | "gated";
+  /** Pods a second that are created while the scheduler runs, on an apiserver only. Without it, all are pending when it starts. */
+  arrival?: number;
+  /** The run fails unless pods are preempted. */
+  preempts?: boolean;
 }
 
 const ZONE = "topology.kubernetes.io/zone";
@@ -32,8 +36,8 @@ const term = (color: string, topologyKey: string): coreV1.PodAffinityTerm => ({
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution";
 const weighted = (color: string) => ({ [PREFERRED]: [{ weight: 1, podAffinityTerm: term(color, HOST) }] });
-const spread = (whenUnsatisfiable: coreV1.TopologySpreadConstraint["whenUnsatisfiable"]): Partial<coreV1.PodSpec> => ({
-  topologySpreadConstraints: [{ maxSkew: 5, topologyKey: ZONE, whenUnsatisfiable, labelSelector: { matchLabels: { color: "blue" } } }],
+const spread = (whenUnsatisfiable: coreV1.TopologySpreadConstraint["whenUnsatisfiable"], color = "blue"): Partial<coreV1.PodSpec> => ({
+  topologySpreadConstraints: [{ maxSkew: 5, topologyKey: ZONE, whenUnsatisfiable, labelSelector: { matchLabels: { color } } }],
 });
 const zoned: coreV1.NodeAffinity = {
   [REQUIRED]: { nodeSelectorTerms: [{ matchExpressions: [{ key: ZONE, operator: "In", values: ["zone1", "zone2"] }] }] },
@@ -46,11 +50,26 @@ const apart = { labels: { color: "green" }, spec: { affinity: { podAntiAffinity:
 const together = { labels: { color: "blue" }, spec: { affinity: { podAffinity: { [REQUIRED]: [term("blue", ZONE)] } } } };
 const likes = { labels: { color: "red" }, spec: { affinity: { podAffinity: weighted("red") } } };
 const dislikes = { labels: { color: "yellow" }, spec: { affinity: { podAntiAffinity: weighted("yellow") } } };
-const lowPriority: Partial<coreV1.PodSpec> = {
-  priority: 0,
-  terminationGracePeriodSeconds: 0,
-  containers: [{ name: "c", image: "pause", resources: { requests: { cpu: "900m", memory: "500Mi" } } }],
-};
+const asking = (cpu: string): coreV1.Container[] => [{ name: "c", image: "pause", resources: { requests: { cpu, memory: "500Mi" } } }];
+/** No kubelet ends a victim that has a grace period. */
+const evictable = { priority: 0, terminationGracePeriodSeconds: 0 };
+/** Four fill a node, and a preemptor needs the room of three. */
+const lowPriority: Partial<coreV1.PodSpec> = { ...evictable, containers: asking("900m") };
+const highPriority: Partial<coreV1.PodSpec> = { priority: 10, containers: asking("3") };
+
+/** Fifty applications take turns, so that no pod is like the one before it. Each has its own size, and one of five kinds of constraint. */
+function mixed(i: number): Pick<Workload, "labels" | "spec"> {
+  const n = i % 50;
+  const color = `color-${n}`;
+  const constraints: Partial<coreV1.PodSpec>[] = [
+    {},
+    { affinity: { nodeAffinity: zoned } },
+    spread("DoNotSchedule", color),
+    { affinity: { podAntiAffinity: { [REQUIRED]: [term(color, HOST)] } } },
+    { affinity: { podAntiAffinity: weighted(color) } },
+  ];
+  return { labels: { color }, spec: { containers: asking(`${50 + 5 * n}m`), ...constraints[n % 5] } };
+}
 
 const of = (name: string, before: number, measured: number, aim: number, more: Partial<Workload> = {}): Workload => ({
   name,
@@ -69,7 +88,17 @@ export const workloads: readonly Workload[] = [
     nodes: 15_000,
     each: (i) => ({ spec: { affinity: { nodeAffinity: named(`node-${i % 15_000}`) } } }),
   }),
-  of("PreemptionAsync", 20_000, 5000, 5700, { each: (i) => (i < 20_000 ? { spec: lowPriority } : {}), meanwhile: "preemptors" }),
+  of("PreemptionBasic", 4000, 1000, 0, {
+    nodes: 1000,
+    each: (i) => ({ spec: i < 4000 ? lowPriority : highPriority }),
+    arrival: Number.POSITIVE_INFINITY,
+    preempts: true,
+  }),
+  of("PreemptionAsync", 20_000, 5000, 5700, {
+    each: (i) => ({ spec: i < 20_000 ? lowPriority : evictable }),
+    meanwhile: "preemptors",
+    preempts: true,
+  }),
   of("Unschedulable", 20_000, 10_000, 6000, { meanwhile: "unschedulable" }),
   of("SchedulingWithMixedChurn", 0, 10_000, 7100, { meanwhile: "churn" }),
   of("SchedulingWhileGated", 0, 20_000, 9100, { nodes: 1, meanwhile: "gated" }),
@@ -97,4 +126,6 @@ export const workloads: readonly Workload[] = [
     },
     each: (i) => ({ namespace: `ns-${i % 100}` }),
   }),
+  of("MixedTemplates", 3000, 2000, 0, { nodes: 1000, zones: 3, each: mixed }),
+  of("MixedTemplatesArriving", 3000, 1500, 0, { nodes: 1000, zones: 3, each: mixed, arrival: 100 }),
 ];
