@@ -19,10 +19,11 @@ export const kubun = (...args: string[]): Promise<string> => ok([process.execPat
 /** The process of the cluster in a data folder. */
 export const pidOf = (data: string): number => JSON.parse(readFileSync(join(data, "cluster.json"), "utf8")).pid;
 
-/** MiB of proportional set size over all processes of the cluster in a data directory. */
-export function clusterMiB(data: string): number {
-  const found = findProcesses((args) => (args.includes(`--data-dir=${data}`) ? {} : undefined));
-  return memoryOf(found.map(({ process }) => process.pid)).pss;
-}
+/** All processes of the cluster in a data directory. */
+export const clusterPids = (data: string): number[] =>
+  findProcesses((args) => (args.includes(`--data-dir=${data}`) ? {} : undefined)).map(({ process }) => process.pid);
+
+/** MiB of proportional set size over them. */
+export const clusterMiB = (data: string): number => memoryOf(clusterPids(data)).pss;
 
 export const residentMiB = (pid: number): number => Number(/VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, "utf8"))![1]) / 1024;
