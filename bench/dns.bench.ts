@@ -95,7 +95,7 @@ async function measure({ title, pid, load }: Running, isOurs: boolean, lines: Li
   if (!isAllAnswered(output)) throw new Error(`${title} answers with errors:\n${output}`);
   const rate = Number(/Queries per second:\s+([\d.]+)/.exec(output)![1]);
   const busy = cpu / seconds;
-  if (busy < SATURATED) console.error(`${title} used ${(100 * busy).toFixed(0)}% of its CPU: it can answer more than dnsperf asked`);
+  if (busy < SATURATED) console.error(`${title} used ${(100 * busy).toFixed(0)}% of its CPU: dnsperf or a busy machine was the limit`);
   lines.add(isOurs, rate, "answers", "1/s", "more");
   lines.add(isOurs, 100 * busy, "of its CPU in use meanwhile", "%", `> ${100 * SATURATED}, or the client is the limit`);
   lines.add(isOurs, rate / busy, "answers per second of CPU time", "1/s", "more");

@@ -147,7 +147,8 @@ export async function bind(command: readonly string[], workload: Workload, most:
     if (workload.arrival) await arrive(api, workload, measured, sent);
     await reach("bound all pods", () => waiting.size === 0 || undefined);
     const spent = (1000 * (cpuSecondsOf([scheduler.pid]) - cpu)) / measured;
-    if (workload.preempts && preempted === 0) throw new Error(`${command[0]} has preempted no pod in ${workload.name}`);
+    // The first victim of a short run may not be gone yet.
+    if (workload.preempts) await until(`${command[0]} has preempted no pod`, 10, async () => preempted > 0 || undefined);
     return { rate: (1000 * measured) / (last - at), waits, cpu: spent, preempted, memory: memoryOf([scheduler.pid]).pss };
   } finally {
     clearInterval(timer);
