@@ -1,5 +1,5 @@
 // How certificates are signed (RFC 5758, RFC 4055, RFC 8410), by node:crypto.
-import { type KeyObject, sign, verify } from "node:crypto";
+import { constants, type KeyObject, sign, verify } from "node:crypto";
 import { der, type Element, oid, oidOf, parts, sequence, Tag } from "./der.ts";
 
 interface Algorithm {
@@ -20,7 +20,15 @@ const curves: Readonly<Record<string, Algorithm>> = {
   secp521r1: ecdsa(4, "sha512"),
 };
 /** What others may have signed their requests with. */
-const all = [rsa(5, "sha1"), rsaSha256, rsa(12, "sha384"), rsa(13, "sha512"), ecdsa(1, "sha1"), ...Object.values(curves)];
+const all = [
+  rsa(5, "sha1"),
+  rsaSha256,
+  rsa(12, "sha384"),
+  rsa(13, "sha512"),
+  { id: "1.2.840.10045.4.1", hash: "sha1" },
+  ...Object.values(curves),
+];
+const RSA_PSS = "1.2.840.113549.1.1.10";
 const ed25519: Algorithm = { id: "1.3.101.112", hash: null };
 
 export interface Signer {
@@ -49,6 +57,10 @@ export const requestSignerOf = (key: KeyObject): Signer =>
 /** @param algorithm an AlgorithmIdentifier @param signature a BIT STRING */
 export function isSignedBy(key: KeyObject, bytes: Uint8Array, algorithm: Element, signature: Element): boolean {
   const id = oidOf(parts(algorithm, 1)[0]!);
+  if (id === RSA_PSS) {
+    const pss = { key, padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
+    return ["sha256", "sha384", "sha512"].some((hash) => verify(hash, bytes, pss, signature.content.subarray(1)));
+  }
   const found = [...all, ed25519].find((a) => a.id === id);
   if (!found) throw new Error(`a signature by the algorithm ${id} can't be verified`);
   return verify(found.hash, bytes, key, signature.content.subarray(1));
