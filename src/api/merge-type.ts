@@ -3,6 +3,8 @@
 /** A leaf: scalars, and what is owned and replaced as a whole. */
 export interface LeafType {
   readonly kind: "leaf";
+  /** Of an atomic list or struct: the type of its elements, or its own, whose keyed lists must still be well formed. */
+  readonly inside?: MergeType;
 }
 /** Any JSON: objects merge member by member, the rest is a leaf. */
 export interface UntypedType {

@@ -354,3 +354,12 @@ test("a member that is undefined in the live object can be applied", () => {
   const next = applied(lacking, config({ selector: { matchLabels: { app: "web" } } }), "other");
   expect(fieldsOf(next, "other")).toEqual({ "f:spec": { "f:selector": {} } });
 });
+
+test("a set inside an atomic list may not have an entry twice", () => {
+  const options = { ...base, schema: messageSchema("k8s.io.api.apps.v1.StatefulSet"), manager: "m" };
+  const claims = (...finalizers: string[]) => config({ volumeClaimTemplates: [{ metadata: { finalizers } }] });
+  expect(() => apply(undefined, claims("a", "b"), options)).not.toThrow();
+  expect(() => apply(undefined, claims("a", "a"), options)).toThrow(
+    '.spec.volumeClaimTemplates[0].metadata.finalizers: duplicate entries for key [="a"]',
+  );
+});

@@ -30,6 +30,7 @@ class Walker {
   value(type: MergeType, v: unknown): void {
     switch (type.kind) {
       case "leaf":
+        if (this.#strict && type.inside) this.#inside(type.inside, v);
         insert(this.set, this.path);
         return;
       case "untyped":
@@ -53,6 +54,20 @@ class Walker {
     }
   }
 
+  /** Checks the keys of the lists in an atomic value. What else is wrong there is left to the decoder. */
+  #inside(type: MergeType | undefined, v: unknown): void {
+    if (type === undefined || typeof v !== "object" || v === null) return;
+    const isKeyed = Array.isArray(v) && (type.kind === "list" || type.kind === "set");
+    const keys = isKeyed ? this.#keys(type, v) : undefined;
+    const inner = type.kind === "leaf" ? type.inside : type;
+    for (const [i, [name, member]] of Object.entries(v).entries()) {
+      const element = Array.isArray(v) ? (keys?.[i] ?? `i:${i}`) : `f:${name}`;
+      this.path.push(element);
+      this.#inside(Array.isArray(v) && !isKeyed ? inner : step(inner, element), member);
+      this.path.pop();
+    }
+  }
+
   #members(v: Json, typeOf: (key: string) => MergeType | undefined, isKeyed: boolean): void {
     const depth = this.path.length;
     for (const key in v) {
@@ -71,24 +86,26 @@ class Walker {
     }
   }
 
+  /** The path element of each of a list's elements. */
+  #keys(type: ListType | SetType, list: unknown[]): string[] {
+    const seen = new Set<string>();
+    return list.map((element, i) => {
+      const key = keyOf(type, element);
+      if (!this.#strict) return key ?? `i:${i}`;
+      if (key === undefined)
+        this.fail(
+          `element ${i}: ${type.kind === "list" ? "associative list with keys has an element that omits all key fields " : ""}(and doesn't have default values for any key fields)`,
+        );
+      if (seen.has(key)) this.fail(`duplicate entries for key ${formatPath([key])}`);
+      seen.add(key);
+      return key;
+    });
+  }
+
   #elements(type: ListType | SetType, list: unknown[]): void {
     const depth = this.path.length;
-    const seen = new Set<string>();
-    for (let i = 0; i < list.length; i++) {
-      let key = keyOf(type, list[i]);
-      if (key === undefined) {
-        if (this.#strict)
-          this.fail(
-            `element ${i}: ${type.kind === "list" ? "associative list with keys has an element that omits all key fields " : ""}(and doesn't have default values for any key fields)`,
-          );
-        key = `i:${i}`;
-      }
+    for (const [i, key] of this.#keys(type, list).entries()) {
       this.path[depth] = key;
-      if (seen.has(key) && this.#strict) {
-        this.path.length = depth;
-        this.fail(`duplicate entries for key ${formatPath([key])}`);
-      }
-      seen.add(key);
       if (type.kind === "list") this.value(type.element, list[i]);
       insert(this.set, this.path);
       this.path.length = depth;

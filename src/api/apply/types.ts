@@ -55,6 +55,8 @@ function keyDefault(f: FieldSchema | undefined): unknown {
   return f.type === "string" ? "" : 0;
 }
 
+const atomicOf = (inside: MergeType): LeafType => (inside.kind === "struct" ? { kind: "leaf", inside } : leaf);
+
 function fieldType(f: FieldSchema): MergeType {
   const element = valueType(f);
   if (f.list) {
@@ -64,14 +66,14 @@ function fieldType(f: FieldSchema): MergeType {
       const fields = f.message!.byJsonName;
       const defaults = Object.fromEntries(keys.map((key) => [key, keyDefault(fields.get(key))]));
       // Elements that are atomic have an owner each, and their fields none.
-      return { kind: "list", keys, defaults, element: f.message!.structType === "atomic" ? leaf : element };
+      return { kind: "list", keys, defaults, element: f.message!.structType === "atomic" ? atomicOf(element) : element };
     }
-    return f.listType === "set" || merges ? set : leaf;
+    return f.listType === "set" || merges ? set : atomicOf(element);
   }
   if (f.map) return f.mapType === "atomic" ? leaf : { kind: "map", element };
   if (element.kind === "struct") {
     const atomic = f.structType ?? f.mapType ?? f.message!.structType;
-    return atomic === "atomic" ? leaf : element;
+    return atomic === "atomic" ? atomicOf(element) : element;
   }
   return element;
 }
