@@ -1,6 +1,7 @@
 // Unusual input that upstream takes, and that real programs send.
 
 import { expect, test } from "bun:test";
+import { newRequest } from "../../platform/crypto/certificate-request.ts";
 import { copy } from "../equal.ts";
 import { defaultGates } from "../features/gates.ts";
 import { kinds } from "../kinds/mod.ts";
@@ -51,7 +52,7 @@ test("another fsGroupPolicy for a CSIDriver", () => {
 });
 
 test("the name that a new kubelet gives its certificate request", () => {
-  const request = btoa(`-----BEGIN CERTIFICATE REQUEST-----\n${btoa("0\x03\x02\x01\x00")}\n-----END CERTIFICATE REQUEST-----`);
+  const request = btoa(newRequest({ commonName: "system:node:a", organizations: [] }).request);
   const spec = { request, signerName: "kubernetes.io/kube-apiserver-client-kubelet", usages: ["client auth"] };
   expect(wrong("CertificateSigningRequest", { metadata: { name: "node-csr-Q_x3fJ9-Zb" }, spec })).toEqual([]);
 });

@@ -15,6 +15,12 @@ export function isRange(text: string): boolean {
   }
 }
 
+/** Whether these are one IPv4 and one IPv6 address, or CIDR. */
+export function isDualStack(texts: readonly string[]): boolean {
+  const [first, second] = texts.map((text) => parseAddress(text.split("/")[0]!));
+  return texts.length === 2 && !!first && !!second && unmapped(first).family !== unmapped(second).family;
+}
+
 const withoutLeadingZeros = (text: string): string => text.replace(/\b0+(?=\d)/g, "");
 
 /** What is wrong with an IP address, in upstream's words. */

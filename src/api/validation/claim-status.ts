@@ -7,7 +7,7 @@ import { dns1123Label } from "../names.ts";
 import { interfaceAddress } from "./addresses.ts";
 import { conditions as checkConditions } from "./conditions.ts";
 import { bindingConditions, driverName, poolName, skippedOperations } from "./device-slice.ts";
-import { configuration, requestNames } from "./devices.ts";
+import { configuration, rawObject, requestNames, requestReference, requestReferences } from "./devices.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
 
@@ -16,12 +16,11 @@ const MOST_RESULTS = 32;
 /** Of classes and of the claim. */
 const MOST_CONFIGURATIONS = 64;
 const MOST_CONDITIONS = 8;
-const LONGEST_DATA = 10 * 1024;
+
 const MAX_INTERFACE_NAME = 256;
 const MAX_HARDWARE_ADDRESS = 128;
 const MAX_IPS = 16;
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
-const UNKNOWN_REQUEST = "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'";
 
 type Named = Pick<resource.AllocatedDeviceStatus, "driver" | "pool" | "device" | "shareID">;
 const identity = ({ driver, pool, device, shareID }: Named) => [driver, pool, device, ...(shareID ? [shareID] : [])].join("/");
@@ -63,7 +62,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
   if (results.length > MOST_RESULTS) errors.tooMany(`${at}.results`, results.length, MOST_RESULTS);
   results.forEach((result, i) => {
     const field = `${at}.results[${i}]`;
-    if (!names.has(result.request)) errors.invalid(`${field}.request`, result.request, UNKNOWN_REQUEST);
+    requestReference(result.request, names, `${field}.request`, errors);
     device(result, field, errors);
     bindingConditions(result, field, errors);
     skippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
@@ -74,9 +73,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
     if (!c.source) errors.required(`${field}.source`);
     else if (c.source !== "FromClaim" && c.source !== "FromClass")
       errors.notSupported(`${field}.source`, c.source, ["FromClaim", "FromClass"]);
-    (c.requests ?? []).forEach((name, n) => {
-      if (!names.has(name)) errors.invalid(`${field}.requests[${n}]`, name, UNKNOWN_REQUEST);
-    });
+    requestReferences(c.requests, names, `${field}.requests`, errors);
     configuration(c, field, errors);
   });
   if (selector) nodeSelector(selector, "status.allocation.nodeSelector", errors);
@@ -97,7 +94,7 @@ function reports({ devices = [], allocation: given }: resource.ResourceClaimStat
     const { conditions, data } = report;
     checkConditions(conditions, `${at}.conditions`, errors);
     if ((conditions?.length ?? 0) > MOST_CONDITIONS) errors.tooMany(`${at}.conditions`, conditions!.length, MOST_CONDITIONS);
-    if (data !== undefined && JSON.stringify(data).length > LONGEST_DATA) errors.tooLong(`${at}.data`, LONGEST_DATA);
+    if (data !== undefined && data !== null) rawObject(data, `${at}.data`, errors);
   });
 }
 
@@ -115,7 +112,10 @@ export function claimStatus(claim: resource.ResourceClaim, old: resource.Resourc
   }
   if (!status.allocation) return;
   if (!before.allocation) allocation(status.allocation, claim, errors);
-  else if (!deepEqual(before.allocation, status.allocation)) errors.invalid("status.allocation", status.allocation, IMMUTABLE);
+  else if (!deepEqual(before.allocation, status.allocation)) {
+    errors.invalid("status.allocation", status.allocation, IMMUTABLE);
+    errors.skip("status.allocation");
+  }
 }
 
 /** Reports of devices that the claim has no more go with them: drivers don't take them back. */

@@ -10,6 +10,12 @@ const NO_REASON = `a condition reason must start with alphabetic character, opti
 const LONGEST_REASON = 1024;
 const LONGEST_MESSAGE = 32 * 1024;
 
+export function conditionReason(reason: string, field: string, errors: Errors, most = LONGEST_REASON): void {
+  if (!reason) return errors.required(field);
+  if (!isReason.test(reason)) errors.invalid(field, reason, NO_REASON);
+  if (reason.length > most) errors.tooLong(field, most);
+}
+
 export function conditions(list: readonly metaV1.Condition[] | undefined, field: string, errors: Errors): void {
   const types = new Set<string>();
   const isDeclarative = errors.gates.atLeast("1.37");
@@ -23,9 +29,7 @@ export function conditions(list: readonly metaV1.Condition[] | undefined, field:
     else if (!conditionStatuses.includes(status)) errors.notSupported(`${at}.status`, status, conditionStatuses);
     if (observedGeneration! < 0) errors.invalid(`${at}.observedGeneration`, observedGeneration, "must be greater than or equal to zero");
     if (!lastTransitionTime) errors.required(`${at}.lastTransitionTime`);
-    if (!reason) errors.required(`${at}.reason`);
-    else if (!isReason.test(reason)) errors.invalid(`${at}.reason`, reason, NO_REASON);
-    if (reason?.length > LONGEST_REASON) errors.tooLong(`${at}.reason`, LONGEST_REASON);
+    conditionReason(reason, `${at}.reason`, errors);
     if (Buffer.byteLength(message) > LONGEST_MESSAGE) errors.tooLong(`${at}.message`, LONGEST_MESSAGE);
   });
 }

@@ -28,8 +28,9 @@ function ports(list: readonly core.ContainerPort[] | undefined, field: string, e
   (list ?? []).forEach((p, i) => {
     const at = `${field}[${i}]`;
     if (p.name) {
-      errors.names(`${at}.name`, p.name, portName(p.name));
-      if (names.has(p.name)) errors.duplicate(`${at}.name`, p.name);
+      const problems = portName(p.name);
+      errors.names(`${at}.name`, p.name, problems);
+      if (problems.length === 0 && names.has(p.name)) errors.duplicate(`${at}.name`, p.name);
       names.add(p.name);
     }
     if (!p.containerPort) errors.required(`${at}.containerPort`);
@@ -80,7 +81,10 @@ type Handler = core.ProbeHandler | core.LifecycleHandler;
 function handler(h: Handler, field: string, errors: Errors): void {
   const kinds = (["exec", "httpGet", "tcpSocket", "grpc", "sleep"] as const).filter((k) => (h as Record<string, unknown>)[k] !== undefined);
   if (kinds.length === 0) errors.required(field, "must specify a handler type");
-  for (const k of kinds.slice(1)) errors.forbidden(`${field}.${k}`, "may not specify more than 1 handler type");
+  for (const k of kinds.slice(1)) {
+    errors.forbidden(`${field}.${k}`, "may not specify more than 1 handler type");
+    errors.skip(`${field}.${k}`);
+  }
   action({ [kinds[0] ?? ""]: h[kinds[0] as keyof Handler] }, field, errors);
 }
 
@@ -140,8 +144,10 @@ function resizePolicy(list: readonly core.ContainerResizePolicy[] | undefined, o
 }
 
 export interface ContainerContext {
-  /** The pod's, by name. */
+  /** The pod's valid volumes, by name. */
   volumes: ReadonlyMap<string, core.Volume>;
+  /** With the invalid ones. */
+  allVolumes: ReadonlyMap<string, core.Volume>;
   /** The pod has a user namespace of its own. */
   ownUsers: boolean;
   /** The pod's. */
@@ -154,14 +160,12 @@ export interface ContainerContext {
 
 export function container(c: core.Container, field: string, context: ContainerContext, errors: Errors): void {
   if (!c.name) errors.required(`${field}.name`);
-  else {
-    errors.names(`${field}.name`, c.name, dns1123Label(c.name));
-    if (context.names.has(c.name)) errors.duplicate(`${field}.name`, c.name);
-    context.names.add(c.name);
-  }
+  else errors.names(`${field}.name`, c.name, dns1123Label(c.name));
+  if (context.names.has(c.name)) errors.duplicate(`${field}.name`, c.name);
+  if (c.name || !field.includes(".initContainers[")) context.names.add(c.name);
   if (!c.image) errors.required(`${field}.image`);
   ports(c.ports, `${field}.ports`, errors);
-  env(c.env, context.volumes, `${field}.env`, errors);
+  env(c.env, context.allVolumes, `${field}.env`, errors);
   envFrom(c.envFrom, `${field}.envFrom`, errors);
   volumeMounts(c, context.volumes, `${field}.volumeMounts`, errors);
   volumeDevices(c, context.volumes, `${field}.volumeDevices`, errors);
@@ -182,7 +186,7 @@ export function probesAndHooks(c: core.Container, field: string, { gracePeriod }
     const hook = c.lifecycle?.[key];
     if (!hook) continue;
     handler(hook, `${field}.lifecycle.${key}`, errors);
-    const seconds = hook.sleep?.seconds;
+    const seconds = hook.exec || hook.httpGet || hook.tcpSocket ? undefined : hook.sleep?.seconds;
     if (seconds !== undefined && (seconds < 0 || seconds > gracePeriod))
       errors.invalid(
         `${field}.lifecycle.${key}.sleep`,

@@ -17,12 +17,19 @@ const MOST_TAINTS = 16;
 const MOST_CONDITIONS = 4;
 const LONGEST_DOMAIN = 63;
 const LONGEST_NAME = 32;
+const LONGEST_POOL = 253;
 const LONGEST_VALUE = 64;
 const IDENTIFIER = /^[A-Za-z_][A-Za-z0-9_]*$/;
 const PART = "(?:0|[1-9]\\d*|\\d*[a-zA-Z-][0-9a-zA-Z-]*)";
 const semver = new RegExp(
   `^(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)(?:-${PART}(?:\\.${PART})*)?(?:\\+[0-9a-zA-Z-]+(?:\\.[0-9a-zA-Z-]+)*)?$`,
 );
+
+/** The path of a map's entry. A key that is longer than a valid one loses its middle. */
+function entry(field: string, key: string, most = LONGEST_DOMAIN + 1 + LONGEST_NAME): string {
+  const kept = (most - 3) / 2;
+  return `${field}[${key.length > most ? `${key.slice(0, Math.ceil(kept))}...${key.slice(-Math.floor(kept))}` : key}]`;
+}
 
 const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(", ");
 
@@ -34,8 +41,9 @@ export function driverName(name: string, field: string, errors: Errors): void {
 
 /** One or several names of domains, with slashes between them. */
 export function poolName(name: string, field: string, errors: Errors): void {
-  if (!name) errors.required(field);
-  else for (const part of name.split("/")) errors.names(field, part, dns1123Subdomain(part));
+  if (!name) return errors.required(field);
+  if (name.length > LONGEST_POOL) errors.tooLong(field, LONGEST_POOL);
+  for (const part of name.split("/")) errors.names(field, part, dns1123Subdomain(part));
 }
 
 /** "size", or "example.com/size". */
@@ -78,7 +86,7 @@ function counters(map: Record<string, resource.Counter> | undefined, field: stri
   const names = Object.keys(map ?? {});
   if (names.length === 0) return errors.required(field);
   if (names.length > MOST_COUNTERS) return errors.tooMany(field, names.length, MOST_COUNTERS);
-  for (const name of names) errors.names(`${field}[${name}]`, name, dns1123Label(name));
+  for (const name of names) errors.names(entry(field, name, 63), name, dns1123Label(name));
 }
 
 /** Each has a name that no other has. */
@@ -166,12 +174,12 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
   if (errors.gates.enabled("DRAListTypeAttributes") && values > MAX_ATTRIBUTE_VALUES)
     errors.invalid(field, values, `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`);
   for (const [name, value] of Object.entries(attributes)) {
-    property(name, `${field}.attributes[${name}]`, errors);
-    attribute(value, `${field}.attributes[${name}]`, errors);
+    property(name, entry(`${field}.attributes`, name), errors);
+    attribute(value, entry(`${field}.attributes`, name), errors);
   }
   for (const [name, { value = "0", requestPolicy: policy }] of Object.entries(capacity)) {
-    property(name, `${field}.capacity[${name}]`, errors);
-    const at = `${field}.capacity[${name}].requestPolicy`;
+    property(name, entry(`${field}.capacity`, name), errors);
+    const at = `${entry(`${field}.capacity`, name)}.requestPolicy`;
     if (policy && !d.allowMultipleAllocations) errors.forbidden(at, "allowMultipleAllocations must be true");
     else if (policy) requestPolicy(policy, value, at, errors);
   }

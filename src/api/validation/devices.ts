@@ -2,13 +2,13 @@
 // whoever allocates devices to compile.
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
-import { property } from "./device-slice.ts";
+import { driverName, property } from "./device-slice.ts";
 import type { Errors } from "./errors.ts";
 
 const MOST = 32;
+const MOST_CHOICES = 8;
 const LONGEST_EXPRESSION = 10 * 1024;
 const LONGEST_PARAMETERS = 10 * 1024;
-const LONGEST_DOMAIN = 63;
 
 type Request = resource.ExactDeviceRequest | resource.DeviceSubRequest;
 
@@ -23,26 +23,30 @@ export function deviceDefaults(claim: resource.DeviceClaim | undefined): void {
 }
 
 export function selectors(list: readonly resource.DeviceSelector[] | undefined, field: string, errors: Errors): void {
-  if ((list?.length ?? 0) > MOST) errors.tooMany(field, list!.length, MOST);
+  if ((list?.length ?? 0) > MOST) return errors.tooMany(field, list!.length, MOST);
   (list ?? []).forEach(({ cel }, i) => {
     if (!cel) errors.required(`${field}[${i}].cel`);
     else if (cel.expression.length > LONGEST_EXPRESSION) errors.tooLong(`${field}[${i}].cel.expression`, LONGEST_EXPRESSION);
   });
 }
 
+export function classConfigurations(list: readonly resource.DeviceConfiguration[] = [], field: string, errors: Errors): void {
+  if (list.length > MOST) errors.tooMany(field, list.length, MOST);
+  else list.forEach((one, i) => configuration(one, `${field}[${i}]`, errors));
+}
+
 export function configuration({ opaque }: resource.DeviceConfiguration, field: string, errors: Errors): void {
   if (!opaque) return errors.required(`${field}.opaque`);
   const { driver, parameters } = opaque;
-  if (!driver) errors.required(`${field}.opaque.driver`);
-  else {
-    if (driver.length > LONGEST_DOMAIN) errors.tooLong(`${field}.opaque.driver`, LONGEST_DOMAIN);
-    errors.names(`${field}.opaque.driver`, driver, dns1123Subdomain(driver.toLowerCase()));
-  }
-  const size = parameters === undefined || parameters === null ? 0 : JSON.stringify(parameters).length;
-  if (size === 0) errors.required(`${field}.opaque.parameters`);
-  else if (size > LONGEST_PARAMETERS) errors.tooLong(`${field}.opaque.parameters`, LONGEST_PARAMETERS);
-  else if (typeof parameters !== "object" || Array.isArray(parameters))
-    errors.invalid(`${field}.opaque.parameters`, "<value omitted>", "must be a valid JSON object");
+  driverName(driver, `${field}.opaque.driver`, errors);
+  rawObject(parameters, `${field}.opaque.parameters`, errors);
+}
+
+/** A driver's own data, which is a small JSON object. */
+export function rawObject(value: unknown, field: string, errors: Errors): void {
+  if (value === undefined || value === null) errors.required(field);
+  else if (JSON.stringify(value).length > LONGEST_PARAMETERS) errors.tooLong(field, LONGEST_PARAMETERS);
+  else if (typeof value !== "object" || Array.isArray(value)) errors.invalid(field, "<value omitted>", "must be a valid JSON object");
 }
 
 function request(r: Request, field: string, errors: Errors): void {
@@ -83,15 +87,32 @@ function constraint({ matchAttribute, distinctAttribute }: resource.DeviceConstr
 }
 
 /** Of requests, and "request/choice". */
-export const requestNames = (claim: resource.DeviceClaim | undefined): Set<string> =>
-  new Set(
-    (claim?.requests ?? []).flatMap(({ name, firstAvailable = [] }) => [name, ...firstAvailable.map((sub) => `${name}/${sub.name}`)]),
-  );
+export function requestNames(claim: resource.DeviceClaim | undefined): Set<string> {
+  const byName = new Map(claim?.requests?.map(({ name, firstAvailable = [] }) => [name, firstAvailable]));
+  return new Set([...byName].flatMap(([name, choices]) => [name, ...choices.map((choice) => `${name}/${choice.name}`)]));
+}
+
+/** @param names see `requestNames` */
+export function requestReference(name: string, names: ReadonlySet<string>, field: string, errors: Errors): void {
+  const segments = name.split("/");
+  if (segments.length <= 2) for (const part of segments) errors.names(field, part, dns1123Label(part));
+  if (!names.has(name) || segments.length > 2)
+    errors.invalid(field, name, "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'");
+}
+
+export function requestReferences(list: readonly string[] = [], names: ReadonlySet<string>, field: string, errors: Errors): void {
+  if (list.length > MOST) return errors.tooMany(field, list.length, MOST);
+  list.forEach((name, i) => {
+    if (list.indexOf(name) < i) errors.duplicate(`${field}[${i}]`, name);
+    requestReference(name, names, `${field}[${i}]`, errors);
+  });
+}
 
 export function deviceClaim(claim: resource.DeviceClaim | undefined, field: string, errors: Errors): void {
   // A list that has to be there is null where nothing was sent.
   const [requests, constraints, config] = [claim?.requests ?? [], claim?.constraints ?? [], claim?.config ?? []];
-  const names = new Set<string>();
+  const names = requestNames(claim);
+  const seen = new Set<string>();
   const once = (name: string, at: string, list: Set<string>) => {
     errors.names(`${at}.name`, name, dns1123Label(name));
     if (list.has(name)) errors.duplicate(at, name);
@@ -101,38 +122,28 @@ export function deviceClaim(claim: resource.DeviceClaim | undefined, field: stri
     if (list.length > MOST) errors.tooMany(`${field}.${key}`, list.length, MOST);
   requests.forEach((r, i) => {
     const at = `${field}.requests[${i}]`;
-    once(r.name ?? "", at, names);
+    once(r.name ?? "", at, seen);
     const choices = r.firstAvailable ?? [];
-    if (r.exactly && choices.length)
+    if (r.exactly && choices.length) {
       errors.invalid(at, undefined, "exactly one of `exactly` or `firstAvailable` is required, but multiple fields are set");
-    else if (r.exactly) request(r.exactly, `${at}.exactly`, errors);
+      errors.skip(at);
+    } else if (r.exactly) request(r.exactly, `${at}.exactly`, errors);
     else if (choices.length === 0) errors.required(at, "exactly one of `exactly` or `firstAvailable` is required");
     const own = new Set<string>();
-    if (!r.exactly)
-      choices.forEach((choice, j) => {
-        once(choice.name ?? "", `${at}.firstAvailable[${j}]`, own);
-        request(choice, `${at}.firstAvailable[${j}]`, errors);
-      });
-    for (const choice of own) names.add(`${r.name}/${choice}`);
-  });
-  const refer = (list: readonly string[] | undefined, at: string) =>
-    (list ?? []).forEach((name, i, all) => {
-      if (all.indexOf(name) < i) errors.duplicate(`${at}.requests[${i}]`, name);
-      const segments = name.split("/");
-      if (segments.length <= 2) for (const part of segments) errors.names(`${at}.requests[${i}]`, part, dns1123Label(part));
-      if (!names.has(name))
-        errors.invalid(
-          `${at}.requests[${i}]`,
-          name,
-          "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'",
-        );
+    if (r.exactly) return;
+    if (choices.length > MOST_CHOICES) return errors.tooMany(`${at}.firstAvailable`, choices.length, MOST_CHOICES);
+    choices.forEach((choice, j) => {
+      once(choice.name ?? "", `${at}.firstAvailable[${j}]`, own);
+      request(choice, `${at}.firstAvailable[${j}]`, errors);
     });
+  });
+
   constraints.forEach((c, i) => {
-    refer(c.requests, `${field}.constraints[${i}]`);
+    requestReferences(c.requests, names, `${field}.constraints[${i}].requests`, errors);
     constraint(c, `${field}.constraints[${i}]`, errors);
   });
   config.forEach((c, i) => {
-    refer(c.requests, `${field}.config[${i}]`);
+    requestReferences(c.requests, names, `${field}.config[${i}].requests`, errors);
     configuration(c, `${field}.config[${i}]`, errors);
   });
 }

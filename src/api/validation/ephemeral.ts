@@ -33,7 +33,10 @@ export function ephemeralContainers(
     container(c as core.Container, at, context, errors);
     if (c.image && c.image !== c.image.trim()) errors.invalid(`${at}.image`, c.image, "must not have leading or trailing whitespace");
     if (c.targetContainerName && !others.has(c.targetContainerName)) errors.notFound(`${at}.targetContainerName`, c.targetContainerName);
-    for (const key of forbidden) if (!isEmpty(key, c[key])) errors.forbidden(`${at}.${key}`, "cannot be set for an Ephemeral Container");
+    for (const key of forbidden.filter((name) => !isEmpty(name, c[name]))) {
+      errors.forbidden(`${at}.${key}`, "cannot be set for an Ephemeral Container");
+      if (key !== "ports") errors.skip(`${at}.${key}`);
+    }
     (c.volumeMounts ?? []).forEach((m, j) => {
       for (const key of ["subPath", "subPathExpr"] as const)
         if (m[key]) errors.forbidden(`${at}.volumeMounts[${j}].${key}`, "cannot be set for an Ephemeral Container");

@@ -26,6 +26,8 @@ export class TooManyErrors extends StatusError {
 
 export class Errors {
   readonly list: FieldError[] = [];
+  /** Parts of the object that upstream does not look into, because they are wrong as a whole or cannot have changed. */
+  readonly skipped = new Set<string>();
   #length = 0;
   /** Which features are on, for checks that depend on it. */
   readonly gates: FeatureGates;
@@ -80,6 +82,10 @@ export class Errors {
     this.#add("FieldValueTooMany", field, `Too many: ${actual}: must have at most ${most} ${most === 1 ? "item" : "items"}`);
   }
 
+  /** Leaves a field, and what is below it, out of the checks that follow from the schema. */
+  skip(field: string): void {
+    this.skipped.add(field);
+  }
   /** Adds one Invalid for each sentence that a name check returned. */
   names(field: string, value: string, sentences: readonly string[]): void {
     for (const s of sentences) this.invalid(field, value, s);

@@ -93,7 +93,8 @@ function indexes({ spec, status = {} }: batch.Job, errors: Errors): void {
   const before = errors.list.length;
   for (const [name, text] of Object.entries({ completedIndexes, failedIndexes })) {
     try {
-      if (text && spec.completions !== undefined) countIndexes(text, spec.completions);
+      const isCounted = name === "completedIndexes" || spec.backoffLimitPerIndex !== undefined;
+      if (text && isCounted && spec.completions !== undefined) countIndexes(text, spec.completions);
     } catch (error) {
       errors.invalid(`status.${name}`, text, `error parsing ${name}: ${(error as Error).message}`);
     }

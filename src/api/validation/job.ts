@@ -2,9 +2,10 @@
 
 import { repeatedIndexes } from "../equal.ts";
 import type * as batch from "../gen/batch/v1.ts";
-import { dns1123Subdomain, qualifiedName } from "../names.ts";
+import { qualifiedName } from "../names.ts";
 import { conditionStatuses } from "./conditions.ts";
 import type { Errors } from "./errors.ts";
+import { domainPrefixedPath } from "./paths.ts";
 import { podTemplate } from "./pod.ts";
 
 type Spec = batch.JobSpec;
@@ -13,6 +14,7 @@ type Spec = batch.JobSpec;
 const MANY = 100_000;
 
 const FEW_AT_A_TIME = 10_000;
+const MAX_INDEXES_TEXT = 64 * 1024;
 
 export function jobSpec(spec: Spec, field: string, errors: Errors): void {
   for (const key of [
@@ -30,7 +32,8 @@ export function jobSpec(spec: Spec, field: string, errors: Errors): void {
   if (spec.managedBy !== undefined) managedBy(spec.managedBy, `${field}.managedBy`, errors);
   if (spec.completionMode === "Indexed") indexed(spec, field, errors);
   else {
-    for (const key of ["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"] as const)
+    const isKnown = (spec.completionMode ?? "NonIndexed") === "NonIndexed";
+    for (const key of isKnown ? (["backoffLimitPerIndex", "maxFailedIndexes", "successPolicy"] as const) : (["successPolicy"] as const))
       if (spec[key] !== undefined) errors.invalid(`${field}.${key}`, spec[key], "requires indexed completion mode");
   }
   if (spec.podFailurePolicy) podFailurePolicy(spec, spec.podFailurePolicy, `${field}.podFailurePolicy.rules`, errors);
@@ -45,11 +48,15 @@ export function jobSpec(spec: Spec, field: string, errors: Errors): void {
     errors.invalid(at, policy, 'only "Never" is supported when podFailurePolicy is specified');
 }
 
+export const jobSpecWarnings = ({ completionMode, completions = 0, parallelism = 0 }: Spec, field: string): string[] =>
+  completionMode === "Indexed" && completions > MANY && parallelism > FEW_AT_A_TIME
+    ? [
+        `${field}: In Indexed Jobs with a number of completions higher than 10^5 and a parallelism higher than 10^4, Kubernetes might not be able to track completedIndexes when a big number of indexes fail`,
+      ]
+    : [];
+
 function managedBy(name: string, field: string, errors: Errors): void {
-  const [, host, path] = /^([^/]*)(?:\/(.*))?$/s.exec(name)!;
-  if (name === "") errors.required(field);
-  else if (!host || !path) errors.invalid(field, name, 'must be a domain-prefixed path (such as "acme.io/foo")');
-  else errors.names(field, host, dns1123Subdomain(host));
+  domainPrefixedPath(name, field, errors);
   if (name.length > 63) errors.tooLong(field, 63);
 }
 
@@ -83,6 +90,7 @@ function successPolicy(policy: batch.SuccessPolicy, completions: number, field: 
     const at = `${field}[${i}]`;
     if (indexes === undefined && count === undefined)
       errors.required(at, "at least one of succeededCount or succeededIndexes must be specified");
+    if ((indexes?.length ?? 0) > MAX_INDEXES_TEXT) errors.tooLong(`${at}.succeededIndexes`, MAX_INDEXES_TEXT);
     let total = 0;
     try {
       total = countIndexes(indexes ?? "", completions);

@@ -68,6 +68,13 @@ export function templateMeta(meta: metaV1.ObjectMeta | undefined, field: string,
 export const isQualified = (finalizer: string): boolean =>
   finalizer.includes("/") || ["orphan", "foregroundDeletion", "kubernetes"].includes(finalizer);
 
+export function qualifiedFinalizers(finalizers: readonly string[] | undefined, errors: Errors): void {
+  finalizers?.forEach((name, i) => {
+    if (!isQualified(name))
+      errors.invalid(`metadata.finalizers[${i}]`, name, "name is neither a standard finalizer name nor is it fully qualified");
+  });
+}
+
 /** What a kind says of its objects' metadata. */
 export interface NamingRules {
   readonly namespaced: boolean;
@@ -95,12 +102,8 @@ export function objectMeta(kind: NamingRules, meta: metaV1.ObjectMeta, errors: E
   ownerReferences(meta.ownerReferences, errors);
   if (meta.finalizers?.includes("orphan") && meta.finalizers.includes("foregroundDeletion"))
     errors.invalid("metadata.finalizers", meta.finalizers, "finalizer orphan and foregroundDeletion cannot be both set");
-  (meta.finalizers ?? []).forEach((f, i) => {
-    errors.names("metadata.finalizers", f, qualifiedName(f));
-    if (!kind.anyFinalizer && !isQualified(f)) {
-      errors.invalid(`metadata.finalizers[${i}]`, f, "name is neither a standard finalizer name nor is it fully qualified");
-    }
-  });
+  for (const name of meta.finalizers ?? []) errors.names("metadata.finalizers", name, qualifiedName(name));
+  if (!kind.anyFinalizer) qualifiedFinalizers(meta.finalizers, errors);
 }
 
 /** Checks what an update may not change. */

@@ -24,6 +24,10 @@ function immutable(fields: readonly string[], object: KubeObject, old: KubeObjec
   }
 }
 
+/** Whether a field is one of the parts, or below one. */
+const isWithin = (field: string, parts: ReadonlySet<string>): boolean =>
+  field.matchAll(/[.[]|$/g).some(({ index }) => parts.has(field.slice(0, index)));
+
 function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, door: string, gates?: FeatureGates): FieldError[] {
   const errors = new Errors(gates);
   if (old) {
@@ -31,10 +35,13 @@ function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, d
     immutable(kind.immutable, object, old, errors);
   }
   objectMeta(kind, object.metadata, errors);
+  const first = errors.list.length;
   // Looking at the old one itself, all of it counts.
   enums(kind.schema, object, errors, old === object ? undefined : old);
+  const end = errors.list.length;
   kind.validate?.(object, errors, old, door);
-  return errors.list;
+  if (first === end) return errors.list;
+  return errors.list.filter(({ field }, i) => i < first || i >= end || !isWithin(field, errors.skipped));
 }
 
 const textOf = ({ field, message }: FieldError) => `${field}: ${message}`;

@@ -1,4 +1,5 @@
 import type * as core from "../gen/core/v1.ts";
+import { dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
 
 /** A path that stays inside of its volume. */
@@ -12,3 +13,15 @@ export const containersWithPaths = (spec: core.PodSpec, field: string): [contain
   (["initContainers", "containers", "ephemeralContainers"] as const).flatMap((list) =>
     (spec[list] ?? []).map((container, i): [core.Container, string] => [container as core.Container, `${field}.${list}[${i}]`]),
   );
+
+const HTTP_PATH = "[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+";
+const httpPath = new RegExp(`^${HTTP_PATH}$`);
+
+/** The name of a controller, such as "acme.io/foo". */
+export function domainPrefixedPath(name: string | undefined, field: string, errors: Errors): void {
+  if (!name) return errors.required(field);
+  const [host, path] = name.split(/\/(.*)/s);
+  if (!host || !path) return errors.invalid(field, name, 'must be a domain-prefixed path (such as "acme.io/foo")');
+  errors.names(field, host, dns1123Subdomain(host));
+  if (!httpPath.test(path)) errors.invalid(field, path, `Invalid path (regex used for validation is '${HTTP_PATH}')`);
+}

@@ -4,7 +4,7 @@ import { dns1123Subdomain } from "../names.ts";
 import { accessModes, positiveQuantity } from "./claim.ts";
 import type { Errors } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
-import { persistentVolumeSource } from "./volume-sources.ts";
+import { persistentVolumeSource, persistentVolumeType } from "./volume-sources.ts";
 
 /** @param name of the PersistentVolume; undefined for a spec inline in a VolumeAttachment */
 export function volumeSpec(spec: core.PersistentVolumeSpec, name: string | undefined, field: string, errors: Errors): void {
@@ -13,8 +13,9 @@ export function volumeSpec(spec: core.PersistentVolumeSpec, name: string | undef
   if (name === undefined) inline(spec, field, errors);
   else own(spec, field, errors);
   persistentVolumeSource(name ?? "", spec, field, errors);
-  if (spec.local && !spec.nodeAffinity) errors.required(`${field}.nodeAffinity`, "Local volume requires node affinity");
-  if (/^\/+$/.test(spec.hostPath?.path ?? "") && spec.persistentVolumeReclaimPolicy === "Recycle")
+  if (persistentVolumeType(spec) === "local" && (!spec.nodeAffinity || name === undefined))
+    errors.required(`${field}.nodeAffinity`, "Local volume requires node affinity");
+  if (/^(\/\.{0,2})+$/.test(spec.hostPath?.path ?? "") && spec.persistentVolumeReclaimPolicy === "Recycle")
     errors.forbidden(`${field}.persistentVolumeReclaimPolicy`, "may not be 'recycle' for a hostPath mount of '/'");
   const attributes = spec.volumeAttributesClassName;
   if (attributes === undefined || name === undefined) return;
@@ -27,6 +28,8 @@ function inline(spec: core.PersistentVolumeSpec, field: string, errors: Errors):
   const forbid = (key: string, what: string): void => errors.forbidden(`${field}.${key}`, `${what} in the context of inline volumes`);
   for (const key of ["claimRef", "capacity", "nodeAffinity", "storageClassName"] as const)
     if (spec[key]) forbid(key, "may not be specified");
+  errors.skip(`${field}.persistentVolumeReclaimPolicy`);
+  errors.skip(`${field}.volumeMode`);
   if ((spec.persistentVolumeReclaimPolicy || "Retain") !== "Retain") forbid("persistentVolumeReclaimPolicy", "may only be Retain");
   if ((spec.volumeMode ?? "Filesystem") !== "Filesystem") forbid("volumeMode", "may not specify volumeMode other than Filesystem");
   if (!spec.csi) errors.required(`${field}.csi`, "has to be specified in the context of inline volumes");

@@ -77,6 +77,9 @@ export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Error
   if (old.os?.name === "windows") return errors.forbidden("[]", "windows pods cannot be resized");
   if (assignedQosClass(spec, errors.gates) !== podQos(oldPod))
     errors.invalid("spec", podQos(oldPod), "Pod QOS Class may not change as a result of resizing");
+  // A kubelet that can resize containers reports their resources.
+  const running = oldPod.status?.containerStatuses?.find(({ state }) => state?.running);
+  if (running && !running.resources) errors.forbidden("spec", "Pod running on node without support for resize");
   if (isSet(spec.resources) || isSet(old.resources)) {
     if (!errors.gates.enabled("InPlacePodLevelResourcesVerticalScaling"))
       return errors.forbidden(

@@ -34,8 +34,8 @@ export function podResources(spec: core.PodSpec, specField: string, errors: Erro
   requirements(resources, field, errors, podLevelName);
   enough(resources.requests, containerRequests(spec), "requests", `${field}.requests`, errors);
   enough(resources.limits, only(containerLimits(spec), isHugePages), "limits", `${field}.limits`, errors);
-  const within = (containers: readonly core.Container[] = [], at: (i: number, name: string) => string): void =>
-    containers.forEach((c, i) => {
+  const within = (containers: readonly core.Container[] | undefined, at: (i: number, name: string) => string): void =>
+    containers?.forEach((c, i) => {
       for (const [name, limit] of Object.entries(c.resources?.limits ?? {})) {
         const whole = resources.limits?.[name];
         if (whole !== undefined && compareQuantity(limit, whole) > 0)

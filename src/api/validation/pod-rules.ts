@@ -72,6 +72,9 @@ function usedClaims(list: readonly core.ResourceClaim[] | undefined, declared: R
   });
 }
 
+/** A label may begin with an underscore, and have more of them inside. */
+const searchDomain = (name: string): string[] => dns1123Subdomain(name.replace(/(?<=^|\.)_(?=[a-z0-9])/g, "a").replaceAll("_", "-"));
+
 function dns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Errors): void {
   const { nameservers = [], searches = [], options = [] } = dnsConfig ?? {};
   if (dnsPolicy === "None" && !dnsConfig) return errors.required(field, "must provide `dnsConfig` when `dnsPolicy` is None");
@@ -89,7 +92,7 @@ function dns({ dnsPolicy, dnsConfig }: core.PodSpec, field: string, errors: Erro
   searches.forEach((search, i) => {
     // A dot at the end says that the name is whole, and a dot alone is the root.
     const name = search.replace(/\.$/, "");
-    if (search !== ".") errors.names(`${field}.searches[${i}]`, search, dns1123Subdomain(name.replaceAll("_", "a")));
+    if (search !== ".") errors.names(`${field}.searches[${i}]`, search, searchDomain(name));
   });
   options.forEach((option, i) => {
     if (!option.name) errors.required(`${field}.options[${i}]`, "must not be empty");

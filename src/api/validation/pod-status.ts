@@ -2,7 +2,7 @@
 import type * as core from "../gen/core/v1.ts";
 import { dns1123Label, dns1123Subdomain, qualifiedName } from "../names.ts";
 import { revived, statusLists } from "../rules/restarts.ts";
-import { address } from "./addresses.ts";
+import { address, isDualStack } from "./addresses.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { unixId } from "./security-context.ts";
 
@@ -13,7 +13,7 @@ function generation(value: number | undefined, field: string, errors: Errors): v
 function addresses(list: readonly { ip?: string }[] | undefined, field: string, errors: Errors): void {
   if (!list) return;
   list.forEach(({ ip = "" }, i) => address(ip, `${field}[${i}]`, errors));
-  if (list.length < 2 || new Set(list.map(({ ip = "" }) => ip.includes(":"))).size === list.length) return;
+  if (list.length < 2 || isDualStack(list.map(({ ip = "" }) => ip))) return;
   const shown = list.map(({ ip = "" }) => ({ IP: ip }));
   errors.invalid(field, shown, "may specify no more than one IP for each IP family");
 }

@@ -17,11 +17,16 @@ function fixedPart(spec: core.PodSpec): unknown {
   return { ...rest, containers: images(spec.containers), initContainers: images(spec.initContainers) };
 }
 
-function deadline(next: number | undefined, old: number | undefined, errors: Errors): void {
+/** Returns whether the rest of the update is worth a look. */
+function deadline(next: number | undefined, old: number | undefined, errors: Errors): boolean {
   const field = "spec.activeDeadlineSeconds";
   if (next === undefined) {
     if (old !== undefined) errors.invalid(field, next, "must not update from a positive integer to nil value");
-  } else if (old !== undefined && next > old) errors.invalid(field, next, "must be less than or equal to previous value");
+    return true;
+  }
+  const isRaised = old !== undefined && next > old;
+  if (isRaised) errors.invalid(field, next, "must be less than or equal to previous value");
+  return !isRaised && next >= 0 && next < 2 ** 31;
 }
 
 type Term = core.NodeSelectorTerm;
@@ -60,10 +65,12 @@ export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: E
   for (const list of ["containers", "initContainers"] as const)
     if ((spec[list]?.length ?? 0) !== (old[list]?.length ?? 0))
       return errors.forbidden(`spec.${list}`, "pod updates may not add or remove containers");
+  if (!deadline(spec.activeDeadlineSeconds, old.activeDeadlineSeconds, errors)) return;
   const gated = (old.schedulingGates?.length ?? 0) > 0;
   if (gated) narrower(spec, old, errors);
   const relaxed = gated ? withoutPlace : (s: core.PodSpec) => s;
-  const grace = spec.terminationGracePeriodSeconds !== old.terminationGracePeriodSeconds && (old.terminationGracePeriodSeconds ?? 0) >= 0;
+  const [period, before] = [spec.terminationGracePeriodSeconds, old.terminationGracePeriodSeconds];
+  const grace = period !== before && !(before! < 0 && period === 1);
   if (grace || !deepEqual(fixedPart(relaxed(spec)), fixedPart(relaxed(old)))) errors.forbidden("spec", MUTABLE);
   for (const t of old.tolerations ?? []) {
     const { tolerationSeconds: _, ...key } = t;
@@ -72,19 +79,18 @@ export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: E
       break;
     }
   }
-  deadline(spec.activeDeadlineSeconds, old.activeDeadlineSeconds, errors);
+
   const gates = new Set(old.schedulingGates?.map((g) => g.name));
-  spec.schedulingGates?.forEach(({ name }, i) => {
+  for (const [name, i] of new Map(spec.schedulingGates?.map((gate, i) => [gate.name, i])))
     if (!gates.has(name))
       errors.forbidden(`spec.schedulingGates[${i}].name`, `only deletion is allowed, but found new scheduling gate '${name}'`);
-  });
 }
 
 /** Through /ephemeralcontainers: what was added stays as it is. */
 export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata }: core.Pod, errors: Errors): void {
   if (isMirrorPod({ metadata })) errors.forbidden("[]", "static pods do not support ephemeral containers");
   for (const before of old.ephemeralContainers ?? []) {
-    const now = spec.ephemeralContainers?.find((c) => c.name === before.name);
+    const now = spec.ephemeralContainers?.findLast((c) => c.name === before.name);
     const what = `existing ephemeral containers ${JSON.stringify(before.name)} may not be`;
     if (!now) errors.forbidden("spec.ephemeralContainers", `${what} removed`);
     else if (!deepEqual(now, before)) errors.forbidden("spec.ephemeralContainers", `${what} changed`);

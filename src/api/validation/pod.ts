@@ -20,6 +20,7 @@ import { windows } from "./windows.ts";
 export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added?: readonly core.EphemeralContainer[]): void {
   const context: ContainerContext = {
     volumes: volumes(spec.volumes, `${field}.volumes`, errors),
+    allVolumes: new Map(spec.volumes?.map((volume) => [volume.name, volume])),
     names: new Set(),
     ownUsers: spec.hostUsers === false,
     restartPolicy: spec.restartPolicy ?? "Always",
@@ -36,7 +37,9 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
     if (c.restartPolicy === "Always") return probesAndHooks(c, at, context, errors);
     // Only those that keep running beside the others can be probed or hooked.
     for (const key of ["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"] as const) {
-      if (c[key]) errors.forbidden(`${at}.${key}`, "may not be set for init containers without restartPolicy=Always");
+      if (!c[key]) continue;
+      errors.forbidden(`${at}.${key}`, "may not be set for init containers without restartPolicy=Always");
+      errors.skip(`${at}.${key}`);
     }
   });
   ephemeralContainers(added, `${field}.ephemeralContainers`, context, errors);

@@ -79,9 +79,9 @@ function divisor({ resource, divisor: unit = "0" }: core.ResourceFieldSelector, 
 
 /** @param file a file names the container too, as it has none of its own */
 export function resourceFieldRef(ref: core.ResourceFieldSelector, field: string, errors: Errors, file = false): void {
+  const isAmount = amounts.includes(ref.resource) || /^(limits|requests)\.hugepages-/.test(ref.resource);
   if (file && !ref.containerName) errors.required(`${field}.containerName`);
   else if (!ref.resource) errors.required(`${field}.resource`);
-  else if (!amounts.includes(ref.resource) && !/^(limits|requests)\.hugepages-/.test(ref.resource))
-    errors.notSupported(`${field}.resource`, ref.resource, amounts);
-  else divisor(ref, field, errors);
+  else if (!isAmount) errors.notSupported(`${field}.resource`, ref.resource, amounts);
+  if (isAmount) divisor(ref, field, errors);
 }

@@ -8,13 +8,16 @@ const windowsSignals = ["SIGKILL", "SIGTERM"];
 
 function stopSignal(signal: core.Signal | undefined, os: string | undefined, field: string, errors: Errors): void {
   if (!signal) return;
+  if (os !== "linux") errors.skip(field);
   if (!os) errors.forbidden(field, "may not be set for containers with empty `spec.os.name`");
   else if (os === "windows" && !windowsSignals.includes(signal)) errors.notSupported(field, signal, windowsSignals);
 }
 
 function restartRules({ restartPolicy, restartPolicyRules: rules = [] }: core.Container, field: string, errors: Errors): void {
-  if (rules.length > 0 && !restartPolicy)
+  if (rules.length > 0 && restartPolicy === undefined) {
     errors.required(`${field}.restartPolicy`, "must specify restartPolicy when restart rules are used");
+    if (field.includes(".initContainers[")) return;
+  }
   // An empty one is there too.
   if (restartPolicy !== undefined && !policies.includes(restartPolicy))
     errors.notSupported(`${field}.restartPolicy`, restartPolicy, policies);
@@ -52,8 +55,8 @@ export function restarts(spec: core.PodSpec, field: string, errors: Errors): voi
   for (const list of ["initContainers", "containers"] as const)
     (spec[list] ?? []).forEach((c, i) => {
       const at = `${field}.${list}[${i}]`;
-      stopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
       const isSidecar = list === "initContainers" && c.restartPolicy === "Always";
+      if (list === "containers" || isSidecar) stopSignal(c.lifecycle?.stopSignal, spec.os?.name, `${at}.lifecycle.stopSignal`, errors);
       if (list === "initContainers" && !isSidecar && errors.gates.atLeast("1.36")) initResizePolicy(c, at, errors);
       if (!isSidecar || errors.gates.enabled("RestartAllContainersOnContainerExits")) restartRules(c, at, errors);
       else if (c.restartPolicyRules?.length)

@@ -1,8 +1,10 @@
 // What a HorizontalPodAutoscaler may say (pkg/apis/autoscaling/validation).
+
 import type * as autoscaling from "../gen/autoscaling/v2.ts";
 import { dns1123Label, pathSegment } from "../names.ts";
 import { toNumber } from "../quantity.ts";
 import type { Errors } from "./errors.ts";
+import { containerResourceName } from "./resource-names.ts";
 
 const LONGEST_STABILIZATION = 3600;
 const LONGEST_PERIOD = 1800;
@@ -72,7 +74,8 @@ const sources = {
   },
   containerResource(m: autoscaling.MetricSpec, field: string, errors: Errors) {
     const { name, container, target } = m.containerResource ?? {};
-    if (!name) errors.required(`${field}.name`, "must specify a resource name");
+    if (name) containerResourceName(name, `${field}.name`, errors);
+    else errors.required(`${field}.name`, "must specify a resource name");
     if (!container) errors.required(`${field}.container`, "must specify a container");
     else errors.names(`${field}.container`, container, dns1123Label(container));
     use(target, `${field}.target`, errors);

@@ -11,8 +11,9 @@ const percentOf = (value: Share): number | undefined => {
   return digits === undefined ? undefined : Number(digits);
 };
 
-/** The number before the "%", or the count itself; undefined where it is neither. */
-export const numberOf = (value: Share | undefined): number | undefined => (typeof value === "number" ? value : percentOf(value ?? ""));
+/** The number before the "%", or the count itself; 0 where it is neither. */
+export const numberOf = (value: Share = 0): number =>
+  typeof value === "number" ? value : (percentOf(value) ?? (/^[+-]?\d+$/.test(value) ? Number(value) : 0));
 
 /** Zero or more, as a count or a percentage. */
 export function share(value: Share | undefined, field: string, errors: Errors): void {

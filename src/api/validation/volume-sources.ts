@@ -149,7 +149,10 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   glusterfs({ endpointsNamespace: name }: core.GlusterfsPersistentVolumeSource, field, errors) {
     if (name !== undefined) errors.names(`${field}.endpointsNamespace`, name, dns1123Label(name));
   },
-  hostPath: noBacksteps,
+  hostPath(s, field, errors) {
+    if (s.path) noBacksteps(s, field, errors, false);
+    else errors.skip(field);
+  },
   image({ reference }, field, errors) {
     // Before 1.37, only pods need one, and not their templates.
     if (!reference && errors.gates.atLeast("1.37")) errors.required(`${field}.reference`);
@@ -177,17 +180,27 @@ const rules: { readonly [K in keyof Sources]?: Rule<Sources[K]> } = {
   },
 };
 
-/** Exactly one type is set, and its fields are valid. */
-function source(volume: object, types: readonly string[], field: string, errors: Errors): void {
-  const [type, ...others] = Object.keys(volume)
+const typesOf = (volume: object, types: readonly string[]): string[] =>
+  Object.keys(volume)
     .filter((key) => types.includes(key))
     .sort((a, b) => types.indexOf(a) - types.indexOf(b));
+
+/** The type whose fields are validated. */
+export const volumeType = (volume: core.Volume): string | undefined => typesOf(volume, inlineTypes)[0];
+export const persistentVolumeType = (spec: core.PersistentVolumeSpec): string | undefined => typesOf(spec, persistentTypes)[0];
+
+/** Exactly one type is set, and its fields are valid. */
+function source(volume: object, types: readonly string[], field: string, errors: Errors): void {
+  const [type, ...others] = typesOf(volume, types);
   if (!type) return errors.required(field, "must specify a volume type");
   typeFields(volume, type, types, field, errors);
   // Upstream lacks this one check.
   for (const other of others)
     if (other === "flexVolume" && types === persistentTypes) typeFields(volume, other, types, field, errors);
-    else errors.forbidden(`${field}.${namesAsSecond[other] ?? other}`, "may not specify more than 1 volume type");
+    else {
+      errors.forbidden(`${field}.${namesAsSecond[other] ?? other}`, "may not specify more than 1 volume type");
+      errors.skip(`${field}.${other}`);
+    }
 }
 
 function typeFields(volume: object, type: string, types: readonly string[], field: string, errors: Errors): void {
@@ -213,5 +226,6 @@ export function inlineVolumeSource(volume: core.Volume, field: string, errors: E
 
 export function persistentVolumeSource(name: string, spec: core.PersistentVolumeSpec, field: string, errors: Errors): void {
   source(spec, persistentTypes, field, errors);
-  if (isInterfaceTooLong(name, spec.iscsi)) errors.invalid(`${field}.iscsi.targetportal`, spec.iscsi!.targetPortal, LONG_INTERFACE);
+  if (isInterfaceTooLong(name, spec.iscsi) && persistentVolumeType(spec) === "iscsi")
+    errors.invalid(`${field}.iscsi.targetportal`, spec.iscsi!.targetPortal, LONG_INTERFACE);
 }

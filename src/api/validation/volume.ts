@@ -8,7 +8,7 @@ import type { Errors } from "./errors.ts";
 import { relativePath } from "./paths.ts";
 import { fieldRef, resourceFieldRef } from "./references.ts";
 import { unixId } from "./security-context.ts";
-import { inlineVolumeSource } from "./volume-sources.ts";
+import { inlineVolumeSource, volumeType } from "./volume-sources.ts";
 
 /** A file that is written for the pod; what begins with two dots is how it is replaced. */
 function ownPath(path: string, field: string, errors: Errors): void {
@@ -26,7 +26,7 @@ function downwardFiles(list: readonly core.DownwardAPIVolumeFile[] | undefined, 
     unixId(item.user, `${at}.user`, errors);
     if (item.fieldRef && item.resourceFieldRef)
       errors.invalid(at, "resource", "fieldRef and resourceFieldRef can not be specified simultaneously");
-    else if (item.fieldRef) fieldRef(item.fieldRef, `${at}.fieldRef`, errors, true);
+    if (item.fieldRef) fieldRef(item.fieldRef, `${at}.fieldRef`, errors, true);
     else if (item.resourceFieldRef) resourceFieldRef(item.resourceFieldRef, `${at}.resourceFieldRef`, errors, true);
     else errors.required(at, "one of fieldRef and resourceFieldRef is required");
   });
@@ -86,9 +86,31 @@ function projected(source: core.ProjectedVolumeSource, field: string, errors: Er
   });
 }
 
+/** The types of volumes that hold files which the kubelet writes, and emptyDir. */
+function contents(v: core.Volume, at: string, errors: Errors): void {
+  const type = volumeType(v);
+  if (type === "emptyDir") {
+    const { sizeLimit, mode: bits } = v.emptyDir!;
+    if (sizeLimit !== undefined && compareQuantity(sizeLimit, "0") < 0)
+      errors.forbidden(`${at}.emptyDir.sizeLimit`, "SizeLimit field must be a valid resource quantity");
+    if (bits !== undefined && (bits < 0 || bits > 0o1777))
+      errors.invalid(`${at}.emptyDir.mode`, bits, "must be a number between 0 and 01777 (octal), both inclusive");
+  }
+  if (type === "projected") projected(v.projected!, `${at}.projected`, errors);
+  if (type !== "configMap" && type !== "secret" && type !== "downwardAPI") return;
+  if (type === "configMap" && !v.configMap!.name) errors.required(`${at}.configMap.name`);
+  if (type === "secret" && !v.secret!.secretName) errors.required(`${at}.secret.secretName`);
+  mode(v[type]!.defaultMode, `${at}.${type}.defaultMode`, errors);
+  unixId(v[type]!.defaultUser, `${at}.${type}.defaultUser`, errors);
+  if (type === "downwardAPI") downwardFiles(v[type]!.items, `${at}.${type}.items`, errors);
+  else items(v[type]!.items, `${at}.${type}.items`, errors);
+}
+
 /** Checks the volumes; returns those without faults by name. */
 export function volumes(list: readonly core.Volume[] | undefined, field: string, errors: Errors): Map<string, core.Volume> {
   const names = new Map<string, core.Volume>();
+  // Earlier checks have found these.
+  const faulty = new Set(errors.list.map((error) => error.field.slice(0, error.field.indexOf("]", field.length) + 1)));
   (list ?? []).forEach((v, i) => {
     const at = `${field}[${i}]`;
     const before = errors.list.length;
@@ -98,28 +120,9 @@ export function volumes(list: readonly core.Volume[] | undefined, field: string,
       if (names.has(v.name)) errors.duplicate(`${at}.name`, v.name);
     }
     inlineVolumeSource(v, at, errors);
-    mode(v.downwardAPI?.defaultMode, `${at}.downwardAPI.defaultMode`, errors);
-    unixId(v.downwardAPI?.defaultUser, `${at}.downwardAPI.defaultUser`, errors);
-    downwardFiles(v.downwardAPI?.items, `${at}.downwardAPI.items`, errors);
-    if (v.emptyDir?.sizeLimit !== undefined && compareQuantity(v.emptyDir.sizeLimit, "0") < 0)
-      errors.forbidden(`${at}.emptyDir.sizeLimit`, "SizeLimit field must be a valid resource quantity");
-    if (v.emptyDir?.mode !== undefined && (v.emptyDir.mode < 0 || v.emptyDir.mode > 0o1777))
-      errors.invalid(`${at}.emptyDir.mode`, v.emptyDir.mode, "must be a number between 0 and 01777 (octal), both inclusive");
-    if (v.configMap) {
-      if (!v.configMap.name) errors.required(`${at}.configMap.name`);
-      mode(v.configMap.defaultMode, `${at}.configMap.defaultMode`, errors);
-      unixId(v.configMap.defaultUser, `${at}.configMap.defaultUser`, errors);
-      items(v.configMap.items, `${at}.configMap.items`, errors);
-    }
-    if (v.secret) {
-      if (!v.secret.secretName) errors.required(`${at}.secret.secretName`);
-      mode(v.secret.defaultMode, `${at}.secret.defaultMode`, errors);
-      unixId(v.secret.defaultUser, `${at}.secret.defaultUser`, errors);
-      items(v.secret.items, `${at}.secret.items`, errors);
-    }
-    if (v.projected) projected(v.projected, `${at}.projected`, errors);
+    contents(v, at, errors);
     // Nobody can mount what is not right itself.
-    if (errors.list.length === before) names.set(v.name, v);
+    if (errors.list.length === before && !faulty.has(at)) names.set(v.name, v);
   });
   return names;
 }
@@ -129,17 +132,17 @@ const propagations = ["Bidirectional", "HostToContainer", "None"];
 export function volumeMounts(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
   const paths = new Set<string>();
   const privileged = c.securityContext?.privileged;
+  const devices = new Map(c.volumeDevices?.map(({ name, devicePath }) => [name, devicePath]));
+  const devicePaths = new Set(devices.values());
   c.volumeMounts?.forEach((m, i) => {
     const at = `${field}[${i}]`;
     if (!m.name) errors.required(`${at}.name`);
     if (!known.has(m.name)) errors.notFound(`${at}.name`, m.name);
     if (!m.mountPath) errors.required(`${at}.mountPath`);
-    else if (paths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must be unique");
+    if (paths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must be unique");
     paths.add(m.mountPath);
-    if (c.volumeDevices?.some(({ name }) => name === m.name))
-      errors.invalid(`${at}.name`, m.name, "must not already exist in volumeDevices");
-    if (c.volumeDevices?.some(({ devicePath }) => devicePath === m.mountPath))
-      errors.invalid(`${at}.mountPath`, m.mountPath, "must not already exist as a path in volumeDevices");
+    if (devices.has(m.name)) errors.invalid(`${at}.name`, m.name, "must not already exist in volumeDevices");
+    if (devicePaths.has(m.mountPath)) errors.invalid(`${at}.mountPath`, m.mountPath, "must not already exist as a path in volumeDevices");
     if (m.subPath && m.subPathExpr) errors.invalid(`${at}.subPathExpr`, m.subPathExpr, "subPathExpr and subPath are mutually exclusive");
     // Upstream leaves out the index from here on.
     if (m.mountPropagation !== undefined && !propagations.includes(m.mountPropagation))
@@ -160,10 +163,12 @@ export function volumeMounts(c: core.Container, known: ReadonlyMap<string, core.
 
 /** Volumes that a container gets as devices; only claims can be. */
 export function volumeDevices(c: core.Container, known: ReadonlyMap<string, core.Volume>, field: string, errors: Errors): void {
-  const mounts = c.volumeMounts ?? [];
+  if (!c.volumeDevices) return;
+  const mounts = new Map(c.volumeMounts?.map(({ name, mountPath }) => [name, mountPath]));
+  const mountPaths = new Set(mounts.values());
   const names = new Set<string>();
   const paths = new Set<string>();
-  (c.volumeDevices ?? []).forEach(({ name, devicePath }, i) => {
+  c.volumeDevices.forEach(({ name, devicePath }, i) => {
     const at = `${field}[${i}]`;
     const volume = known.get(name);
     if (!name) errors.required(`${at}.name`);
@@ -174,10 +179,9 @@ export function volumeDevices(c: core.Container, known: ReadonlyMap<string, core
     if (!devicePath) errors.required(`${at}.devicePath`);
     if (paths.has(devicePath)) errors.invalid(`${at}.devicePath`, devicePath, "must be unique");
     if (devicePath?.split("/").includes("..")) errors.invalid(`${at}.devicePath`, devicePath, "can not contain backsteps ('..')");
-    if (mounts.some((m) => m.name === name)) errors.invalid(`${at}.name`, name, "must not already exist in volumeMounts");
-    if (mounts.some((m) => m.mountPath === devicePath))
-      errors.invalid(`${at}.devicePath`, devicePath, "must not already exist as a path in volumeMounts");
-    names.add(name);
+    if (mounts.has(name)) errors.invalid(`${at}.name`, name, "must not already exist in volumeMounts");
+    if (mountPaths.has(devicePath)) errors.invalid(`${at}.devicePath`, devicePath, "must not already exist as a path in volumeMounts");
+    if (name) names.add(name);
     paths.add(devicePath);
   });
 }

@@ -43,6 +43,7 @@ export function shared(kind: Keeper, w: Workload, old: Workload | undefined, err
   if (!empty && !problem) fits(selector, template, errors);
   // Whose selector says nothing is told of that alone.
   if (!problem || kind === "DaemonSet") podTemplate(template, "spec.template", errors);
+  else errors.skip("spec.template");
   if (!problem || kind === "DaemonSet" || kind === "StatefulSet") staysUp(kind === "Deployment" ? "ReplicaSet" : kind, template, errors);
   errors.nonNegative("spec.minReadySeconds", w.spec.minReadySeconds);
   if (kind !== "StatefulSet") errors.nonNegative("spec.revisionHistoryLimit", w.spec.revisionHistoryLimit);

@@ -111,7 +111,10 @@ describe("a Job", () => {
       ["spec.selector: `selector` not auto-generated", "spec.template.metadata.labels: `selector` does not match template `labels`"],
     ],
     [{ manualSelector: true, selector: { matchLabels: { "job-name": "j" } } }, []],
-    [{ manualSelector: true, selector: undefined as never }, ["spec.selector: Required value"]],
+    [
+      { manualSelector: true, selector: undefined as never },
+      ["spec.selector: Required value", "spec.template.metadata.labels: `selector` does not match template `labels`"],
+    ],
     [{ backoffLimitPerIndex: 1 }, ["spec.backoffLimitPerIndex: requires indexed completion mode"]],
     [{ successPolicy: { rules: [{ succeededCount: 1 }] } }, ["spec.successPolicy: requires indexed completion mode"]],
     [{ ...indexed, maxFailedIndexes: 1 }, ["spec.backoffLimitPerIndex: Required value: when maxFailedIndexes is specified"]],

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import type { CertificateSigningRequest } from "../../api/gen/certificates/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
-import { certificateRequest } from "../../testing/certificates.ts";
+import { certificateRequest, testPki } from "../../testing/certificates.ts";
 
 const requests = { group: "certificates.k8s.io", version: "v1", resource: "certificatesigningrequests" };
 const CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client";
@@ -81,21 +81,18 @@ test("approval comes through its own door, and stays", async () => {
 });
 
 test("only who may sign for a signer issues its certificates, and once", async () => {
-  const pem = (text: string) =>
-    Buffer.from(`-----BEGIN CERTIFICATE-----\n${Buffer.from(`\x30${text}`).toString("base64")}\n-----END CERTIFICATE-----\n`).toString(
-      "base64",
-    );
+  const [first, second] = [btoa(testPki().ca), btoa(testPki().ca)];
   for (const name of ["mine", "x"]) expect(await ask(`sign-${name}`, `example.com/${name}`)).toBe("made");
-  expect(await decide("sign-x", "status", { certificate: pem("a") })).toContain(
+  expect(await decide("sign-x", "status", { certificate: first })).toContain(
     'user not permitted to sign requests with signerName "example.com/x"',
   );
   expect(await decide("sign-mine", "status", { certificate: Buffer.from("a").toString("base64") })).toContain(
     "must contain at least one CERTIFICATE PEM block",
   );
-  expect(await decide("sign-mine", "status", { certificate: pem("a") })).toBe("done");
-  expect(await decide("sign-mine", "status", { certificate: pem("b") })).toContain("updates may not modify existing certificate content");
+  expect(await decide("sign-mine", "status", { certificate: first })).toBe("done");
+  expect(await decide("sign-mine", "status", { certificate: second })).toContain("updates may not modify existing certificate content");
   await decide("sign-mine", "approval", { certificate: null });
-  expect((await jane.get<{ status: object }>({ ...requests, name: "sign-mine" })).status).toEqual({ certificate: pem("a") });
+  expect((await jane.get<{ status: object }>({ ...requests, name: "sign-mine" })).status).toEqual({ certificate: first });
 });
 
 test("nobody gets a certificate for the group that may do anything", async () => {

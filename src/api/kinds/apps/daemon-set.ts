@@ -51,7 +51,7 @@ export const daemonSet: Rules<apps.DaemonSet> = {
     const { maxUnavailable, maxSurge } = rollingUpdate;
     part(maxUnavailable, `${at}.maxUnavailable`, errors);
     part(maxSurge, `${at}.maxSurge`, errors);
-    const [unavailable, surge] = [numberOf(maxUnavailable) ?? 0, numberOf(maxSurge) ?? 0];
+    const [unavailable, surge] = [numberOf(maxUnavailable), numberOf(maxSurge)];
     if (unavailable !== 0 && surge !== 0) errors.invalid(`${at}.maxSurge`, maxSurge, "may not be set when maxUnavailable is non-zero");
     else if (unavailable === 0 && surge === 0) errors.required(`${at}.maxUnavailable`, "cannot be 0 when maxSurge is 0");
   },

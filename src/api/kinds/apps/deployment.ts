@@ -3,27 +3,11 @@ import type * as apps from "../../gen/apps/v1.ts";
 import { age, ageColumn, containers, name, nameColumn, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { collisions, counts, replicas } from "../../validation/counts.ts";
-import { type Errors, internal } from "../../validation/errors.ts";
+import { internal } from "../../validation/errors.ts";
+import { numberOf, part, share } from "../../validation/shares.ts";
 import { shared } from "../../validation/workload.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
-
-/** A count, or a percentage such as "25%"; undefined when it is neither. */
-function share(value: number | string | undefined, field: string, errors: Errors): number | undefined {
-  if (value === undefined) return undefined;
-  if (typeof value === "number") {
-    errors.nonNegative(field, value);
-    return value;
-  }
-  const percent = /^(\d+)%$/.exec(value);
-  if (!percent)
-    errors.invalid(
-      field,
-      value,
-      "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')",
-    );
-  return percent ? Number(percent[1]) : undefined;
-}
 
 export const deployment: Rules<apps.Deployment> = {
   // A change of annotations alone counts too: the rollout history reads them.
@@ -60,12 +44,11 @@ export const deployment: Rules<apps.Deployment> = {
     }
     if (strategy?.type === "RollingUpdate") {
       const at = "spec.strategy.rollingUpdate";
-      const unavailable = share(strategy.rollingUpdate?.maxUnavailable, `${at}.maxUnavailable`, errors);
-      const surge = share(strategy.rollingUpdate?.maxSurge, `${at}.maxSurge`, errors);
-      if (unavailable === 0 && surge === 0)
-        errors.invalid(`${at}.maxUnavailable`, strategy.rollingUpdate?.maxUnavailable, "may not be 0 when `maxSurge` is 0");
-      if (typeof strategy.rollingUpdate?.maxUnavailable === "string" && (unavailable ?? 0) > 100)
-        errors.invalid(`${at}.maxUnavailable`, strategy.rollingUpdate.maxUnavailable, "must not be greater than 100%");
+      const { maxUnavailable, maxSurge } = strategy.rollingUpdate ?? {};
+      part(maxUnavailable, `${at}.maxUnavailable`, errors);
+      share(maxSurge, `${at}.maxSurge`, errors);
+      if (numberOf(maxUnavailable) === 0 && numberOf(maxSurge) === 0)
+        errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "may not be 0 when `maxSurge` is 0");
     }
     const deadline = d.spec.progressDeadlineSeconds;
     errors.nonNegative("spec.progressDeadlineSeconds", deadline);

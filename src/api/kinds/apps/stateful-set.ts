@@ -70,6 +70,8 @@ function fresh({ serviceName, volumeClaimTemplates = [] }: apps.StatefulSetSpec,
 }
 
 export const statefulSet: Rules<apps.StatefulSet> = {
+  // Its pods have it in their hostnames.
+  nameErrors: dns1123Label,
   generation: ["spec"],
   podTemplate: (s) => s.spec?.template,
   defaults(s, gates) {
@@ -105,14 +107,16 @@ export const statefulSet: Rules<apps.StatefulSet> = {
     if (!["OrderedReady", "Parallel"].includes(podManagementPolicy))
       errors.invalid("spec.podManagementPolicy", podManagementPolicy, "must be 'OrderedReady' or 'Parallel'");
     shared("StatefulSet", { spec: { ...s.spec, template: withClaims(s.spec) } }, undefined, errors);
-    const { partition, maxUnavailable } = s.spec.updateStrategy?.rollingUpdate ?? {};
+    const { type, rollingUpdate } = s.spec.updateStrategy ?? {};
+    const { partition, maxUnavailable } = (type === "RollingUpdate" && rollingUpdate) || {};
     const at = "spec.updateStrategy.rollingUpdate";
     errors.nonNegative(`${at}.partition`, partition);
     part(maxUnavailable, `${at}.maxUnavailable`, errors);
-    if (maxUnavailable !== undefined && (numberOf(maxUnavailable) ?? 0) === 0)
+    if (maxUnavailable !== undefined && numberOf(maxUnavailable) === 0)
       errors.invalid(`${at}.maxUnavailable`, maxUnavailable, "cannot be 0");
     own(s.spec, old?.spec, errors);
     if (!old) return fresh(s.spec, errors);
+    errors.skip("spec.volumeClaimTemplates");
     const [next, before] = [fixed(s.spec), fixed(old.spec)];
     if (errors.gates.atLeast("1.37")) {
       for (const key of ["selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"] as const)
@@ -124,8 +128,8 @@ export const statefulSet: Rules<apps.StatefulSet> = {
       );
     }
   },
-  warnings: ({ spec }) => [
-    ...(spec.volumeClaimTemplates ?? []).flatMap((c, i) => claimWarnings(c.spec, `spec.volumeClaimTemplates[${i}]`)),
+  warnings: ({ spec }, old) => [
+    ...(spec.volumeClaimTemplates ?? []).flatMap((c, i) => claimWarnings(c.spec, `spec.volumeClaimTemplates[${i}]${old ? ".Spec" : ""}`)),
     ...((spec.revisionHistoryLimit ?? 0) < 0
       ? ["spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended"]
       : []),

@@ -1,14 +1,14 @@
-import { defaultPodTemplate } from "../../defaults/pod.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as batch from "../../gen/batch/v1.ts";
 import { age, ageColumn, containers, flag, name, nameColumn, number, since, text, wide } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { parseSchedule } from "../../validation/cron.ts";
 import type { Errors } from "../../validation/errors.ts";
-import { jobSpec } from "../../validation/job.ts";
+import { jobSpec, jobSpecWarnings } from "../../validation/job.ts";
 import { loadZone } from "../../validation/zone.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import type { Rules } from "../model/kind.ts";
+import { defaultJobTemplate } from "./job.ts";
 
 function schedule(spec: batch.CronJobSpec, old: batch.CronJobSpec | undefined, errors: Errors): void {
   const text = spec.schedule;
@@ -49,8 +49,7 @@ export const cronJob: Rules<batch.CronJob> = {
     c.spec.suspend ??= false;
     c.spec.successfulJobsHistoryLimit ??= 3;
     c.spec.failedJobsHistoryLimit ??= 1;
-    // The Job's own defaults come when it is created; only its pod template is defaulted here.
-    defaultPodTemplate(c.spec.jobTemplate?.spec?.template);
+    defaultJobTemplate(c.spec.jobTemplate?.spec);
   },
   validate(c, errors, old) {
     const { spec } = c;
@@ -72,14 +71,15 @@ export const cronJob: Rules<batch.CronJob> = {
     if (template.selector) errors.invalid(`${field}.selector`, template.selector, "`selector` will be auto-generated");
     if (template.manualSelector) errors.notSupported(`${field}.manualSelector`, true, ["nil", "false"]);
   },
-  warnings: (c, old) =>
-    old
-      ? c.spec.schedule.includes("TZ")
-        ? [
-            "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details",
-          ]
-        : []
-      : nameWarnings(c),
+  warnings: (c, old) => [
+    ...(old ? [] : nameWarnings(c)),
+    ...(c.spec.jobTemplate.spec && !deepEqual(c.spec, old?.spec) ? jobSpecWarnings(c.spec.jobTemplate.spec, "spec.jobTemplate.spec") : []),
+    ...(c.spec.schedule.includes("TZ")
+      ? [
+          "cannot use TZ or CRON_TZ in spec.spec.schedule, use timeZone instead, see https://kubernetes.io/docs/concepts/workloads/controllers/cron-jobs/ for more details",
+        ]
+      : []),
+  ],
   table: {
     columns: [
       nameColumn,

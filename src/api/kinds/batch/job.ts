@@ -7,7 +7,7 @@ import { age, ageColumn, containers, humanDuration, name, nameColumn, text, wide
 import { condition } from "../../rules/conditions.ts";
 import { formatLabelSelector, labelSelectorAsSelector } from "../../rules/selectors.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
-import { jobSpec } from "../../validation/job.ts";
+import { jobSpec, jobSpecWarnings } from "../../validation/job.ts";
 import { statusUpdate } from "../../validation/job-status.ts";
 import { labelSelector } from "../../validation/meta.ts";
 import { withoutPlace } from "../../validation/pod-update.ts";
@@ -22,41 +22,44 @@ function defaultJobSpec(spec: batch.JobSpec): void {
   spec.suspend ??= false;
   spec.manualSelector ??= false;
   spec.podReplacementPolicy ??= spec.podFailurePolicy ? "Failed" : "TerminatingOrFailed";
-  for (const rule of spec.podFailurePolicy?.rules ?? []) for (const p of rule.onPodConditions ?? []) p.status ||= "True";
-  defaultPodTemplate(spec.template);
+  defaultJobTemplate(spec);
 }
 
-/** A Job selects its pods by labels that only it has, unless somebody says that he takes care of that himself. */
-function selector({ metadata, spec }: batch.Job, old: batch.Job | undefined, errors: Errors): void {
-  if (!spec.selector) {
-    errors.required("spec.selector");
-    return;
-  }
-  const before = errors.list.length;
-  labelSelector(spec.selector, "spec.selector", errors);
-  if (errors.list.length > before) return;
-  const matches = labelSelectorAsSelector(spec.selector);
+/** The defaults that a CronJob's template gets too. The others come when the Job is created. */
+export function defaultJobTemplate(spec: batch.JobSpec | undefined): void {
+  for (const rule of spec?.podFailurePolicy?.rules ?? []) for (const p of rule.onPodConditions ?? []) p.status ||= "True";
+  defaultPodTemplate(spec?.template);
+}
+
+/** Unless its selector is manual, a Job selects its pods by labels that only it has. */
+function generatedLabels({ metadata, spec }: batch.Job, old: batch.Job | undefined, errors: Errors): Record<string, string> {
   const { uid = "", name = "" } = metadata;
-  const generated = {
-    "controller-uid": uid,
-    "job-name": name,
-    "batch.kubernetes.io/controller-uid": uid,
-    "batch.kubernetes.io/job-name": name,
-  };
+  const prefixed = { "batch.kubernetes.io/controller-uid": uid, "batch.kubernetes.io/job-name": name };
+  // Jobs from before 1.27 have only the labels without a prefix.
+  const isPrefixed = !old || Object.keys(prefixed).every((key) => old.spec.template?.metadata?.labels?.[key] !== undefined);
+  const generated = { "controller-uid": uid, "job-name": name, ...(isPrefixed && prefixed) };
   const labels = spec.template?.metadata?.labels;
-  if (!spec.manualSelector && !(old && errors.gates.atLeast("1.37"))) {
-    for (const [key, value] of Object.entries(generated)) {
-      const field = `spec.template.metadata.labels[${key}]`;
-      // A new Job is given the labels that it lacks, and Jobs from before 1.27 have only those without a prefix.
-      const hadLabel = (old ? old.spec.template?.metadata?.labels : labels)?.[key] !== undefined;
-      if (labels?.[key] === value || !hadLabel) continue;
-      if (labels?.[key] === undefined) errors.required(field, `must be '${value}'`);
-      else errors.invalid(field, labels, `must be '${value}'`);
-    }
-    if (!matches.matches(generated)) errors.invalid("spec.selector", spec.selector, "`selector` not auto-generated");
+  for (const [key, value] of Object.entries(generated)) {
+    const field = `spec.template.metadata.labels[${key}]`;
+    if (labels?.[key] === undefined) {
+      // A new Job is given the labels that it lacks.
+      if (old) errors.required(field, `must be '${value}'`);
+    } else if (labels[key] !== value) errors.invalid(field, labels, `must be '${value}'`);
   }
-  if (!matches.matches(labels))
-    errors.invalid("spec.template.metadata.labels", labels ?? {}, "`selector` does not match template `labels`");
+  return generated;
+}
+
+function selector(job: batch.Job, old: batch.Job | undefined, errors: Errors): void {
+  const { selector: given, manualSelector, template } = job.spec;
+  const generated = given && !manualSelector && !(old && errors.gates.atLeast("1.37")) && generatedLabels(job, old, errors);
+  if (!given) errors.required("spec.selector");
+  const before = errors.list.length;
+  labelSelector(given, "spec.selector", errors);
+  if (errors.list.length > before) return;
+  const matches = (labels: Record<string, string> | undefined): boolean => !!given && labelSelectorAsSelector(given).matches(labels);
+  if (generated && !matches(generated)) errors.invalid("spec.selector", given, "`selector` not auto-generated");
+  const labels = template?.metadata?.labels;
+  if (!matches(labels)) errors.invalid("spec.template.metadata.labels", labels ?? {}, "`selector` does not match template `labels`");
 }
 
 /** A Job waits suspended for a queue that then says where its pods run; what they run stays. */
@@ -134,7 +137,7 @@ export const job: Rules<batch.Job> = {
       if (!deepEqual(spec[key], old.spec[key])) errors.invalid(`spec.${key}`, spec[key], IMMUTABLE);
     templateUpdate(spec.template, old, errors);
   },
-  warnings: (object, old) => (old ? [] : nameWarnings(object)),
+  warnings: (j, old) => [...(old ? [] : nameWarnings(j)), ...(deepEqual(j.spec, old?.spec) ? [] : jobSpecWarnings(j.spec, "spec"))],
   table: {
     columns: [
       nameColumn,

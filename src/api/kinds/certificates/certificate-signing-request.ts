@@ -1,22 +1,45 @@
+import { keyOfRequest } from "../../../platform/crypto/certificate-request.ts";
+import { pemBlocks } from "../../../platform/crypto/x509/pem.ts";
+import { readCertificate } from "../../../platform/crypto/x509/read.ts";
 import { deepEqual } from "../../equal.ts";
 import type * as certificates from "../../gen/certificates/v1.ts";
-import { dns1123Subdomain, pathSegment } from "../../names.ts";
+import { pathSegment } from "../../names.ts";
 import { age, ageColumn, humanDuration, name, nameColumn, text } from "../../printers/column.ts";
 import { allUsages } from "../../rules/certificate-usages.ts";
 import { conditionStatuses } from "../../validation/conditions.ts";
 import type { Errors } from "../../validation/errors.ts";
+import { signerName } from "../../validation/signers.ts";
 import type { Rules } from "../model/kind.ts";
 
-/** Whether it is PEM of that type, around a DER sequence. */
-function isPem(base64: string, type: string): boolean {
-  const text = Buffer.from(base64, "base64").toString("latin1");
-  const body = new RegExp(`-----BEGIN ${type}-----([A-Za-z0-9+/=\\s]+)-----END ${type}-----`).exec(text)?.[1];
-  return body !== undefined && Buffer.from(body, "base64")[0] === 0x30;
+const blocksOf = (base64: string | undefined) => pemBlocks(Buffer.from(base64 ?? "", "base64").toString("latin1"));
+
+function requestProblem(base64: string | undefined): string | undefined {
+  const [block] = blocksOf(base64);
+  if (block?.type !== "CERTIFICATE REQUEST") return "PEM block type must be CERTIFICATE REQUEST";
+  try {
+    return keyOfRequest(block.bytes).isSelfSigned() ? undefined : "the signature does not match the public key";
+  } catch {
+    return "must be a valid PKCS#10 CSR";
+  }
+}
+
+function certificateProblem(base64: string | undefined): string | undefined {
+  const blocks = blocksOf(base64);
+  for (const { type, hasHeaders, bytes } of blocks) {
+    if (type !== "CERTIFICATE") return `only CERTIFICATE PEM blocks are allowed, found ${JSON.stringify(type)}`;
+    if (hasHeaders) return "no PEM block headers are permitted";
+    try {
+      readCertificate(bytes);
+    } catch {
+      return "x509: malformed certificate";
+    }
+  }
+  return blocks.length === 0 ? "must contain at least one CERTIFICATE PEM block" : undefined;
 }
 
 function spec(s: certificates.CertificateSigningRequestSpec, errors: Errors): void {
-  if (!isPem(s.request ?? "", "(?:NEW )?CERTIFICATE REQUEST"))
-    errors.invalid("spec.request", s.request, "PEM block type must be CERTIFICATE REQUEST");
+  const problem = requestProblem(s.request);
+  if (problem) errors.invalid("spec.request", s.request, problem);
   if (!s.usages?.length) errors.required("spec.usages");
   (s.usages ?? []).forEach((u, i) => {
     if (!allUsages.includes(u)) errors.notSupported(`spec.usages[${i}]`, u, allUsages);
@@ -26,10 +49,7 @@ function spec(s: certificates.CertificateSigningRequestSpec, errors: Errors): vo
     if (seen.has(u)) errors.duplicate(`spec.usages[${i}]`, u);
     seen.add(u);
   });
-  const [domain = "", name] = (s.signerName ?? "").split(/\/(.*)/s, 2);
-  if (!s.signerName) errors.required("spec.signerName");
-  else if (!name || !domain.includes(".") || dns1123Subdomain(domain).length)
-    errors.invalid("spec.signerName", s.signerName, "must be a fully qualified domain and path of the form 'example.com/signer-name'");
+  signerName(s.signerName, "spec.signerName", errors);
   if (s.signerName === "kubernetes.io/legacy-unknown")
     errors.invalid("spec.signerName", s.signerName, "the legacy signerName is not allowed via this API version");
   if (s.expirationSeconds !== undefined && s.expirationSeconds < 600)
@@ -72,11 +92,11 @@ function update(
     else if (!deepEqual(now, before)) say("modify");
   }
   const [certificate, issued] = [r.status?.certificate, old.status?.certificate];
-  if (certificate === issued) return;
+  if ((certificate ?? "") === (issued ?? "")) return;
+  const problem = certificate && certificateProblem(certificate);
+  if (problem) errors.invalid("status.certificate", "<certificate data>", problem);
   if (door !== "status") errors.forbidden("status.certificate", "updates may not set certificate content");
   else if (issued) errors.forbidden("status.certificate", "updates may not modify existing certificate content");
-  else if (!isPem(certificate ?? "", "CERTIFICATE"))
-    errors.invalid("status.certificate", "<certificate data>", "must contain at least one CERTIFICATE PEM block");
 }
 
 function requestCondition(c: certificates.CertificateSigningRequest): string {

@@ -2,7 +2,7 @@ import { deepEqual, repeatedIndexes } from "../../equal.ts";
 import type * as core from "../../gen/core/v1.ts";
 import { labelValue, qualifiedName } from "../../names.ts";
 import { age, ageColumn, joined, name, nameColumn, text, wide } from "../../printers/column.ts";
-import { range } from "../../validation/addresses.ts";
+import { isDualStack, isRange, range } from "../../validation/addresses.ts";
 import type { Errors } from "../../validation/errors.ts";
 import { resourceQuantity } from "../../validation/quantities.ts";
 import { cidrWarnings } from "../../warnings/addresses.ts";
@@ -89,8 +89,8 @@ export const node: Rules<core.Node> = {
   },
   validate(n, errors, old, door) {
     (n.spec.podCIDRs ?? (n.spec.podCIDR ? [n.spec.podCIDR] : [])).forEach((cidr, i) => range(cidr, `spec.podCIDRs[${i}]`, errors));
-    const families = (n.spec.podCIDRs ?? []).map((cidr) => cidr.includes(":"));
-    if (new Set(families).size !== families.length)
+    const { podCIDRs = [] } = n.spec;
+    if (podCIDRs.length > 1 && !(podCIDRs.every(isRange) && isDualStack(podCIDRs)))
       errors.invalid("spec.podCIDRs", n.spec.podCIDRs, "may specify no more than one CIDR for each IP family");
     taints(n.spec.taints, errors);
     for (const key of ["capacity", "allocatable"] as const)

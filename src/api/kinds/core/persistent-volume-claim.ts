@@ -64,6 +64,8 @@ const resizeStatuses = [
   "NodeResizeInfeasible",
 ];
 
+const isVolumeResource = (name: string): boolean => name === "storage" || (qualifiedName(name).length === 0 && !isNative(name));
+
 function status(given: core.PersistentVolumeClaimStatus, errors: Errors): void {
   for (const key of ["allocatedResources", "allocatedResourceStatuses"] as const)
     for (const name in given[key]) {
@@ -74,7 +76,8 @@ function status(given: core.PersistentVolumeClaimStatus, errors: Errors): void {
     if (!resizeStatuses.includes(value)) errors.notSupported("status.allocatedResourceStatuses", name, resizeStatuses);
   for (const key of ["capacity", "allocatedResources"] as const)
     for (const [name, quantity] of Object.entries(given[key] ?? {}))
-      if (toValue(quantity) < 0) errors.invalid(`status.${key}[${name}]`, toValue(quantity), "must be a valid resource quantity");
+      if (toValue(quantity) < 0 && (key === "capacity" || isVolumeResource(name)))
+        errors.invalid(`status.${key}[${name}]`, toValue(quantity), "must be a valid resource quantity");
 }
 
 export const persistentVolumeClaim: Rules<core.PersistentVolumeClaim> = {

@@ -5,7 +5,7 @@ import { accessModes, age, ageColumn, name, nameColumn, text, wide } from "../..
 import { storageClassOf } from "../../rules/volumes.ts";
 import { type Errors, IMMUTABLE } from "../../validation/errors.ts";
 import { volumeSpec } from "../../validation/persistent-volume.ts";
-import { persistentTypes } from "../../validation/volume-sources.ts";
+import { persistentTypes, persistentVolumeType } from "../../validation/volume-sources.ts";
 import { nodeSelectorTerm, stableLabel } from "../../warnings/node-labels.ts";
 import { pluginWarnings } from "../../warnings/pod.ts";
 import type { Rules } from "../model/kind.ts";
@@ -35,9 +35,13 @@ function update({ spec }: core.PersistentVolume, { spec: old }: core.PersistentV
     errors.forbidden("spec.volumeAttributesClassName", "update from non-nil value to nil is forbidden");
 }
 
+const MOUNT_OPTIONS = "volume.beta.kubernetes.io/mount-options";
+/** The types of volumes for which that annotation has no meaning. */
+const withoutMountOptions = ["hostPath", "flocker", "fc", "flexVolume", "portworxVolume", "scaleIO", "local", "storageos", "csi"];
+
 const annotations: Readonly<Record<string, string>> = {
   [STORAGE_CLASS_ANNOTATION]: 'deprecated since v1.8; use "storageClassName" attribute instead',
-  "volume.beta.kubernetes.io/mount-options": 'deprecated since v1.31; use "mountOptions" attribute instead',
+  [MOUNT_OPTIONS]: 'deprecated since v1.31; use "mountOptions" attribute instead',
 };
 
 export const persistentVolume: Rules<core.PersistentVolume> = {
@@ -54,6 +58,8 @@ export const persistentVolume: Rules<core.PersistentVolume> = {
   },
   validate(volume, errors, old) {
     volumeSpec(volume.spec, volume.metadata.name ?? "", "spec", errors);
+    if (volume.metadata.annotations?.[MOUNT_OPTIONS] !== undefined && withoutMountOptions.includes(persistentVolumeType(volume.spec)!))
+      errors.forbidden(`metadata.annotations.${MOUNT_OPTIONS}`, "may not specify mount options for this volume type");
     if (old) update(volume, old, errors);
   },
   warnings: ({ metadata, spec }) => [

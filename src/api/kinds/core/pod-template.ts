@@ -1,13 +1,11 @@
 import { defaultPodTemplate } from "../../defaults/pod.ts";
 import type * as core from "../../gen/core/v1.ts";
-import { pathSegment } from "../../names.ts";
 import { containers, name, nameColumn, text } from "../../printers/column.ts";
 import { formatLabelSelector } from "../../rules/selectors.ts";
 import { podTemplate as checkTemplate } from "../../validation/pod.ts";
 import type { Rules } from "../model/kind.ts";
 
 export const podTemplate: Rules<core.PodTemplate> = {
-  nameErrors: pathSegment,
   returnsDeleted: true,
   generation: ["template"],
   podTemplate: (t) => t.template,

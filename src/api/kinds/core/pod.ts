@@ -9,6 +9,7 @@ import { annotationsMatchFields, podAnnotations, podAnnotationsUpdate } from "..
 import { resizeUpdate } from "../../validation/pod-resize.ts";
 import { podStatusUpdate } from "../../validation/pod-status.ts";
 import { ephemeralUpdate, podUpdate } from "../../validation/pod-update.ts";
+import { volumeType } from "../../validation/volume-sources.ts";
 import { ipWarnings } from "../../warnings/addresses.ts";
 import { nameWarnings } from "../../warnings/names.ts";
 import { podWarnings } from "../../warnings/pod.ts";
@@ -16,22 +17,27 @@ import type { Rules } from "../model/kind.ts";
 
 /** Not for templates: there a blank stands for an image that another program fills in. */
 function images(spec: core.PodSpec, errors: Errors): void {
-  (spec.volumes ?? []).forEach((v, i) => {
-    if (v.image && !v.image.reference && !errors.gates.atLeast("1.37")) errors.required(`spec.volumes[${i}].image.reference`);
-  });
   for (const key of ["containers", "initContainers"] as const)
     (spec[key] ?? []).forEach(({ image = "" }, i) => {
       if (image !== image.trim()) errors.invalid(`spec.${key}[${i}].image`, image, "must not have leading or trailing whitespace");
     });
 }
 
-/** The claim of an ephemeral volume is named after the pod and the volume. */
-function ephemeralClaims({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
+/** Rules for volumes that templates do not have. The claim of an ephemeral volume is named after the pod and the volume. */
+function ownVolumes({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
   const claimOf = ({ name }: core.Volume): string => `${metadata.name}-${name}`;
-  const generated = new Set(volumes.filter(({ ephemeral }) => ephemeral).map(claimOf));
   volumes.forEach((volume, i) => {
-    for (const problem of volume.ephemeral && volume.name ? dns1123Subdomain(claimOf(volume)) : [])
+    const type = volume.image || volume.ephemeral ? volumeType(volume) : undefined;
+    if (type === "image" && !volume.image!.reference && !errors.gates.atLeast("1.37"))
+      errors.required(`spec.volumes[${i}].image.reference`);
+    for (const problem of type === "ephemeral" && volume.name ? dns1123Subdomain(claimOf(volume)) : [])
       errors.invalid(`spec.volumes[${i}].name`, volume.name, `PVC name ${JSON.stringify(claimOf(volume))}: ${problem}`);
+  });
+}
+
+function ephemeralClaims({ metadata, spec: { volumes = [] } }: core.Pod, errors: Errors): void {
+  const generated = new Set(volumes.filter(({ ephemeral }) => ephemeral).map(({ name }) => `${metadata.name}-${name}`));
+  volumes.forEach((volume, i) => {
     const claim = volume.persistentVolumeClaim?.claimName;
     if (claim && generated.has(claim))
       errors.invalid(
@@ -59,6 +65,7 @@ export const pod: Rules<core.Pod> = {
   },
   indexes: ["spec.nodeName"],
   resetFields: { status: ["spec", "metadata.deletionTimestamp", "metadata.ownerReferences"] },
+
   defaults: podDefaults,
   validate(p, errors, old, door) {
     // Of these only the status changes, or what the registry itself writes.
@@ -66,6 +73,7 @@ export const pod: Rules<core.Pod> = {
     podAnnotations(p.metadata.annotations, p.spec, "metadata.annotations", errors);
     if (old && door !== "resize") podAnnotationsUpdate(p.metadata.annotations, old.metadata.annotations, errors);
     if (door === "status") return podStatusUpdate(p, old!, errors);
+    ownVolumes(p, errors);
     podSpec(p.spec, "spec", errors, p.spec.ephemeralContainers);
     images(p.spec, errors);
     ephemeralClaims(p, errors);

@@ -20,12 +20,12 @@ function secretOfType({ type, data = {}, metadata }: core.Secret, errors: Errors
     errors.required(`metadata.annotations[${ACCOUNT_NAME}]`);
   if (type === "kubernetes.io/basic-auth" && data.username === undefined && data.password === undefined)
     for (const key of ["username", "password"]) errors.required(`data[${key}]`);
-  for (const key of type === "kubernetes.io/dockerconfigjson" || type === "kubernetes.io/dockercfg"
-    ? [".dockerconfigjson", ".dockercfg"]
-    : []) {
+  if (type === "kubernetes.io/ssh-auth" && data["ssh-privatekey"] === "") errors.required("data[ssh-privatekey]");
+  for (const key of type?.startsWith("kubernetes.io/docker") ? (secretKeys[type] ?? []) : []) {
     if (data[key] === undefined) continue;
     try {
-      JSON.parse(Buffer.from(data[key], "base64").toString());
+      const config: unknown = JSON.parse(Buffer.from(data[key], "base64").toString());
+      if (typeof config !== "object" || Array.isArray(config)) throw new TypeError("must be a JSON object");
     } catch (error) {
       errors.invalid(`data[${key}]`, "<secret contents redacted>", (error as Error).message);
     }

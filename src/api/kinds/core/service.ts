@@ -153,6 +153,8 @@ export const service: Rules<core.Service> = {
       const given = { clusterIPs: spec.clusterIP || spec.clusterIPs, ipFamilies: spec.ipFamilies, ipFamilyPolicy: spec.ipFamilyPolicy };
       for (const [key, value] of Object.entries(given))
         if (value !== undefined) errors.forbidden(`spec.${key}`, "may not be set for ExternalName services");
+      errors.skip("spec.ipFamilies");
+      errors.skip("spec.ipFamilyPolicy");
     } else serviceAddresses(spec, errors);
     (spec.externalIPs ?? []).forEach((ip, i) => endpointAddress(ip, `spec.externalIPs[${i}]`, errors));
     if (spec.trafficDistribution !== undefined && !distributions.includes(spec.trafficDistribution))
@@ -184,6 +186,7 @@ export const service: Rules<core.Service> = {
     }
     if (spec.externalTrafficPolicy && !isExternal(spec)) {
       errors.invalid("spec.externalTrafficPolicy", spec.externalTrafficPolicy, "may only be set for externally-accessible services");
+      errors.skip("spec.externalTrafficPolicy");
     }
     if (old) serviceAddressesKept(spec, old.spec, errors);
   },

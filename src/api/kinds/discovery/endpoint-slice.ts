@@ -23,6 +23,7 @@ function hints(given: discovery.EndpointHints | undefined, field: string, errors
 }
 
 const MOST_HINTS = 8;
+const MOST_PORTS = 20_000;
 
 function domainName(text: string, field: string, errors: Errors): void {
   if (!text) return errors.required(field);
@@ -68,6 +69,7 @@ export const endpointSlice: Rules<discovery.EndpointSlice> = {
       if (e.hostname !== undefined) errors.names(`${at}.hostname`, e.hostname, dns1123Label(e.hostname));
       e.addresses?.forEach((text, j) => addressOfType(s.addressType, text, `${at}.addresses`, j, errors));
     });
+    if ((s.ports?.length ?? 0) > MOST_PORTS) return errors.tooMany("ports", s.ports!.length, MOST_PORTS);
     const names = new Set<string>();
     (s.ports ?? []).forEach((p, i) => {
       if (p.name) errors.names(`ports[${i}].name`, p.name, dns1123Label(p.name));

@@ -1,7 +1,8 @@
 import { deepEqual } from "../../equal.ts";
 import type * as events from "../../gen/events/v1.ts";
-import { pathSegment } from "../../names.ts";
+import { dns1123Subdomain, pathSegment } from "../../names.ts";
 import { IMMUTABLE } from "../../validation/errors.ts";
+import { qualifiedFinalizers } from "../../validation/meta.ts";
 import type { Rules } from "../model/kind.ts";
 
 /** What earlier clients told in the core group, by the names that it has there. */
@@ -34,6 +35,7 @@ export const event: Rules<events.Event> = {
   dependents: "None",
   /** Besides what holds for all events: these stay as they are, but for their series. */
   validate(e, errors, old) {
+    qualifiedFinalizers(e.metadata.finalizers, errors);
     if (!old || !deepEqual(e.series, old.series)) {
       if (e.series && e.series.count < 2) errors.invalid("series.count", "", "should be at least 2");
       if (e.series && !e.series.lastObservedTime) errors.required("series.lastObservedTime");
@@ -45,6 +47,7 @@ export const event: Rules<events.Event> = {
           errors.invalid(field, e[key as keyof typeof fixed], IMMUTABLE);
       return;
     }
+    if (e.metadata.name) errors.names("metadata.name", e.metadata.name, dns1123Subdomain(e.metadata.name));
     if (!e.eventTime) errors.required("eventTime");
     if (e.type !== "Normal" && e.type !== "Warning") errors.invalid("type", "", `has invalid value: ${e.type ?? ""}`);
     for (const [key, field] of Object.entries(outdated)) {

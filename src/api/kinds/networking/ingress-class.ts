@@ -2,6 +2,7 @@ import type * as networking from "../../gen/networking/v1.ts";
 import { dns1123Label, dns1123Subdomain, pathSegment } from "../../names.ts";
 import { age, ageColumn, name, nameColumn, text } from "../../printers/column.ts";
 import type { Errors } from "../../validation/errors.ts";
+import { domainPrefixedPath } from "../../validation/paths.ts";
 import type { Rules } from "../model/kind.ts";
 
 function reference(to: networking.IngressClassParametersReference, errors: Errors): void {
@@ -35,10 +36,7 @@ export const ingressClass: Rules<networking.IngressClass> = {
     const { controller, parameters } = spec ?? {};
     if (parameters) reference(parameters, errors);
     if (controller && controller.length > 250) errors.tooLong("spec.controller", 250);
-    if (!controller) return errors.required("spec.controller");
-    const [domain = "", rest] = controller.split(/\/(.*)/s, 2);
-    if (!rest || dns1123Subdomain(domain).length)
-      errors.invalid("spec.controller", controller, 'must be a domain-prefixed path (such as "acme.io/foo")');
+    domainPrefixedPath(controller, "spec.controller", errors);
   },
   table: {
     columns: [nameColumn, text("Controller"), text("Parameters"), ageColumn],

@@ -30,11 +30,11 @@ function ipBlock({ cidr, except = [] }: networking.IPBlock, field: string, known
     if (!known.has(text)) range(text, at, errors);
   };
   check(cidr, `${field}.cidr`);
+  if (!isRange(cidr)) return;
   except.forEach((text, i) => {
     const at = `${field}.except[${i}]`;
     check(text, at);
-    if (isRange(cidr) && isRange(text) && !isWithin(parseNetwork(text), parseNetwork(cidr)))
-      errors.invalid(at, text, "must be a strict subset of `cidr`");
+    if (isRange(text) && !isWithin(parseNetwork(text), parseNetwork(cidr))) errors.invalid(at, text, "must be a strict subset of `cidr`");
   });
 }
 

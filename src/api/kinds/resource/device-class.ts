@@ -1,5 +1,5 @@
 import type * as resource from "../../gen/resource/v1.ts";
-import { configuration, selectors } from "../../validation/devices.ts";
+import { classConfigurations, selectors } from "../../validation/devices.ts";
 import { isExtended } from "../../validation/resource-names.ts";
 import type { Rules } from "../model/kind.ts";
 
@@ -8,7 +8,7 @@ export const deviceClass: Rules<resource.DeviceClass> = {
   generation: ["spec"],
   validate({ spec }, errors) {
     selectors(spec?.selectors, "spec.selectors", errors);
-    (spec?.config ?? []).forEach((c, i) => configuration(c, `spec.config[${i}]`, errors));
+    classConfigurations(spec?.config, "spec.config", errors);
     const { extendedResourceName: name } = spec ?? {};
     if (name !== undefined && !isExtended(name))
       errors.invalid("spec.extendedResourceName", name, "must be a valid extended resource name");

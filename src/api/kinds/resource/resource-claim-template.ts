@@ -7,8 +7,7 @@ export const resourceClaimTemplate: Rules<resource.ResourceClaimTemplate> = {
   returnsDeleted: true,
   immutable: ["spec"],
   defaults: (t) => deviceDefaults(t.spec?.spec?.devices),
-  validate(t, errors, old) {
-    if (old) return;
+  validate(t, errors) {
     templateMeta(t.spec.metadata, "spec.metadata", errors);
     deviceClaim(t.spec.spec?.devices, "spec.spec.devices", errors);
   },

@@ -19,7 +19,8 @@ export const resourceClaim: Rules<resource.ResourceClaim> = {
   defaults: (c) => deviceDefaults(c.spec?.devices),
   validate(c, errors, old, door) {
     if (door === "status") claimStatus(c, old, errors);
-    if (!old) deviceClaim(c.spec.devices, "spec.devices", errors);
+    if (old) errors.skip("spec");
+    else deviceClaim(c.spec.devices, "spec.devices", errors);
   },
   table: {
     columns: [nameColumn, text("State"), ageColumn],

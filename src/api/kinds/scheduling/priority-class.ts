@@ -2,6 +2,15 @@ import type * as scheduling from "../../gen/scheduling/v1.ts";
 import { age, ageColumn, flag, name, nameColumn, number, text } from "../../printers/column.ts";
 import type { Rules } from "../model/kind.ts";
 
+const systemValues: Readonly<Record<string, number>> = { "system-node-critical": 2_000_001_000, "system-cluster-critical": 2_000_000_000 };
+
+function systemProblem({ metadata: { name = "" }, value, globalDefault }: scheduling.PriorityClass): string | undefined {
+  const wanted = systemValues[name];
+  if (wanted === undefined) return `${name} is not a known system priority class`;
+  if (value !== wanted) return `value of ${name} PriorityClass must be ${wanted}`;
+  return globalDefault ? `globalDefault of ${name} PriorityClass must be false` : undefined;
+}
+
 export const priorityClass: Rules<scheduling.PriorityClass> = {
   // It is 1 for ever.
   generation: [],
@@ -12,12 +21,10 @@ export const priorityClass: Rules<scheduling.PriorityClass> = {
   validate(p, errors, old) {
     const system = p.metadata.name?.startsWith("system-");
     if (!system && p.value > 1_000_000_000) errors.forbidden("value", "maximum allowed value of a user defined priority is 1000000000");
-    if (system && !["system-node-critical", "system-cluster-critical"].includes(p.metadata.name!)) {
-      errors.forbidden(
-        "metadata.name",
-        "priority class names with 'system-' prefix are reserved for system use only. error: not a known system priority class",
-      );
-    }
+    const problem = system && systemProblem(p);
+    if (problem)
+      errors.forbidden("metadata.name", `priority class names with 'system-' prefix are reserved for system use only. error: ${problem}`);
+    if (old) errors.skip("preemptionPolicy");
     if (old && p.value !== old.value) errors.forbidden("value", "may not be changed in an update.");
   },
   table: {

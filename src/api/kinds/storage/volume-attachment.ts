@@ -7,6 +7,7 @@ import type { Rules } from "../model/kind.ts";
 import { driverName } from "./shared.ts";
 
 const MAX_ERROR = 1024;
+const MAX_METADATA = 256 * 1024;
 
 export const volumeAttachment: Rules<storage.VolumeAttachment> = {
   unconditionalUpdate: false,
@@ -16,16 +17,21 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
   defaults({ spec }) {
     if (spec.source?.inlineVolumeSpec) defaultVolumeSource(spec.source.inlineVolumeSpec);
   },
-  validate({ spec, status }, errors) {
-    driverName(spec.attacher, "spec.attacher", errors);
+  validate({ spec, status }, errors, old) {
+    // Upstream checks the form of the names only in a new object.
+    if (!old || !spec.attacher) driverName(spec.attacher, "spec.attacher", errors);
     errors.names("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};
     const one = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
     if (!inline && name === undefined) errors.required("spec.source", one);
-    else if (inline && name !== undefined) errors.forbidden("spec.source", one);
-    else if (name === "") errors.required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName");
-    if (name) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
+    else if (inline && name !== undefined) {
+      errors.forbidden("spec.source", one);
+      errors.skip("spec.source");
+    } else if (name === "") errors.required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName");
+    if (!old && name !== undefined) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
     if (inline && name === undefined) volumeSpec(inline, undefined, "spec.source.inlineVolumeSpec", errors);
+    const metadata = Object.entries(status?.attachmentMetadata ?? {}).flat();
+    if (Buffer.byteLength(metadata.join("")) > MAX_METADATA) errors.tooLong("status.attachmentMetadata", MAX_METADATA);
     for (const key of ["attachError", "detachError"] as const) {
       if (Buffer.byteLength(status?.[key]?.message ?? "") > MAX_ERROR) errors.tooLong(`status.${key}.message`, MAX_ERROR);
       const code = status?.[key]?.errorCode ?? 0;

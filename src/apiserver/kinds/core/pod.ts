@@ -15,14 +15,16 @@ import { mergeLabelKeys } from "./label-keys.ts";
 
 type Containers = core.Container[];
 
-/** The containers as they are, but for their resources. What adds, moves or renames some goes on as it is, for validation to refuse. */
+/** The containers as they are, but for their resources. What moves or renames some goes on as it is, for validation to refuse. */
 function resized(before: Containers = [], given?: Containers | null): Containers {
   const next = given ?? [];
-  if (before.length !== next.length || before.some((c, i) => c.name !== next[i]!.name)) return next;
+  if (before.some((c, i) => c.name !== next[i]!.name)) return next;
   return before.map((c, i) => ({ ...c, resources: next[i]!.resources, resizePolicy: next[i]!.resizePolicy }));
 }
 
 function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: FeatureGates): core.PodSpec {
+  // Validation refuses it.
+  if ((["containers", "initContainers"] as const).some((list) => (next?.[list]?.length ?? 0) !== (old[list]?.length ?? 0))) return next!;
   const spec = {
     ...old,
     containers: resized(old.containers, next?.containers),
@@ -41,8 +43,10 @@ function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: F
 function keepObserved(next: core.PodStatus, old: core.PodStatus): void {
   if (!next.observedGeneration && old.observedGeneration) next.observedGeneration = old.observedGeneration;
   if (!next.conditions || !old.conditions?.some((c) => c.observedGeneration)) return;
+  const byType = Map.groupBy(old.conditions, ({ type }) => type);
   next.conditions = next.conditions.map((c) => {
-    const observedGeneration = c.observedGeneration || old.conditions!.find(({ type }) => type === c.type)?.observedGeneration;
+    const before = byType.get(c.type)?.shift();
+    const observedGeneration = c.observedGeneration || before?.observedGeneration;
     return observedGeneration === c.observedGeneration ? c : { ...c, observedGeneration };
   });
 }

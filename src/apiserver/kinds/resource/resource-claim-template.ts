@@ -3,7 +3,9 @@ import type { Strategy } from "../../registry/registry.ts";
 import { checkRequests } from "./admin-access.ts";
 import { checkSelectors, selectorsOf } from "./selectors.ts";
 
+const placed = ({ spec }: resource.ResourceClaimTemplate) => selectorsOf(spec?.spec?.devices, "spec.spec.devices");
+
 export const resourceClaimTemplate: Strategy<resource.ResourceClaimTemplate> = {
-  validate: ({ spec }, old) => (old ? [] : checkSelectors(selectorsOf(spec?.spec?.devices, "spec.spec.devices"))),
+  validate: (template, old) => checkSelectors(placed(template), old && placed(old)),
   guard: ({ object, old }, parts) => (old ? undefined : checkRequests(object, "ResourceClaimTemplate", object.spec?.spec?.devices, parts)),
 };

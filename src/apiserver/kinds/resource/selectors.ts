@@ -29,9 +29,13 @@ async function compileAll(placed: Placed): Promise<readonly FieldError[]> {
   return errors.list;
 }
 
-/** Of all requests of a claim. */
+/** Of the requests of a claim. One that has both forms is invalid anyway. */
 export const selectorsOf = (claim: resource.DeviceClaim | undefined, field: string): Placed =>
-  (claim?.requests ?? []).flatMap(({ exactly, firstAvailable = [] }, i) => [
-    [exactly?.selectors, `${field}.requests[${i}].exactly.selectors`] as const,
-    ...firstAvailable.map(({ selectors }, j) => [selectors, `${field}.requests[${i}].firstAvailable[${j}].selectors`] as const),
-  ]);
+  (claim?.requests ?? []).flatMap(({ exactly, firstAvailable = [] }, i) =>
+    exactly && firstAvailable.length > 0
+      ? []
+      : [
+          [exactly?.selectors, `${field}.requests[${i}].exactly.selectors`] as const,
+          ...firstAvailable.map(({ selectors }, j) => [selectors, `${field}.requests[${i}].firstAvailable[${j}].selectors`] as const),
+        ],
+  );
