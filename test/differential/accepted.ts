@@ -20,11 +20,8 @@ const mapFields = [...new Set(allMessages().flatMap(({ fields }) => fields.filte
 
 const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   {
-    matches: /^\w+ additional cause /,
-    difference:
-      "When both reject an object for the same field and reason, either may list further causes. The text of a cause is not compared.",
-    reason:
-      "Upstream repeats some errors, stops at others, and prints values as its Go types. A test checks that both reject the same objects.",
+    difference: "The text of a cause, the order of causes and their repetitions can differ. Their fields and reasons are the same.",
+    reason: "Upstream repeats some errors, and prints values as its Go types.",
   },
   {
     matches: /ours: .*must not have leading 0s/,
@@ -39,15 +36,41 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
   },
   {
-    matches:
-      /^Service (cause spec\.(clusterIPs|ipFamil|ports\[\]\.nodePort|healthCheckNodePort)|warning [^;]* \(rejected\); .*upstream: \[\]; steps)/,
-    difference:
-      "A Service that is invalid, and also asks for an IP address or port that it cannot have, is rejected for being invalid. A valid one gets its warnings with the rejection.",
+    matches: /^Service warning [^;]* \(rejected\); .*upstream: \[\]; steps/,
+    difference: "A valid Service that asks for an IP address or port that it cannot have gets its warnings with the rejection.",
     reason: "kubun validates before it allocates. Upstream allocates first.",
   },
   {
-    matches: /^\w+ status 4\d\d\/500 /,
-    difference: "Some invalid requests get a 4xx status instead of 500, such as a Binding without a target.",
+    matches:
+      /^Service (additional )?cause .*; upstream: "Service \S+ is invalid: \[?spec\.(clusterIPs|ipFamil|ports\[\d\]\.nodePort|healthCheckNodePort)\S* (Unsupported|Duplicate|Invalid value: \S+ (first value|must be (empty|a valid|'Require|'Single)|may specify|expected an|failed to allocate|provided port|(\w+ is |this cluster is )?not configured))/,
+    difference: "A Service that has a wrong cluster IP, IP family or node port, and other errors too, is told of the other errors.",
+    reason: "Upstream stops at those, because it allocates before it validates.",
+  },
+  {
+    matches:
+      /^(PodDisruptionBudget|Event) (additional )?cause metadata\.\w+[^;]*; ours: "[^;]*is invalid: \[metadata.*; upstream: "\S+ \S+ is invalid: (?!\[?metadata)/,
+    difference: "Errors in the metadata of a new PodDisruptionBudget or Event are listed together with its other errors.",
+    reason: "Upstream validates their metadata only if the rest is valid.",
+  },
+  {
+    matches: /^(Pod|Node) additional cause (status\.(pod|host)IPs|spec\.podCIDRs): InternalError;/,
+    difference: "An invalid address in a list of two has no further cause of the type `InternalError`.",
+    reason: "Upstream adds one when it fails to parse the address a second time.",
+  },
+  {
+    matches:
+      /^CustomResourceDefinition (additional )?cause spec\.conversion\.webhookClientConfig\.service\.name(space)?: FieldValueRequired;/,
+    difference: "If the Service of a conversion webhook lacks its name or namespace, the cause names the field that is missing.",
+    reason: "Upstream swaps the two.",
+  },
+  {
+    matches: /^PersistentVolume additional cause nodeAffinity: FieldValueInvalid;.*(key removed|key="")[^;]*$/,
+    difference: "Removing a key from a PersistentVolume's node affinity also counts as a change of that immutable field.",
+    reason: "Upstream takes the empty key for the stable form of any label.",
+  },
+  {
+    matches: /^Pod status 422\/500 [^;]*; ours: "Binding .*\/binding[^;]*$/,
+    difference: "An invalid Binding gets 422 instead of 500.",
     reason: "Clients retry a 500.",
   },
   {
@@ -169,7 +192,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ status 20[01]\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][.\w]*: field not declared in schema"/,
+      /^\w+ status (20[01]|409|422)\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][.\w]*: field not declared in schema"/,
     difference: "In a server-side apply, an unknown field inside an atomic list is handled as in other writes, by `fieldValidation`.",
     reason: "Upstream fails with 500.",
   },

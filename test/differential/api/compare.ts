@@ -86,12 +86,13 @@ const warningsOf = ({ warnings }: RawResponse): Set<string> => new Set(warnings.
 export function* differencesOf(ours: RawResponse, upstream: RawResponse, ignoresStatus: boolean): Generator<Difference> {
   const [a, b] = [normalized(ours.text, ignoresStatus), normalized(upstream.text, ignoresStatus)];
   const [causesA, causesB] = [causesOf(a), causesOf(b)];
-  const [cause] = causesB.symmetricDifference(causesA);
+  const causes = [...causesB.symmetricDifference(causesA)];
+  const [cause] = causes;
   const messages = { ours: a.message ?? ours.code, upstream: b.message ?? upstream.code };
   if (ours.code !== upstream.code) return yield { name: `status ${ours.code}/${upstream.code} ${withoutIndexes(cause)}`, ...messages };
-  if (cause)
+  for (const one of causes)
     yield {
-      name: `${ours.code === 422 && !causesA.isDisjointFrom(causesB) ? "additional " : ""}cause ${withoutIndexes(cause)}`,
+      name: `${ours.code === 422 && !causesA.isDisjointFrom(causesB) ? "additional " : ""}cause ${withoutIndexes(one)}`,
       ...messages,
     };
   const [warningsA, warningsB] = [warningsOf(ours), warningsOf(upstream)];
