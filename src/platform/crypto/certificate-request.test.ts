@@ -23,6 +23,7 @@ function openssl(dir: string, ...args: string[]): string {
 
 const keys = [
   ["an RSA key", ["-newkey", "rsa:2048"]],
+  ["an RSA key with PSS padding", ["-newkey", "rsa:2048", "-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"]],
   ["a P-384 key", ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-384"]],
   ["an Ed25519 key", ["-newkey", "ed25519"]],
 ] as const;
