@@ -363,3 +363,12 @@ test("a set inside an atomic list may not have an entry twice", () => {
     '.spec.volumeClaimTemplates[0].metadata.finalizers: duplicate entries for key [="a"]',
   );
 });
+
+test("an element whose key comes twice loses its fields, and has them again when it is alone", () => {
+  const volumes = (...names: string[]) => config({ template: { spec: { volumes: names.map((name) => ({ name, emptyDir: {} })) } } });
+  const ofVolumes = (object: Object, manager: string) => JSON.stringify(fieldsOf(object, manager)?.["f:spec" as never] ?? {});
+  const twice = updated(updated(undefined, volumes("a"), "first"), volumes("a", "a"), "second");
+  expect(ofVolumes(twice, "first")).not.toContain("f:emptyDir");
+  expect(ofVolumes(twice, "second")).toContain('"f:volumes":{"k:{\\"name\\":\\"a\\"}":{}}');
+  expect(ofVolumes(updated(twice, volumes("a"), "third"), "third")).toContain("f:emptyDir");
+});

@@ -119,18 +119,23 @@ class Walker implements Comparison {
   }
 
   elements(type: ListType | SetType, a: unknown[] | null | undefined, b: unknown[] | null | undefined): void {
-    const element: MergeType = type.kind === "list" ? type.element : leaf;
+    const typeOf = (value: unknown) => (type.kind === "list" && !(value instanceof Several) ? type.element : leaf);
     const right = index(type, b ?? []);
     for (const [key, x] of index(type, a ?? [])) {
       const y = right.get(key);
       right.delete(key);
       this.path.push(key);
-      this.value(x instanceof Several || y instanceof Several ? leaf : element, x, y);
+      if (x instanceof Several === y instanceof Several) this.value(typeOf(x), x, y);
+      else {
+        // One element that becomes several, or the reverse, is replaced with all its fields.
+        this.value(typeOf(x), x, undefined);
+        this.value(typeOf(y), undefined, y);
+      }
       this.path.pop();
     }
     for (const [key, y] of right) {
       this.path.push(key);
-      this.value(y instanceof Several ? leaf : element, undefined, y);
+      this.value(typeOf(y), undefined, y);
       this.path.pop();
     }
   }
