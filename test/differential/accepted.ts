@@ -92,7 +92,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""/,
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.resources\.claims: FieldValueForbidden;.*claims"?[=:]\[\]/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -156,7 +156,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Service status 200\/422 metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Pod status 200\/422 spec\.nodeName.*\/binding[^;]*target.*; /,
+      /^Service status 200\/422 metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Pod (status 200\/422|additional cause) spec\.nodeName.*\/binding[^;]*target.*; /,
     difference:
       "A Service that got an invalid annotation through its status, or a pod that was bound to an invalid node name, can still be updated.",
     reason: "kubun rejects only errors that the stored object does not have.",

@@ -146,3 +146,7 @@ test("the health of a CSINode's drivers", () => {
     "status.storageHealth[1] Duplicate",
   ]);
 });
+
+test("a resize to no containers", () => {
+  expect(causes("v1/Pod", { spec: {} }, pod(), "resize")).toEqual(["spec.containers Forbidden", "spec.containers Required"]);
+});

@@ -7,7 +7,6 @@ import { assignedQosClass, podQos } from "../rules/qos.ts";
 import type { Errors } from "./errors.ts";
 
 type Resources = core.ResourceRequirements | undefined;
-type Containers = readonly core.Container[] | undefined;
 
 const parts = ["requests", "limits"] as const;
 const ONLY_CPU_AND_MEMORY = "only cpu and memory resources";
@@ -39,7 +38,12 @@ function isResizeOf(
 }
 
 /** Whether the containers are those that were there, in their order; reports it if not. */
-function keepsOrder(name: "containers" | "initContainers", now: Containers = [], before: Containers = [], errors: Errors): boolean {
+function keepsOrder(
+  name: "containers" | "initContainers",
+  now: readonly core.Container[],
+  before: readonly core.Container[],
+  errors: Errors,
+): boolean {
   if (now.length !== before.length) {
     errors.forbidden(`spec.${name}`, `${name} may not be added or removed on resize`);
     return false;
@@ -88,7 +92,8 @@ export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Error
       );
     podLevel(spec.resources, old.resources, errors);
   }
-  if ((["containers", "initContainers"] as const).filter((list) => !keepsOrder(list, spec[list], old[list], errors)).length) return;
+  if ((["containers", "initContainers"] as const).filter((list) => !keepsOrder(list, spec[list] ?? [], old[list] ?? [], errors)).length)
+    return;
   old.initContainers?.forEach((before, i) => initContainer(spec.initContainers![i]!, before, `spec.initContainers[${i}]`, errors));
   old.containers.forEach((before, i) => {
     const now = spec.containers[i]!;

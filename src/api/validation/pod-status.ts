@@ -142,6 +142,6 @@ export function podStatusUpdate(pod: core.Pod, old: core.Pod, errors: Errors): v
   allocatedResources(pod, errors);
   addresses(status.podIPs ?? (status.podIP ? [{ ip: status.podIP }] : undefined), "status.podIPs", errors);
   const [first] = status.hostIPs ?? [];
-  if (first && first.ip !== status.hostIP) errors.invalid("status.hostIPs[0].ip", first.ip, "must be equal to `hostIP`");
+  if (first && (first.ip ?? "") !== (status.hostIP ?? "")) errors.invalid("status.hostIPs[0].ip", first.ip, "must be equal to `hostIP`");
   addresses(status.hostIPs, "status.hostIPs", errors);
 }
