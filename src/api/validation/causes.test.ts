@@ -1,4 +1,5 @@
 // The exact set of causes, by field and reason, that upstream's API server gives for an invalid object.
+
 import { expect, test } from "bun:test";
 import { newRequest } from "../../platform/crypto/certificate-request.ts";
 import { encodePem, pemBlocks } from "../../platform/crypto/x509/pem.ts";
@@ -6,6 +7,7 @@ import { decodeJson } from "../codec/json.ts";
 import { defaultGates } from "../features/gates.ts";
 import { kindNamed } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
+import { fixedLevels, fixedSchemas } from "./fixed-flow-control.ts";
 import { validate } from "./mod.ts";
 
 type Loose = Record<string, unknown>;
@@ -149,4 +151,13 @@ test("the health of a CSINode's drivers", () => {
 
 test("a resize to no containers", () => {
   expect(causes("v1/Pod", { spec: {} }, pod(), "resize")).toEqual(["spec.containers Forbidden", "spec.containers Required"]);
+});
+
+test.each(["exempt", "catch-all"])("the FlowSchema and the level %s are fixed", (name) => {
+  const of = (kind: string, spec: object) => causes(`flowcontrol.apiserver.k8s.io/v1/${kind}`, { metadata: { name }, spec });
+  const [schema, level] = [fixedSchemas.get(name)!, fixedLevels.get(name)!];
+  expect([...of("FlowSchema", schema), ...of("PriorityLevelConfiguration", level)]).toEqual([]);
+  expect(of("FlowSchema", { ...schema, matchingPrecedence: 5 })).toEqual(["spec Invalid"]);
+  const more = level.exempt ? { exempt: { lendablePercent: 5 } } : { limited: { ...level.limited, lendablePercent: 5 } };
+  expect(of("PriorityLevelConfiguration", { ...level, ...more })).toEqual(level.exempt ? [] : ["spec Invalid"]);
 });

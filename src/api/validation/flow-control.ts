@@ -1,8 +1,10 @@
 // What FlowSchemas and PriorityLevelConfigurations may say (pkg/apis/flowcontrol/validation).
-import { repeatedIndexes } from "../equal.ts";
+
+import { deepEqual, repeatedIndexes } from "../equal.ts";
 import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
 import { dns1123Label, dns1123Subdomain } from "../names.ts";
 import type { Errors } from "./errors.ts";
+import { fixedLevels, fixedSchemas } from "./fixed-flow-control.ts";
 
 const ALL = "*";
 const verbs = ["create", "delete", "deletecollection", "get", "list", "patch", "proxy", "update", "watch"];
@@ -92,6 +94,8 @@ export function flowSchemaRules({ metadata, spec }: flowcontrol.FlowSchema, erro
   if (level?.name) errors.names("spec.priorityLevelConfiguration.name", level.name, dns1123Subdomain(level.name));
   else errors.required("spec.priorityLevelConfiguration.name", "must reference a priority level");
   (rules ?? []).forEach((r, i) => rule(r, `spec.rules[${i}]`, errors));
+  const fixed = fixedSchemas.get(metadata.name ?? "");
+  if (fixed && !deepEqual(spec, fixed)) errors.invalid("spec", spec, `spec of '${metadata.name}' must equal the fixed value`);
 }
 
 /** How many bits it takes to deal a hand of cards from a deck. */
@@ -144,6 +148,13 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
     if (spec.limited) limited(spec.limited, errors);
     else errors.required("spec.limited", "must not be empty when type is Limited");
   } else unknownType(type, "spec.type", ["Exempt", "Limited"], errors);
+  const fixed = fixedLevels.get(metadata.name ?? "");
+  if (fixed && !deepEqual(fixed.exempt ? { ...spec, exempt: fixed.exempt } : spec, fixed))
+    errors.invalid(
+      "spec",
+      spec,
+      `spec of '${metadata.name}' ${fixed.exempt ? "except the 'spec.exempt' field " : ""}must equal the fixed value`,
+    );
 }
 
 function unknownType(type: string | undefined, field: string, supported: readonly string[], errors: Errors): void {

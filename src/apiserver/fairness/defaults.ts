@@ -1,8 +1,10 @@
 // The FlowSchemas and levels that every cluster has from the start
 // (k8s.io/apiserver/pkg/apis/flowcontrol/bootstrap).
+
 import { deepEqual } from "../../api/equal.ts";
 import type * as flowcontrol from "../../api/gen/flowcontrol/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { fixedLevels, fixedSchemas } from "../../api/validation/fixed-flow-control.ts";
 
 /** "true" on an object has the server bring its spec up to date. */
 export const AUTOUPDATE = "apf.kubernetes.io/autoupdate-spec";
@@ -20,14 +22,8 @@ function limited(name: string, shares: number, lendablePercent: number, [queues,
 }
 
 export const levels: readonly flowcontrol.PriorityLevelConfiguration[] = [
-  {
-    ...header("PriorityLevelConfiguration", "exempt"),
-    spec: { type: "Exempt", exempt: { nominalConcurrencyShares: 0, lendablePercent: 0 } },
-  },
-  {
-    ...header("PriorityLevelConfiguration", "catch-all"),
-    spec: { type: "Limited", limited: { nominalConcurrencyShares: 5, limitResponse: { type: "Reject" }, lendablePercent: 0 } },
-  },
+  ...[...fixedLevels].map(([name, spec]) => ({ ...header("PriorityLevelConfiguration", name), spec })),
+
   limited("system", 30, 33, [64, 6]),
   limited("node-high", 40, 25, [64, 6]),
   limited("leader-election", 10, 0, [16, 4]),
@@ -72,10 +68,12 @@ function schema(
   };
 }
 
+const fixed = (name: string): flowcontrol.FlowSchema => ({ ...header("FlowSchema", name), spec: fixedSchemas.get(name)! });
+
 const leases = (...verbs: string[]) => resources(verbs, ["coordination.k8s.io"], ["leases"], false);
 
 export const schemas: readonly flowcontrol.FlowSchema[] = [
-  schema(["exempt", "exempt", 1], undefined, [group("system:masters")]),
+  fixed("exempt"),
   schema(["probes", "exempt", 2], undefined, everybody, {
     nonResourceRules: [{ verbs: ["get"], nonResourceURLs: ["/healthz", "/readyz", "/livez"] }],
   }),
@@ -94,7 +92,7 @@ export const schemas: readonly flowcontrol.FlowSchema[] = [
   schema(["kube-system-service-accounts", "workload-high", 900], "ByNamespace", [accounts("kube-system")]),
   schema(["service-accounts", "workload-low", 9000], "ByUser", [group("system:serviceaccounts")]),
   schema(["global-default", "global-default", 9900], "ByUser", everybody),
-  schema(["catch-all", "catch-all", 10_000], "ByUser", everybody),
+  fixed("catch-all"),
 ];
 
 /** What a schema's status says of its level. */
@@ -104,8 +102,6 @@ export const found = (level: string, isThere: boolean): flowcontrol.FlowSchemaCo
   reason: isThere ? "Found" : "NotFound",
   message: `This FlowSchema references the PriorityLevelConfiguration object named ${JSON.stringify(level)} ${isThere ? "and it exists" : "but there is no such object"}`,
 });
-
-const mandatory = new Set(["exempt", "catch-all"]);
 
 /** What a new cluster's store gets. */
 export const fairnessObjects = (lastTransitionTime: string): KubeObject[] => [
@@ -121,7 +117,7 @@ type Configured = flowcontrol.FlowSchema | flowcontrol.PriorityLevelConfiguratio
 /** A stored object with what this version says of it; undefined where it has that already, or its owner keeps it. */
 export function upToDate(live: Configured, wanted: Configured): Configured | undefined {
   const { name, annotations } = live.metadata;
-  if (!mandatory.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
+  if (!fixedSchemas.has(name!) && annotations?.[AUTOUPDATE] !== "true") return undefined;
   // How much is kept for those who are exempt is for the administrator to say.
   const own = "exempt" in live.spec && live.spec.exempt ? { exempt: live.spec.exempt } : {};
   const spec = { ...wanted.spec, ...own };

@@ -1,0 +1,30 @@
+// The specs of the FlowSchemas and levels that nobody may change, by name, so that every request has a level
+// and an administrator is never locked out.
+import type * as flowcontrol from "../gen/flowcontrol/v1.ts";
+
+const anythingBy = (...groups: string[]): flowcontrol.PolicyRulesWithSubjects[] => [
+  {
+    subjects: groups.map((name) => ({ kind: "Group", group: { name } })),
+    resourceRules: [{ verbs: ["*"], apiGroups: ["*"], resources: ["*"], clusterScope: true, namespaces: ["*"] }],
+    nonResourceRules: [{ verbs: ["*"], nonResourceURLs: ["*"] }],
+  },
+];
+
+export const fixedSchemas = new Map<string, flowcontrol.FlowSchemaSpec>([
+  ["exempt", { priorityLevelConfiguration: { name: "exempt" }, matchingPrecedence: 1, rules: anythingBy("system:masters") }],
+  [
+    "catch-all",
+    {
+      priorityLevelConfiguration: { name: "catch-all" },
+      matchingPrecedence: 10_000,
+      distinguisherMethod: { type: "ByUser" },
+      rules: anythingBy("system:unauthenticated", "system:authenticated"),
+    },
+  ],
+]);
+
+/** The `exempt` member of the level of that name is the administrator's to change. */
+export const fixedLevels = new Map<string, flowcontrol.PriorityLevelConfigurationSpec>([
+  ["exempt", { type: "Exempt", exempt: { nominalConcurrencyShares: 0, lendablePercent: 0 } }],
+  ["catch-all", { type: "Limited", limited: { nominalConcurrencyShares: 5, limitResponse: { type: "Reject" }, lendablePercent: 0 } }],
+]);
