@@ -318,7 +318,9 @@ class Generator {
     // A restart of all containers after a first restart of one would wait for a backoff too.
     if (Object.values(this.#exitCodes).every(([code]) => code === 0) && !hasExited) {
       changes.push({ type: "exit", container: name, code: this.#pick(0, 1, 42, 42) });
-      changes.push({ type: "patch", patch: { spec: { containers: [{ name, image: "example.com/other:1" }] } } });
+      // The image is this pod's alone. While another pod pulls an image for the first time, the policy Never fails for it.
+      const image = `example.com/other-${this.#index}:1`;
+      changes.push({ type: "patch", patch: { spec: { containers: [{ name, image }] } } });
     }
     if (resources?.limits?.cpu && this.#minor >= 36)
       changes.push(resize({ resources: { requests: { cpu: "40m" }, limits: { cpu: "3" } } }));
