@@ -161,3 +161,7 @@ test.each(["exempt", "catch-all"])("the FlowSchema and the level %s are fixed", 
   const more = level.exempt ? { exempt: { lendablePercent: 5 } } : { limited: { ...level.limited, lendablePercent: 5 } };
   expect(of("PriorityLevelConfiguration", { ...level, ...more })).toEqual(level.exempt ? [] : ["spec Invalid"]);
 });
+
+test("an indexed Job with negative completions and no maxFailedIndexes", () => {
+  expect(causes("batch/v1/Job", { spec: { ...job, completionMode: "Indexed", completions: -1 } })).toEqual(["spec.completions Invalid"]);
+});

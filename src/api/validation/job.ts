@@ -67,7 +67,7 @@ function indexed(spec: Spec, field: string, errors: Errors): void {
   };
   if (completions === undefined) errors.required(`${field}.completions`, "when completion mode is Indexed");
   atMost("parallelism", MANY, " when completion mode is Indexed");
-  if (completions !== undefined && (maxFailedIndexes ?? 0) > completions)
+  if (completions !== undefined && maxFailedIndexes !== undefined && maxFailedIndexes > completions)
     errors.invalid(`${field}.maxFailedIndexes`, maxFailedIndexes, "must be less than or equal to completions");
   atMost("maxFailedIndexes", MANY);
   if ((completions ?? 0) > MANY && backoffLimitPerIndex !== undefined) {

@@ -40,6 +40,7 @@ test.each<[string, Change, string]>([
     },
     "must have exactly one version marked as storage version",
   ],
+
   ["a schema", (d) => delete d.spec.versions[0]!.schema, "spec.versions[0].schema.openAPIV3Schema: Required value"],
   [
     "a kind",
@@ -166,4 +167,12 @@ test("a status that says it all stays the same one", () => {
   const definition = define();
   definition.status = statusOf(definition, [definition], "2026-01-01T00:00:00Z");
   expect(statusOf(definition, [definition], "2026-01-02T00:00:00Z")).toBe(definition.status);
+});
+
+test("a stored version counts only for the first version of its name", () => {
+  const twice = define((d) => {
+    d.spec.versions.unshift({ ...d.spec.versions[0]!, storage: false });
+    d.status = { storedVersions: ["v1"] };
+  });
+  expect(wrong(twice).join()).toContain("must have the storage version v1");
 });

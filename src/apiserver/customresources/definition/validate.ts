@@ -135,8 +135,10 @@ function checkChanges({ spec }: CustomResourceDefinition, old: CustomResourceDef
 function checkStored(stored: readonly string[], versions: readonly CustomResourceDefinitionVersion[], errors: Errors): void {
   const at = "status.storedVersions";
   if (stored.length === 0) return errors.invalid(at, stored, "must have at least one stored version");
+  // A stored version counts for the first of the versions that have its name.
+  const unclaimed = new Set(stored);
   for (const v of versions)
-    if (v.storage && !stored.includes(v.name)) errors.invalid(at, stored, `must have the storage version ${v.name}`);
+    if (!unclaimed.delete(v.name) && v.storage) errors.invalid(at, stored, `must have the storage version ${v.name}`);
   for (const [i, name] of stored.entries())
     if (!versions.some((v) => v.name === name))
       errors.invalid(
