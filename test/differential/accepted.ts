@@ -92,7 +92,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.resources\.claims: FieldValueForbidden;.*claims"?[=:]\[\]/,
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources\.claims|metadata\.finalizers): FieldValueForbidden;.*(claims|finalizers)"?[=:]\[\]/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -129,10 +129,15 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches: new RegExp(
-      String.raw`^\w+ (status 200/422 (parameters|data|binaryData):|object \.metadata\.(generation|managedFields)).*steps: .*\b(${mapFields})"?[=:]\{\}[^;]*$|^CertificateSigningRequest watch .*status\.certificate=""`,
+      String.raw`^\w+ ((status 200/422|additional cause) (parameters|data|binaryData):|object \.metadata\.(generation|managedFields)).*steps: .*\b(${mapFields})"?[=:]\{\}[^;]*$|^CertificateSigningRequest watch .*status\.certificate=""`,
     ),
     difference: "An empty map, or an empty `status.certificate`, always means the same as none.",
     reason: "Upstream returns both alike, but counts the write as a change.",
+  },
+  {
+    matches: /^Pod object \.status\.qosClass;.*steps: create[^;]* status\.qosClass="[^;]*$/,
+    difference: "A new pod's `status.qosClass` is computed even if the request has one.",
+    reason: "1.35 keeps the request's, whatever the pod's resources are. 1.37 computes it.",
   },
   {
     matches: /^TokenReview object \.status.*steps: .* status\.[^;]*$/,
