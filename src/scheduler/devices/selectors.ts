@@ -10,7 +10,8 @@ const MAX_KEPT = 256;
 export class Selectors {
   readonly #shared: boolean;
   readonly #compiled = new Map<string, Compiled | { error: string }>();
-  readonly #values = new WeakMap<resource.Device, ReturnType<typeof deviceValue>>();
+  /** Slices of different drivers share a device that is equal in both. */
+  readonly #values = new WeakMap<resource.Device, { driver: string; value: ReturnType<typeof deviceValue> }>();
 
   /** `shared`: as for compileSelector. */
   constructor(shared: boolean) {
@@ -32,12 +33,12 @@ export class Selectors {
   }
 
   #valueOf(driver: string, device: resource.Device) {
-    let value = this.#values.get(device);
-    if (!value) {
-      value = deviceValue(driver, device);
-      this.#values.set(device, value);
+    let known = this.#values.get(device);
+    if (known?.driver !== driver) {
+      known = { driver, value: deviceValue(driver, device) };
+      this.#values.set(device, known);
     }
-    return value;
+    return known.value;
   }
 
   #compile(expression: string): Compiled | { error: string } {
