@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import fc from "fast-check";
-import { copy, deepEqual, deepFreeze } from "./equal.ts";
+import { copy, deepEqual, deepFreeze, deepFreezeLike } from "./equal.ts";
 
 test("absent and undefined members are equal, null and absent are not", () => {
   expect(deepEqual({ a: 1, b: undefined }, { a: 1 })).toBe(true);
@@ -41,4 +41,37 @@ test("values are equal exactly when their sorted JSON is", () => {
       );
     }),
   );
+});
+
+test("a value that is frozen like another has the parts of that one which are equal", () => {
+  const like = deepFreeze({ name: "a", spec: { ports: [{ port: 80 }, { port: 81 }], env: [{ name: "X" }] } });
+  const value = deepFreezeLike({ name: "b", spec: { added: {}, ports: [{ port: 80 }, { port: 82 }], env: [{ name: "X" }] } }, like);
+  expect(value.spec.env).toBe(like.spec.env);
+  expect(value.spec.ports[0]).toBe(like.spec.ports[0]!);
+  expect(value.spec.ports[1]).toEqual({ port: 82 });
+  expect(deepFreezeLike(copy(like), like)).toBe(like);
+});
+
+test("whatever a value is frozen like, all of it is frozen and its JSON stays the same", () => {
+  // Few names and values, so that parts are often equal, or differ only in their order.
+  const { tree } = fc.letrec((tie) => ({
+    tree: fc.oneof(
+      { maxDepth: 3 },
+      fc.constantFrom("1", "null", '"a"'),
+      fc.array(tie("tree"), { maxLength: 2 }).map((items) => `[${items.join()}]`),
+      fc
+        .array(fc.tuple(fc.constantFrom("a", "b", "0", "length", "__proto__"), tie("tree")), { maxLength: 2 })
+        .map((members) => `{${members.map(([name, text]) => `"${name}":${text}`).join()}}`),
+    ),
+  }));
+  const isFrozen = (v: unknown): boolean => typeof v !== "object" || v === null || (Object.isFrozen(v) && Object.values(v).every(isFrozen));
+  fc.assert(
+    fc.property(tree, tree, (text, other) => {
+      const value = deepFreezeLike(JSON.parse(text), deepFreeze(JSON.parse(other)));
+      expect(JSON.stringify(value)).toBe(JSON.stringify(JSON.parse(text)));
+      expect(isFrozen(value)).toBe(true);
+    }),
+    { numRuns: 2000 },
+  );
+  expect(Object.keys(deepFreezeLike({ b: 1, a: 1 }, deepFreeze({ a: 1, b: 1 })))).toEqual(["b", "a"]);
 });

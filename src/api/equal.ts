@@ -41,6 +41,39 @@ export function deepFreeze<T>(value: T): T {
   return Object.freeze(value);
 }
 
+/**
+ * As `deepFreeze`, but each part that is the same in `like`, which is frozen, is replaced by that one and so held once.
+ * The same means the same JSON text: the order of members counts.
+ */
+export function deepFreezeLike<T>(value: T, like: unknown): T {
+  if (typeof value !== "object" || value === null || value === like || Object.isFrozen(value)) return value;
+  if (typeof like !== "object" || like === null || Array.isArray(value) !== Array.isArray(like)) return deepFreeze(value);
+  const [own, other] = [value as Record<string | number, unknown>, like as Record<string | number, unknown>];
+  let isSame: boolean;
+  if (Array.isArray(value)) {
+    isSame = value.length === other.length;
+    for (let i = 0; i < value.length; i++) isSame = takeOver(own, i, other[i]) && isSame;
+    if (!isSame && !freezesArrays) return value;
+  } else {
+    const [keys, others] = [Object.keys(own), Object.keys(other)];
+    isSame = keys.length === others.length;
+    for (let i = 0; i < keys.length; i++) {
+      const key = keys[i]!;
+      const isInPlace = key === others[i];
+      isSame = takeOver(own, key, isInPlace || Object.hasOwn(other, key) ? other[key] : undefined) && isInPlace && isSame;
+    }
+  }
+  return isSame ? (like as T) : Object.freeze(value);
+}
+
+/** Freezes a member like another value; returns whether it is that value then. */
+function takeOver(holder: Record<string | number, unknown>, key: string | number, like: unknown): boolean {
+  if (deepFreezeLike(holder[key], like) !== like) return false;
+  // Equal strings are two in memory as well.
+  holder[key] = like;
+  return true;
+}
+
 /** What a copy of a frozen object may be changed into. */
 export type Mutable<T> = T extends object ? { -readonly [K in keyof T]: Mutable<T[K]> } : T;
 

@@ -29,6 +29,8 @@ export class Bucket {
   readonly prefix: string;
   /** Keys whose values could not be decrypted or decoded, and that lists therefore lack. */
   readonly unreadable = new Set<string>();
+  /** The object of the last new key, with which the next shares what is equal. */
+  newest: Entry["object"] | undefined;
   readonly #rows = new Map<string, Row>();
   readonly #sorted = new Rows();
   /** Rows whose object is deleted, and that a list of an earlier revision may still want. */

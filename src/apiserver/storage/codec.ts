@@ -3,7 +3,7 @@
 import { parseExact } from "../../api/codec/exact.ts";
 import { objectJson } from "../../api/codec/object-json.ts";
 import { sharedFields } from "../../api/codec/raw-json.ts";
-import { deepFreeze } from "../../api/equal.ts";
+import { deepFreezeLike } from "../../api/equal.ts";
 import { kindRows, rowName } from "../../api/kind-rows.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import type { KeyValue } from "../../client/etcd.ts";
@@ -49,14 +49,17 @@ export class Codec {
     return bytes;
   }
 
-  /** The frozen object of a stored pair, resourceVersion set. */
-  decode(kv: Pick<KeyValue, "value" | "modRevision">): KubeObject {
+  /**
+   * The frozen object of a stored pair, resourceVersion set.
+   * @param like a frozen object with which it shares the parts that are equal
+   */
+  decode(kv: Pick<KeyValue, "value" | "modRevision">, like?: KubeObject): KubeObject {
     const resourceVersion = String(kv.modRevision);
     const known = this.#written.get(kv.value);
     this.#written.delete(kv.value);
     const object = known ? { ...known } : this.#parse(kv.value);
     object.metadata = { ...object.metadata, resourceVersion };
-    return deepFreeze(object);
+    return deepFreezeLike(object, like);
   }
 
   #parse(value: Uint8Array): KubeObject {

@@ -112,7 +112,11 @@ export class Collections {
   /** One value that somebody spoilt keeps no other object from being served: it is left out, and told of. */
   #read(bucket: Bucket, key: string, kv: KeyValue): KubeObject | undefined {
     try {
-      return this.#codec.decode(kv);
+      // A change leaves most of an object as it was, and objects that come one after the other are mostly of one template.
+      const before = bucket.get(key)?.object;
+      const object = this.#codec.decode(kv, before ?? bucket.newest);
+      if (!before) bucket.newest = object;
+      return object;
     } catch (error) {
       bucket.unreadable.add(key);
       log.error("Failed to decode an object in etcd; skipping it until it is rewritten", error, {

@@ -74,3 +74,16 @@ test("gets that come together share one question to the store, and see what was 
   expect(counts.ranges).toBe(1);
   expect(await storage.get(bucket, "d")).toBeUndefined();
 });
+
+test("an object shares what is equal with its last revision, and a new one with the one before it", async () => {
+  const { storage, bucket } = await remote();
+  const thing = (name: string, image: string, phase: string) => ({ metadata: { name }, spec: { image }, status: { phase } });
+  const a = await storage.create(bucket, "a", thing("a", "web", "Pending"));
+  const b = await storage.create(bucket, "b", thing("b", "web", "Pending"));
+  await storage.create(bucket, "c", thing("c", "database", "Pending"));
+  const { entry } = await storage.update(bucket, "a", () => ({ put: thing("a", "web", "Running") }));
+  const [first, second, changed] = [a, b, entry].map((one) => one!.object as ReturnType<typeof thing>);
+  expect(second!.spec).toBe(first!.spec);
+  expect(changed!.spec).toBe(first!.spec);
+  expect([first!.status.phase, changed!.status.phase]).toEqual(["Pending", "Running"]);
+});
