@@ -90,6 +90,18 @@ test("large answers are compressed for those who take that", async () => {
   await call("DELETE", "/api/v1/namespaces/default/configmaps/large");
 });
 
+test("a long list is the same with gzip as without, whatever the sizes of its items", async () => {
+  const path = "/api/v1/namespaces/kube-public/configmaps";
+  const sizes = [10, 300_000, 300_000, 600_000, 10, 70_000, 10];
+  for (const [i, size] of sizes.entries())
+    await call("POST", path, { metadata: { name: `long-${i}`, labels: { long: "" } }, data: { k: String(i).repeat(size) } });
+  const plain = await call("GET", `${path}?labelSelector=long`, undefined, { "accept-encoding": "identity" });
+  const zipped = await call("GET", `${path}?labelSelector=long`, undefined, { "accept-encoding": "gzip" });
+  expect([plain, zipped].map(({ headers }) => headers.get("content-encoding"))).toEqual([null, "gzip"]);
+  expect(plain.json().items.map((item: { data: { k: string } }) => item.data.k.length)).toEqual(sizes);
+  expect(zipped.json().items).toEqual(plain.json().items);
+});
+
 test("bodies that are too long, of no known type, or no JSON are refused", async () => {
   const path = "/api/v1/namespaces/default/configmaps";
   expect(await call("POST", path, "x".repeat(3 * 1024 * 1024 + 1))).toMatchObject({ status: 413 });

@@ -1,6 +1,7 @@
 // Objects, lists, tables and events as the client asked for them. What an entry
 // has encoded once is sent as it is.
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { goJson } from "../../api/codec/go-json.ts";
 import type { Format, Negotiated } from "../../api/codec/media.ts";
 import { kinds } from "../../api/kinds/mod.ts";
@@ -150,6 +151,22 @@ export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
   if (isPartial(n)) return encoder.object(partial(entry.object));
   if (n.pretty || entry.object.kind !== info.kind) return encoder.object(entry.object);
   return encoder.single(info, itemOf(info, entry, form));
+}
+
+/** Milliseconds for which a list is encoded before other requests have a turn. */
+const ENCODING_TURN = 1;
+
+/** Has the entries of a list encode themselves, which takes long the first time, so that `encodeList` only joins them. */
+export async function encodeItems(info: Kind, { entries }: ListResult, form: Form, resumed?: () => void): Promise<void> {
+  if (form.negotiated.as || !form.encoder.list) return;
+  let began = performance.now();
+  for (const entry of entries) {
+    itemOf(info, entry, form);
+    if (performance.now() - began < ENCODING_TURN) continue;
+    await nextTurn();
+    resumed?.();
+    began = performance.now();
+  }
 }
 
 /** A list: without encoding again what an entry has encoded. */

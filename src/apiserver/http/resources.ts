@@ -12,7 +12,7 @@ import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import type { Api } from "../verbs/api.ts";
 import { patchOf, readBody } from "./body.ts";
-import { EventEncoder, encodeEntry, encodeList, encoderOf, type Form, type IncludeObject, jsonEncoder } from "./encode.ts";
+import { EventEncoder, encodeEntry, encodeItems, encodeList, encoderOf, type Form, type IncludeObject, jsonEncoder } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import type { ResourcePath } from "./path.ts";
 import { deleteOptions, listOptions, wantsWatch, watchOptions, writeOptions } from "./query.ts";
@@ -104,7 +104,9 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       const form = await formOf(api, request, kind);
       if (!named) {
         const list = await api.list(asking, target, listOptions(query));
-        return answer(request, 200, form, (f) => encodeList(api.listKind(target), list, f), warnings);
+        const info = api.listKind(target);
+        await encodeItems(info, list, form, incoming.resumed);
+        return answer(request, 200, form, (f) => encodeList(info, list, f), warnings);
       }
       const entry = await api.get(asking, target as Named, query.get("resourceVersion") ?? undefined);
       if (isHiddenFrom(incoming, entry.object)) throw notFound(target, target.name!);

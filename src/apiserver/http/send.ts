@@ -1,6 +1,7 @@
 // Answers on their way to the client: whole ones with their length, compressed
 // where that pays, and streams at the pace of who reads them.
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { constants, gzip } from "node:zlib";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
@@ -12,6 +13,8 @@ import { type Payload, pass, Reply, type Sink } from "./reply.ts";
 const GZIP_FROM = 128 * 1024;
 /** Of answers that are larger, it is waited until the client has taken them. */
 const AT_ONCE = 64 * 1024;
+/** Bytes of a long list that are compressed together. */
+const GZIP_AT_ONCE = 512 * 1024;
 
 /** Calls back when the port begins to close; returns what undoes that. */
 export type WhenEnding = Sink["whenEnding"];
@@ -27,13 +30,14 @@ export function send(exchange: Exchange, request: Incoming, response: Response, 
   for (const name in response.fields) append(head, name, response.fields[name]!);
   if (typeof payload === "function") {
     if (!response.isCompressible || !takesGzip(request)) return stream(exchange, request, head, payload, whenEnding);
-    head.push("content-encoding", "gzip", "vary", "accept-encoding");
-    return stream(exchange, request, head, (sink) => writeGzipped(payload, sink), whenEnding);
+    return streamGzipped(exchange, request, head, payload, whenEnding);
   }
   if (request.rest.gone) return;
-  if (Array.isArray(payload) && !takesGzip(request)) {
-    const length = payload.reduce((sum, part) => sum + part.length, 0);
-    if (length > AT_ONCE) return inPieces(exchange, request, head, payload as readonly Uint8Array[], length);
+  if (Array.isArray(payload)) {
+    const parts = payload as readonly Uint8Array[];
+    const length = parts.reduce((sum, part) => sum + part.length, 0);
+    if (length > AT_ONCE && !takesGzip(request)) return inPieces(exchange, request, head, parts, length);
+    if (length > GZIP_AT_ONCE) return streamGzipped(exchange, request, head, (sink) => writePieces(parts, sink), whenEnding);
   }
   const whole = bytesOf(payload);
   const isPacked = response.fields["content-encoding"] !== undefined;
@@ -78,20 +82,37 @@ async function inPieces(
   exchange.sendHeaders(head, request.method === "HEAD");
   if (request.method === "HEAD") return;
   request.sent = length;
+  for (const piece of piecesOf(parts, AT_ONCE)) {
+    if (!exchange.sendData(piece)) await request.rest.drained();
+    // A client that keeps up would otherwise have the thread until the socket is full.
+    await nextTurn();
+    if (request.rest.gone) return;
+  }
+  exchange.end();
+}
+
+/** The same with gzip, which runs in other threads. */
+async function writePieces(parts: readonly Uint8Array[], sink: Sink): Promise<void> {
+  for (const piece of piecesOf(parts, GZIP_AT_ONCE)) {
+    if (sink.signal.aborted) return;
+    await sink.write(piece);
+  }
+}
+
+/** Parts joined into pieces of at most `most` bytes, unless one is larger by itself. A piece is valid until the next is taken. */
+function* piecesOf(parts: readonly Uint8Array[], most: number): Generator<Uint8Array> {
   // One for all pieces: a new one for each would have the whole heap collected again and again.
-  const piece = new Uint8Array(AT_ONCE);
+  const piece = new Uint8Array(most);
   let size = 0;
   for (let i = 0; i < parts.length; i++) {
     const part = parts[i]!;
-    const isLarge = part.length > AT_ONCE;
+    const isLarge = part.length > most;
     if (!isLarge) piece.set(part, size);
     size += part.length;
-    if (i + 1 < parts.length && size + parts[i + 1]!.length <= AT_ONCE) continue;
-    if (!exchange.sendData(isLarge ? part : piece.subarray(0, size))) await request.rest.drained();
-    if (request.rest.gone) return;
+    if (i + 1 < parts.length && size + parts[i + 1]!.length <= most) continue;
+    yield isLarge ? part : piece.subarray(0, size);
     size = 0;
   }
-  exchange.end();
 }
 
 function bytesOf(payload: Exclude<Payload, (...args: never[]) => unknown>): Uint8Array {
@@ -132,6 +153,11 @@ async function stream(
   begin();
   exchange.end();
 }
+
+const streamGzipped: typeof stream = (exchange, request, head, write, whenEnding) => {
+  head.push("content-encoding", "gzip", "vary", "accept-encoding");
+  return stream(exchange, request, head, (sink) => writeGzipped(write, sink), whenEnding);
+};
 
 /** An answer of Hono's own making, or one fetched from elsewhere. */
 async function sendResponse(exchange: Exchange, request: Incoming, response: Response, whenEnding: WhenEnding): Promise<void> {
