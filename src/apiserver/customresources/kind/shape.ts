@@ -9,6 +9,7 @@ import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
 import { MAX_STRICT_ERRORS } from "../../../api/limits.ts";
 import { type MergeType, type StructType, untyped } from "../../../api/merge-type.ts";
 import { type FieldSchema, MessageSchema, messageSchema } from "../../../api/schema.ts";
+import { someSchema } from "../definition/walk.ts";
 import { dropNulls, itemsOf, type Json, prune, schemaOf } from "../schema/fields.ts";
 import { documentOf } from "./document.ts";
 
@@ -31,26 +32,31 @@ export function shapeOf(
   selectable: readonly string[] = [],
   published: () => JSONSchemaProps | undefined = () => schema,
 ): MessageSchema {
+  let embeds: boolean | undefined;
   // Built at the first use: a cluster has many definitions, and few are used at once.
   return new MessageSchema(name, () => ({
     kind: true,
     fields: [metadata],
     own: {
-      decode: (value: unknown, options: DecodeOptions) => decode(value, schema, options),
+      decode: (value: unknown, options: DecodeOptions) => {
+        embeds ??= schema !== undefined && someSchema(schema, (part) => part["x-kubernetes-embedded-resource"] === true);
+        return decode(value, schema, embeds, options);
+      },
       merge: structOf(schema ?? { "x-kubernetes-preserve-unknown-fields": true }, true),
       document: (dialect: 2 | 3) => documentOf(published(), dialect, selectable),
     },
   }));
 }
 
-function decode(value: unknown, schema: JSONSchemaProps | undefined, { duplicates = [] }: DecodeOptions): Decoded {
+/** @param embeds the schema has an embedded resource somewhere */
+function decode(value: unknown, schema: JSONSchemaProps | undefined, embeds: boolean, { duplicates = [] }: DecodeOptions): Decoded {
   const object = copy(value) as Object;
   refuseInexact(object, schema, "");
   const unknown = [...decodeMeta(object, "")];
   if (schema) {
     unknown.push(...prune(object, schema).map(unknownField));
     dropNulls(object, schema);
-    unknown.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
+    if (embeds) unknown.push(...decodeEmbedded(object, schema, "").slice(0, MAX_STRICT_ERRORS));
   }
   return { object, unknown, duplicates: duplicates.map((p) => `duplicate field "${p}"`) };
 }
@@ -67,7 +73,8 @@ function refuseInexact(value: Json | undefined, schema: JSONSchemaProps | undefi
   }
   if (Array.isArray(value)) for (const [i, item] of value.entries()) refuseInexact(item, itemsOf(schema), `${at}[${i}]`);
   else if (isObject(value))
-    for (const [name, field] of Object.entries(value)) refuseInexact(field, schemaOf(schema, name), at === "" ? name : `${at}.${name}`);
+    for (const name in value)
+      if (typeof value[name] !== "string") refuseInexact(value[name], schemaOf(schema, name), at === "" ? name : `${at}.${name}`);
 }
 
 const unknownField = (path: string) => `unknown field "${path}"`;

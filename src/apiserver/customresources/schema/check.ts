@@ -88,7 +88,8 @@ class Checker {
       this.#enum(value, schema, path, result);
       return isUnchanged(value, before, schema) ? new Result() : result;
     }
-    result.merge(this.#alternatives(value, schema, path));
+    if (schema.anyOf || schema.oneOf || schema.allOf || schema.not) result.merge(this.#alternatives(value, schema, path));
+    result.matches++;
     if (typeof value === "string") this.#text(value, schema, path, result);
     if (numeric(value)) this.#number(value, schema, path, result);
     if (Array.isArray(value)) this.#list(value, schema, path, result, before);
@@ -205,12 +206,13 @@ class Checker {
     // What an object is was converted, so that no change of it shows.
     const earlier = (name: string): Before | undefined =>
       old && Object.hasOwn(old, name) && !(path === "" && (name === "kind" || name === "apiVersion")) ? { value: old[name]! } : undefined;
-    for (const [name, field] of Object.entries(value))
-      if (!Object.hasOwn(properties, name) && typeof additionalProperties === "object")
-        result.merge(this.check(field, additionalProperties, `${path}.${name}`, earlier(name)));
-    for (const [name, property] of Object.entries(properties))
+    if (typeof additionalProperties === "object")
+      for (const name in value)
+        if (!Object.hasOwn(properties, name))
+          result.merge(this.check(value[name]!, additionalProperties, `${path}.${name}`, earlier(name)));
+    for (const name in properties)
       if (Object.hasOwn(value, name))
-        result.merge(this.check(value[name]!, property, path === "" ? name : `${path}.${name}`, earlier(name)));
+        result.merge(this.check(value[name]!, properties[name]!, path === "" ? name : `${path}.${name}`, earlier(name)));
     for (const name of required)
       if (!Object.hasOwn(value, name))
         result.add(`${path}.${name}`, `${path}.${name} in body is required`, (errors, at) => errors.required(at));
@@ -247,7 +249,6 @@ class Checker {
         result.addWhole(`${name} must validate all the schemas (allOf)${fitting === 0 ? ". None validated" : ""}`);
     }
     if (not && check(not).valid) result.addWhole(`${name} must not validate the schema (not)`);
-    result.matches++;
     return result;
   }
 }

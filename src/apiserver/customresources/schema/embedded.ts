@@ -14,7 +14,9 @@ export function checkEmbedded(value: Json, schema: JSONSchemaProps | undefined, 
     return;
   }
   if (schema["x-kubernetes-embedded-resource"]) checkResource(value, errors, at);
-  for (const [name, field] of Object.entries(value)) {
+  for (const name in value) {
+    const field = value[name]!;
+    if (typeof field !== "object") continue;
     const named = schema.properties && Object.hasOwn(schema.properties, name);
     checkEmbedded(field, schemaOf(schema, name), errors, named ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`);
   }

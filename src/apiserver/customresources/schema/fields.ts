@@ -37,11 +37,11 @@ function pruneValue(value: Json, schema: JSONSchemaProps | undefined, path: stri
   if (keeps && !schema) return;
   if (Array.isArray(value)) for (const [i, item] of value.entries()) pruneValue(item, itemsOf(schema), `${path}[${i}]`, removed, keeps);
   if (!isObject(value)) return;
-  for (const [name, field] of Object.entries(value)) {
+  for (const name in value) {
     if (schema?.["x-kubernetes-embedded-resource"] && metaFields.has(name)) continue;
     const known = schemaOf(schema, name);
     const at = child(path, name);
-    if (known || schema?.additionalProperties === true) pruneValue(field, known, at, removed);
+    if (known || schema?.additionalProperties === true) pruneValue(value[name]!, known, at, removed);
     else if (!keeps) {
       delete value[name];
       if (removed.length < MAX_STRICT_ERRORS) removed.push(at);
@@ -56,7 +56,8 @@ const isUnwantedNull = (value: Json | undefined, schema: JSONSchemaProps | undef
 export function dropNulls(value: Json, schema: JSONSchemaProps | undefined): void {
   if (Array.isArray(value)) for (const item of value) dropNulls(item, itemsOf(schema));
   else if (isObject(value))
-    for (const [name, field] of Object.entries(value)) {
+    for (const name in value) {
+      const field = value[name]!;
       const known = schemaOf(schema, name);
       if (isUnwantedNull(field, known) && known!.default === undefined) delete value[name];
       else dropNulls(field, known);
@@ -87,7 +88,8 @@ function fill(value: Json, schema: JSONSchemaProps | undefined, defaultOf: (sche
     return;
   }
   if (!isObject(value)) return;
-  for (const [name, property] of Object.entries(schema.properties ?? {})) {
+  for (const name in schema.properties) {
+    const property = schema.properties[name]!;
     if (property.default === undefined) continue;
     if (!Object.hasOwn(value, name) || isUnwantedNull(value[name], property)) value[name] = defaultOf(property);
   }

@@ -6,7 +6,9 @@ import { itemsOf, type Json, schemaOf } from "./fields.ts";
 export function checkLists(value: Json, schema: JSONSchemaProps | undefined, errors: Errors, at = ""): void {
   if (!schema || typeof value !== "object" || value === null) return;
   if (!Array.isArray(value)) {
-    for (const [name, field] of Object.entries(value)) {
+    for (const name in value) {
+      const field = value[name]!;
+      if (typeof field !== "object") continue;
       const named = schema.properties && Object.hasOwn(schema.properties, name);
       const path = named ? (at === "" ? name : `${at}.${name}`) : `${at}[${name}]`;
       checkLists(field, schemaOf(schema, name), errors, path);
