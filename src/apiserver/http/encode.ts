@@ -153,19 +153,22 @@ export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
   return encoder.single(info, itemOf(info, entry, form));
 }
 
-/** Milliseconds for which a list is encoded before other requests have a turn. */
-const ENCODING_TURN = 1;
+/** Milliseconds for which a list is encoded before others have a turn: as long as their last, so that a busy server does not starve it. */
+const SHORTEST_TURN = 1;
+const LONGEST_TURN = 50;
 
 /** Has the entries of a list encode themselves, which takes long the first time, so that `encodeList` only joins them. */
 export async function encodeItems(info: Kind, { entries }: ListResult, form: Form, resumed?: () => void): Promise<void> {
   if (form.negotiated.as || !form.encoder.list) return;
-  let began = performance.now();
+  let end = performance.now() + SHORTEST_TURN;
   for (const entry of entries) {
     itemOf(info, entry, form);
-    if (performance.now() - began < ENCODING_TURN) continue;
+    const paused = performance.now();
+    if (paused < end) continue;
     await nextTurn();
     resumed?.();
-    began = performance.now();
+    const now = performance.now();
+    end = now + Math.min(Math.max(now - paused, SHORTEST_TURN), LONGEST_TURN);
   }
 }
 

@@ -13,8 +13,11 @@ import { type Payload, pass, Reply, type Sink } from "./reply.ts";
 const GZIP_FROM = 128 * 1024;
 /** Of answers that are larger, it is waited until the client has taken them. */
 const AT_ONCE = 64 * 1024;
-/** Bytes of a long list that are compressed together. */
+/** A long list is compressed in pieces of this many bytes, or larger ones if they would be too many: each costs a turn of the event loop. */
 const GZIP_AT_ONCE = 512 * 1024;
+const MOST_GZIP_PIECES = 64;
+/** Milliseconds of a turn of the event loop from which the server is busy. */
+const BUSY_TURN = 1;
 
 /** Calls back when the port begins to close; returns what undoes that. */
 export type WhenEnding = Sink["whenEnding"];
@@ -37,7 +40,7 @@ export function send(exchange: Exchange, request: Incoming, response: Response, 
     const parts = payload as readonly Uint8Array[];
     const length = parts.reduce((sum, part) => sum + part.length, 0);
     if (length > AT_ONCE && !takesGzip(request)) return inPieces(exchange, request, head, parts, length);
-    if (length > GZIP_AT_ONCE) return streamGzipped(exchange, request, head, (sink) => writePieces(parts, sink), whenEnding);
+    if (length > GZIP_AT_ONCE) return streamGzipped(exchange, request, head, (sink) => writePieces(parts, length, sink), whenEnding);
   }
   const whole = bytesOf(payload);
   const isPacked = response.fields["content-encoding"] !== undefined;
@@ -82,18 +85,22 @@ async function inPieces(
   exchange.sendHeaders(head, request.method === "HEAD");
   if (request.method === "HEAD") return;
   request.sent = length;
+  let isBusy = false;
   for (const piece of piecesOf(parts, AT_ONCE)) {
-    if (!exchange.sendData(piece)) await request.rest.drained();
-    // A client that keeps up would otherwise have the thread until the socket is full.
-    await nextTurn();
+    const hasRoom = exchange.sendData(piece);
+    // One piece in a turn keeps small requests quick. In long turns it would starve the list, which then sends what there is room for.
+    if (hasRoom && isBusy && !request.rest.gone) continue;
+    const paused = performance.now();
+    await (hasRoom ? nextTurn() : request.rest.drained());
+    isBusy = performance.now() - paused >= BUSY_TURN;
     if (request.rest.gone) return;
   }
   exchange.end();
 }
 
 /** The same with gzip, which runs in other threads. */
-async function writePieces(parts: readonly Uint8Array[], sink: Sink): Promise<void> {
-  for (const piece of piecesOf(parts, GZIP_AT_ONCE)) {
+async function writePieces(parts: readonly Uint8Array[], length: number, sink: Sink): Promise<void> {
+  for (const piece of piecesOf(parts, Math.max(GZIP_AT_ONCE, Math.ceil(length / MOST_GZIP_PIECES)))) {
     if (sink.signal.aborted) return;
     await sink.write(piece);
   }
