@@ -213,3 +213,13 @@ test("a history of ten thousand operations of 64 clients is decided at once, and
     checkLinearizable(operations.with(last, { ...operations[last]!, type: "get", value: (first as { value: string }).value })).linearizable,
   ).toBe(false);
 });
+
+test("a long history with thousands of unanswered deletes is decided, and each of them counts once", () => {
+  const outage = Array.from({ length: 2000 }, (_, i): Operation => ({ ...at(i, NEVER), type: "delete" }));
+  const puts = Array.from({ length: 3000 }, (_, i): Operation => ({ ...at(2000 + 2 * i, 2001 + 2 * i), type: "put", value: `v${i}` }));
+  const created = puts.map((o, i): Operation => ({ ...at(o.call, o.return), type: "cas", expect: null, value: `v${i}`, succeeded: true }));
+  const found = puts.map((o, i): Operation => ({ ...at(o.call + 0.5, o.return + 0.5), type: "get", value: `v${i}` }));
+  accepts(...outage, ...puts, ...found);
+  accepts(...outage.slice(0, 40), ...created.slice(0, 41));
+  refuses(...outage.slice(0, 40), ...created.slice(0, 42));
+});

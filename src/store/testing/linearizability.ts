@@ -158,9 +158,13 @@ class Search {
     const horizon = this.#horizon(node);
     const unlikely: Node[] = [];
     if (waiting.length === 0) {
+      let hasDelete = false;
       for (const [u, o] of this.#unanswered.entries()) {
         if (o.call > horizon) break;
+        // Unanswered deletes are all alike, so the first unused one stands for the rest. An outage leaves thousands.
+        if (hasDelete && o.type === "delete") continue;
         if (node.unanswered.includes(u) || (node.unseen && isBlind(o))) continue;
+        hasDelete ||= o.type === "delete";
         const after = step(node.value, o);
         if (!after || after.value === node.value) continue;
         unlikely.push({ ...node, value: after.value, unanswered: insert(node.unanswered, u), unseen: true, parent: node, taken: o });
