@@ -23,6 +23,14 @@ test("a node is reached at its internal address and the port that it reports", (
   expect(() => kubeletOrigin({ metadata: {}, spec: {}, status: {} })).toThrow("no preferred addresses found");
 });
 
+test("a simulated node's name is not looked up", () => {
+  const named = { ...node, status: { addresses: [{ type: "Hostname", address: "n" }] } };
+  const metadata = { name: "n", annotations: { "kwok.x-k8s.io/node": "fake" } };
+  expect(kubeletOrigin(named)).toBe("https://n:10250");
+  expect(() => kubeletOrigin({ ...named, metadata })).toThrow("node n is simulated, and has no kubelet");
+  expect(kubeletOrigin({ ...node, metadata })).toBe("https://10.0.0.1:1234");
+});
+
 describe("podLocation", () => {
   const rows: [kind: PodStream, query: string, path: string][] = [
     ["log", "", "/containerLogs/ns/p/a"],

@@ -1,6 +1,7 @@
 // Where on which kubelet a pod's subresource is, as upstream's pod strategy
 // works it out. A pure function of the objects and the query.
 import type * as core from "../../api/gen/core/v1.ts";
+import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 
 export type PodStream = "log" | "exec" | "attach" | "portforward";
@@ -18,11 +19,14 @@ export interface KubeletLocation {
 
 const addressOrder = ["InternalIP", "Hostname", "InternalDNS", "ExternalIP", "ExternalDNS"];
 
-/** Where a node's kubelet listens. Throws a 400 when the node has no address yet. */
+/** Where a node's kubelet listens. Throws a 400 when the node has no address yet, or no kubelet. */
 export function kubeletOrigin(node: core.Node): string {
   const addresses = node.status?.addresses ?? [];
   const address = addressOrder.map((type) => addresses.find((a) => a.type === type)?.address).find(Boolean);
   if (!address) throw badRequest(`no preferred addresses found; known addresses: [${addresses.map((a) => a.address).join(" ")}]`);
+  // Its name would go to the machine's DNS server. KWOK's nodes that have an IP address are served there.
+  if (address === node.metadata.name && node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined)
+    throw badRequest(`node ${address} is simulated, and has no kubelet`);
   const port = node.status?.daemonEndpoints?.kubeletEndpoint?.Port || 10250;
   return `https://${address.includes(":") ? `[${address}]` : address}:${port}`;
 }
