@@ -155,7 +155,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream drops the field only in writes to the Node itself.",
   },
   {
-    matches: /^CronJob status 422\/200 metadata\.finalizers.*\/status[^;]*$/,
+    matches: /^CronJob (status 422\/200|additional cause) metadata\.finalizers.*\/status[^;]*$/,
     difference: "An invalid finalizer is also rejected in a write to a CronJob's status.",
     reason: "Upstream validates nothing there, and stores it.",
   },
@@ -232,6 +232,12 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     matches: /^ResourceClaim object \.metadata\.managedFields.*\/status[^;]*metadata[^;]*$/,
     difference: "A write to a ResourceClaim's status manages no metadata.",
     reason: "1.34.3 records the metadata that it discards.",
+    onlyAgainst: "1.34",
+  },
+  {
+    matches: /^ResourceClaim additional cause spec\.devices[^;]*; ours: "[^;]*field is immutable/,
+    difference: "A ResourceClaim's changed spec is only reported as immutable.",
+    reason: "1.34 also validates it.",
     onlyAgainst: "1.34",
   },
   {
