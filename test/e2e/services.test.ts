@@ -31,6 +31,8 @@ for folder in /var/lib /var/log; do mount -t tmpfs tmpfs $folder; done
 mkdir -p /run/openrc /run/bin /run/net.d /run/home /etc/init.d /etc/runlevels/default
 printf %s "$1" >/run/bin/rc-service
 chmod +x /run/bin/rc-service
+# As the administrator of separate components does. Otherwise the ptp plugin would, for good.
+echo 1 >/proc/sys/net/ipv4/ip_forward
 cat >/run/net.d/10-pods.conflist <<END
 {"cniVersion": "1.0.0", "name": "pods", "plugins": [{"type": "ptp", "ipMasq": false,
   "ipam": {"type": "host-local", "ranges": [[{"subnet": "10.77.0.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}]}}]}
