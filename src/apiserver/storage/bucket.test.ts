@@ -121,6 +121,21 @@ test("past states give up their encoded forms, and the current one keeps them", 
   expect(current.json).toBe(second);
 });
 
+test("a current state keeps its encoded forms only while they are read", () => {
+  const b = bucket();
+  b.reset([], 0);
+  const [read, unread] = ["x", "y"].map((name, i) => b.apply(`a/${name}`, i + 1, pod("a", name, "n", 1), 0)!.entry) as [Entry, Entry];
+  const formsOf = (entry: Entry) => [entry.json, entry.encoded("other", () => new Uint8Array(1))];
+  const [kept, dropped] = [formsOf(read), formsOf(unread)];
+  for (const now of [120_000, 240_000]) {
+    b.slim(now);
+    b.slim(now + 60_000);
+    formsOf(read).forEach((form, i) => expect(form).toBe(kept[i]!));
+  }
+  expect(formsOf(unread)).toEqual(dropped);
+  formsOf(unread).forEach((form, i) => expect(form).not.toBe(dropped[i]!));
+});
+
 const visited = (b: Bucket, part: Part) => {
   const found: Entry[] = [];
   b.visit(part, (e) => void found.push(e));

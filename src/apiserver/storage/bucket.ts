@@ -11,6 +11,8 @@ import { type Recorded, Row, Rows, type Span } from "./rows.ts";
 const KEEP_MILLISECONDS = 75_000;
 const KEEP_AT_LEAST = 100;
 const KEEP_AT_MOST = 50_000;
+/** An object's encoded forms are several times its size. They go once nobody has read them for one such period, or two at most. */
+const UNREAD_MILLISECONDS = 120_000;
 
 /** Stands in the ring where a change was. */
 const forgotten: Recorded = { revision: 0, type: "DELETED", entry: new Entry("", 0, { metadata: {} }), at: 0 };
@@ -45,6 +47,7 @@ export class Bucket {
   #generation = 0;
   #looked = 0;
   #now = 0;
+  #aged = 0;
 
   /** `indexes` name what is looked up all the time. */
   constructor(prefix: string, indexes: Record<string, Index> = {}) {
@@ -240,7 +243,7 @@ export class Bucket {
     this.#gone.delete(row.key);
   }
 
-  /** Drops what can be made again and hardly anybody asks for any more: the encoded forms of past changes, and lookups. */
+  /** Drops what can be made again and hardly anybody asks for any more: encoded forms that are past or unread, and lookups. */
   slim(now: number): void {
     this.#lookups.expire(now);
     for (let i = this.#head; i < this.#ring.length; i++) {
@@ -249,5 +252,8 @@ export class Bucket {
       if (this.get(entry.key) !== entry) entry.slim();
       before?.slim();
     }
+    if (now - this.#aged < UNREAD_MILLISECONDS) return;
+    this.#aged = now;
+    for (const { entry } of this.#rows.values()) entry?.age();
   }
 }

@@ -3,7 +3,7 @@ import type { KubeObject } from "../../api/object.ts";
 
 /**
  * One revision of one object: parsed once, frozen, shared by every reader, and
- * encoded at most once for each media type.
+ * encoded once for each media type, for as long as readers keep asking.
  */
 export class Entry<T extends KubeObject = KubeObject> {
   /** "ns/name", or "name" where the resource is cluster-scoped. */
@@ -15,6 +15,7 @@ export class Entry<T extends KubeObject = KubeObject> {
   #json: Uint8Array | undefined;
   #encoded: Map<string, Uint8Array> | undefined;
   #converted: { by: object; entry: Entry } | undefined;
+  #wasRead = false;
 
   constructor(key: string, revision: number, object: T, stored?: Entry) {
     this.key = key;
@@ -25,12 +26,14 @@ export class Entry<T extends KubeObject = KubeObject> {
 
   /** The object as compact JSON in UTF-8, resourceVersion included. */
   get json(): Uint8Array {
+    this.#wasRead = true;
     this.#json ??= Buffer.from(objectJson(this.object));
     return this.#json;
   }
 
   /** Bytes in another form, made by `encode` when first asked for. */
   encoded(form: string, encode: (object: T) => Uint8Array): Uint8Array {
+    this.#wasRead = true;
     this.#encoded ??= new Map();
     let bytes = this.#encoded.get(form);
     if (!bytes) {
@@ -52,6 +55,13 @@ export class Entry<T extends KubeObject = KubeObject> {
       this.#converted = { by, entry: new Entry(this.key, this.revision, object, this) };
     }
     return this.#converted.entry;
+  }
+
+  /** Drops the bytes unless they were read since the last call. */
+  age(): void {
+    if (!this.#wasRead) this.#json = this.#encoded = undefined;
+    this.#wasRead = false;
+    this.#converted?.entry.age();
   }
 
   /** Drops the other forms; they are made again when somebody asks. */
