@@ -6,6 +6,7 @@ import type { KubeObject } from "../../../api/object.ts";
 import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import { checkSchema } from "../schema/check.ts";
+import { accepts } from "../schema/compiled.ts";
 import { checkEmbedded } from "../schema/embedded.ts";
 import type { Json } from "../schema/fields.ts";
 import { checkLists } from "../schema/lists.ts";
@@ -39,15 +40,15 @@ export function checkObject(checks: Checks, object: KubeObject, old: KubeObject 
   const errors = new Errors(gates);
   const value = object as unknown as { [name: string]: Json };
   const before = old as unknown as { [name: string]: Json } | undefined;
-  if (schema && door === "status") {
-    const { status } = schema.properties ?? {};
+  const suspect = schema && accepts(value, schema, errors.gates) ? undefined : schema;
+  if (suspect && door === "status") {
+    const { status } = suspect.properties ?? {};
     if (status && value.status !== undefined)
       checkSchema(value.status, status, errors, before?.status === undefined ? undefined : { value: before.status }, "status");
-  } else if (schema) checkSchema(value, schema, errors, before && { value: before });
+  } else if (suspect) checkSchema(value, suspect, errors, before && { value: before });
   if (scale) checkScale(scale, object, errors, door);
-  if (!schema) return { errors: errors.list, warnings: [] };
-  if (door !== "status") checkEmbedded(value, schema, errors, "");
-  if (!before || !hasListErrors(before, schema)) checkLists(value, schema, errors);
+  if (suspect && door !== "status") checkEmbedded(value, suspect, errors, "");
+  if (suspect && !(before && hasListErrors(before, suspect))) checkLists(value, suspect, errors);
   const { rules } = checks;
   if (!rules) return { errors: errors.list, warnings: [] };
   if (errors.list.some(({ reason }) => blocking.has(reason))) {

@@ -1,0 +1,120 @@
+// A schema as closures that only say whether a value is valid, which most are.
+// They build no paths and no messages: check.ts, lists.ts and embedded.ts say
+// what is wrong, and decide wherever a schema has a rare keyword.
+import { regex } from "../../../api/cel/library/regex.ts";
+import { runeCount } from "../../../api/cel/model/values.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
+import type { JSONSchemaProps } from "../../../api/gen/apiextensions/v1.ts";
+import { Errors } from "../../../api/validation/errors.ts";
+import { checkSchema } from "./check.ts";
+import { checkEmbedded } from "./embedded.ts";
+import { itemsOf, type Json } from "./fields.ts";
+import { checkedFormat, hasFormat, isInRange } from "./formats.ts";
+import { checkLists } from "./lists.ts";
+
+type Accepts = (value: Json) => boolean;
+
+type Compile = (schema: JSONSchemaProps, gates: FeatureGates) => Accepts;
+
+const compiled = new WeakMap<JSONSchemaProps, { gates: FeatureGates; accepts: Accepts }>();
+
+/** True only if those three would find nothing. False proves nothing. The schema must not change afterwards. */
+export function accepts(value: Json, schema: JSONSchemaProps, gates: FeatureGates): boolean {
+  if (compiled.get(schema)?.gates !== gates) compiled.set(schema, { gates, accepts: compileSchema(schema, gates) });
+  return compiled.get(schema)!.accepts(value);
+}
+
+/** Each part is compiled for its first value: schemas are large, and objects use little of them. */
+const compileSchema: Compile = (schema, gates) => {
+  let own: Accepts | undefined;
+  return (value) => {
+    own ??= compilerOf(schema)(schema, gates);
+    return own(value) || (value === null && interpreted(schema, gates)(value));
+  };
+};
+
+/** What the closures check, or what has no bearing on these checks. */
+const knownKeywords: ReadonlySet<string> = new Set([
+  ...["type", "format", "nullable", "default", "description", "title", "example", "externalDocs"],
+  ...["enum", "pattern", "minLength", "maxLength", "minimum", "maximum"],
+  ...["items", "minItems", "maxItems", "properties", "additionalProperties", "required"],
+  ...["list-type", "list-map-keys", "map-type", "preserve-unknown-fields", "validations"].map((name) => `x-kubernetes-${name}`),
+]);
+
+function compilerOf(schema: JSONSchemaProps): Compile {
+  const isKnown = Object.keys(schema).every((key) => knownKeywords.has(key)) && (!schema.enum || schema.type === "string");
+  return (isKnown && compilers.get(schema.type)) || interpreted;
+}
+
+const interpreted: Compile = (schema, gates) => (value) => {
+  const errors = new Errors(gates);
+  checkSchema(value, schema, errors);
+  checkEmbedded(value, schema, errors, "");
+  checkLists(value, schema, errors);
+  return errors.list.length === 0;
+};
+
+const text: Compile = (schema, gates) => {
+  const { enum: allowed, pattern, minLength = 0, maxLength = Infinity } = schema;
+  const format = checkedFormat(schema, gates);
+  const hasLength = (length: number) => length >= minLength && length <= maxLength;
+  const isBounded = minLength > 0 || maxLength < Infinity;
+  return (value) =>
+    typeof value === "string" &&
+    (!isBounded || hasLength(runeCount(value))) &&
+    (!allowed || allowed.includes(value)) &&
+    (!pattern || regex(pattern).matcher(value).find()) &&
+    (!format || hasFormat(value, format));
+};
+
+const number: Compile = (schema, gates) => {
+  const { type, minimum, maximum } = schema;
+  const format = checkedFormat(schema, gates);
+  const fitsFormat = (n: number | undefined) => !format || n === undefined || isInRange(n, type, format);
+  if (!fitsFormat(minimum) || !fitsFormat(maximum)) return interpreted(schema, gates);
+  return (value) =>
+    typeof value === "number" &&
+    (type === "number" || Number.isInteger(value)) &&
+    value >= (minimum ?? -Infinity) &&
+    value <= (maximum ?? Infinity) &&
+    fitsFormat(value);
+};
+
+const list: Compile = (schema, gates) => {
+  const { minItems = 0, maxItems = Infinity, "x-kubernetes-list-type": type, "x-kubernetes-list-map-keys": keys = [] } = schema;
+  const items = itemsOf(schema);
+  if (!items) return interpreted(schema, gates);
+  const acceptsItem = compileSchema(items, gates);
+  const identity = (item: Json) => JSON.stringify(type === "map" ? keys.map((key) => isObject(item) && (item[key] ?? null)) : item);
+  const isUnique = (all: Json[]) => all.length < 2 || new Set(all.map(identity)).size === all.length;
+  return (value) =>
+    Array.isArray(value) &&
+    value.length >= minItems &&
+    value.length <= maxItems &&
+    value.every(acceptsItem) &&
+    (type !== "map" || value.every(isObject)) &&
+    ((type !== "set" && type !== "map") || isUnique(value));
+};
+
+const isObject = (v: Json): v is { [name: string]: Json } => typeof v === "object" && v !== null && !Array.isArray(v);
+
+const object: Compile = (schema, gates) => {
+  const { properties = {}, additionalProperties, required = [] } = schema;
+  const named = new Map(Object.entries(properties).map(([name, property]) => [name, compileSchema(property, gates)]));
+  const others = typeof additionalProperties === "object" ? compileSchema(additionalProperties, gates) : undefined;
+  return (value) => {
+    if (!isObject(value)) return false;
+    for (const name of required) if (!Object.hasOwn(value, name)) return false;
+    for (const name in value) if ((named.get(name) ?? others)?.(value[name]!) === false) return false;
+    return true;
+  };
+};
+
+const compilers = new Map<string | undefined, Compile>([
+  ["string", text],
+  ["integer", number],
+  ["number", number],
+  ["boolean", () => (value) => typeof value === "boolean"],
+  ["array", list],
+  ["object", object],
+]);
