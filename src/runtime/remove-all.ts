@@ -7,6 +7,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { withDefaults } from "../api/options/settings.ts";
 import type { CniPrograms } from "../network/cni.ts";
+import { IpRoute } from "../network/iproute.ts";
 import { readJson, readText } from "../platform/files.ts";
 import { killCgroup, removeCgroup } from "../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
@@ -69,6 +70,11 @@ async function endMonitors(list: readonly ProcessId[]): Promise<void> {
   while (list.some(alive)) await delay(5);
 }
 
+/** Without its record a sandbox's plugins can't be called, and the kernel removes the links of a released namespace only some time later. */
+async function removeLink(netns: string): Promise<void> {
+  if (existsSync(netns)) await new IpRoute(["nsenter", `--net=${netns}`, "--"]).apply("ip", ["link del eth0"]);
+}
+
 async function leaveNetwork(
   paths: layout.RuntimePaths & Pick<RemoveAllOptions, "cniPrograms">,
   id: string,
@@ -85,6 +91,7 @@ async function leaveNetwork(
     await delNetwork(record.network.config, target, binDirs, record.network.result);
   } catch (error) {
     log.warn("Failed to destroy network for sandbox", { podSandboxID: id, err: message(error) });
+    await removeLink(layout.netnsFile(paths, id)).catch(() => undefined);
   }
 }
 
