@@ -10,6 +10,7 @@ import { isS3, s3Config } from "../cluster/model/backup-settings.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import { readPair } from "../cluster/model/dual-stack.ts";
 import { isRoot } from "../cluster/model/owner.ts";
+import { standardInput } from "../platform/runtime/stdin.ts";
 import { shellWord } from "../platform/shell-word.ts";
 import { clusterName, clusterToStart } from "./model/find-cluster.ts";
 import { command, type Flag, optionalText, UsageError } from "./model/flags.ts";
@@ -32,7 +33,7 @@ async function open(
   files: string | undefined,
   note: (line: string) => void,
 ): Promise<AsyncIterable<Part>> {
-  if (source === "-") return decodeArchive(interruptible(process.stdin), "standard input");
+  if (source === "-") return decodeArchive(interruptible(standardInput()), "standard input");
   const { location, name } = openLocation(source, configFile);
   if (!name) {
     const all = (await location.list()).filter((file) => file.endsWith(".backup")).sort();

@@ -1,6 +1,8 @@
 // `kubun image import`
 import { createReadStream, statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { isatty } from "node:tty";
+import { standardInput } from "../../platform/runtime/stdin.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, text, UsageError } from "../model/flags.ts";
 import { importAndPrint, spool } from "./progress.ts";
@@ -27,7 +29,7 @@ It may be compressed with gzip or zstd.`,
   async run(values, [archive]) {
     if (archive === undefined) throw new UsageError("expected the archive to import, or - for standard input");
     const isStdin = stdinNames.includes(archive);
-    if (isStdin && process.stdin.isTTY) throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");
+    if (isStdin && isatty(0)) throw new UsageError("standard input is a terminal: pipe an archive into it, or name a file");
     const file = resolve(archive);
     const found = isStdin ? undefined : statSync(file, { throwIfNoEntry: false });
     if (!isStdin && !found) throw new UsageError(`${file}: no such file`);
@@ -36,7 +38,7 @@ It may be compressed with gzip or zstd.`,
     if (found?.isFile() || found?.isDirectory()) return await importAndPrint(target, file, names);
     using scratch = scratchDirectory();
     const [copy, source] = [join(scratch.path, "archive"), isStdin ? "standard input" : file];
-    if ((await spool("reading", isStdin ? process.stdin : createReadStream(file), copy)) === 0) throw new Error(`${source} is empty`);
+    if ((await spool("reading", isStdin ? standardInput() : createReadStream(file), copy)) === 0) throw new Error(`${source} is empty`);
     await importAndPrint(target, copy, names).catch((error: Error) => {
       throw new Error(error.message.replace(copy, source), { cause: error });
     });
