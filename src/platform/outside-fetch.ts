@@ -4,6 +4,7 @@
 import { BlockList, isIP } from "node:net";
 import { domainToASCII } from "node:url";
 import { certificatesIn, systemCAs, trusting } from "./crypto/trust.ts";
+import { fetchByAddress } from "./runtime/direct-fetch.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -112,8 +113,7 @@ export async function outsideFetch(url: string | URL, request: OutsideRequest = 
     if (hop.authorization !== undefined) headers.set("authorization", hop.authorization);
     const tls = at.protocol === "https:" || proxy?.startsWith("https:") ? tlsOptions(hop.tls) : undefined;
     const init = { method, headers, body, signal: request.signal, tls, redirect: "manual", proxy: proxy ?? false } as const;
-    // biome-ignore lint/style/noRestrictedGlobals: with the proxy that is meant
-    const response = await fetch(at, init).catch((error: unknown) => {
+    const response = await fetchByAddress(at, init).catch((error: unknown) => {
       throw proxy ? ofProxy(proxy, error) : error;
     });
     const location = response.headers.get("location");

@@ -1,7 +1,7 @@
 // What the agent of a node does at the tunnel's path.
 import type * as core from "../../api/gen/core/v1.ts";
 import { badRequest, notFound } from "../../api/status.ts";
-import { canConnect } from "../../platform/can-connect.ts";
+import { canConnect } from "../../platform/runtime/can-connect.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
 import { agentOf } from "../auth/node-identity.ts";

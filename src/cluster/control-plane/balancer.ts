@@ -4,6 +4,7 @@ import { connect, createServer, type Server, type Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
+import { lookup } from "../../platform/runtime/lookup.ts";
 
 const log = logger("balancer");
 /** Milliseconds between two looks at a server, and that it has to answer. */
@@ -125,7 +126,7 @@ export class Balancer implements Component {
   #hand(client: Socket, [backend, ...others]: Target[]): void {
     if (!backend || client.destroyed) return void client.destroy();
     const { host, port } = backend;
-    const onward = connect({ host, port });
+    const onward = connect({ host, port, lookup });
     let joined = false;
     let over = false;
     const end = () => {

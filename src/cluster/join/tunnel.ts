@@ -6,6 +6,7 @@ import type { ServerPool } from "../../client/failover.ts";
 import type { Component } from "../../platform/component.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 import { logger } from "../../platform/log.ts";
+import { lookup } from "../../platform/runtime/lookup.ts";
 import { dialUpgrade } from "../../rpc/remotecommand/dial.ts";
 import { NodeChannel } from "../../rpc/remotecommand/node.ts";
 import { CONNECTED, TUNNEL_PATH, TUNNEL_PROTOCOL, TunnelEnd } from "../../rpc/tunnel.ts";
@@ -32,7 +33,7 @@ function serve(end: TunnelEnd, request: string): void {
   const [host, port] = request.split(" ");
   end.stopHeartbeats();
   if (!host || !(Number(port) > 0 && Number(port) < 65_536)) return end.close();
-  const socket = connect({ host, port: Number(port), noDelay: true });
+  const socket = connect({ host, port: Number(port), lookup, noDelay: true });
   const timer = setTimeout(() => socket.destroy(new Error(`connecting to ${host}:${port} timed out`)), TARGET_TIMEOUT);
   const refuse = (error: Error): void => end.send(error.message);
   end.events = { line: () => end.close(), closed: () => socket.destroy() };

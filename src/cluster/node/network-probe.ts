@@ -2,7 +2,7 @@
 // the node: it is Ready, and its pods run without DNS.
 
 import { realClock, wait } from "../../client/clock.ts";
-import { canConnect } from "../../platform/can-connect.ts";
+import { canConnect } from "../../platform/runtime/can-connect.ts";
 import type { Peer } from "./peers.ts";
 
 /** Milliseconds. */

@@ -3,6 +3,7 @@
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubernetesVersion } from "../../api/version.ts";
+import { lookup } from "../../platform/runtime/lookup.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type Cri, rpcMessage } from "../cri/client.ts";
 import { BrokenAnswer, hostPort, httpGet, isRefused, NoAnswer } from "./http-get.ts";
@@ -47,7 +48,7 @@ async function http(
 
 function tcp(host: string, port: number, timeout: number): Promise<Outcome> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port });
+    const socket = connect({ host, port, lookup });
     const end = (outcome: Outcome) => {
       clearTimeout(timer);
       socket.destroy();

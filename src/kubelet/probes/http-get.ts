@@ -7,6 +7,7 @@ import { request as secure } from "node:https";
 import type { Readable } from "node:stream";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { DEFAULT_VERSION, type KubernetesVersion } from "../../api/version.ts";
+import { lookup } from "../../platform/runtime/lookup.ts";
 
 /** What is read of a body, in bytes. */
 const MAX_BODY = 10_240;
@@ -97,7 +98,7 @@ type Response = Readable & { statusCode?: number | undefined; headers: { locatio
 
 async function send(address: Address, headers: Record<string, string | string[]>, { signal, h2c }: HttpGet): Promise<Response> {
   const { tls, host, port, path } = address;
-  const options = { host, port, path, headers, agent: false, signal };
+  const options = { host, port, path, headers, agent: false, signal, lookup };
   try {
     if (h2c && !tls) return await (await import("./h2c.ts")).h2cGet({ ...options, authority: hostPort(host, port) });
     return await new Promise<Response>((resolve, reject) => {

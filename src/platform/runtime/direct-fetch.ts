@@ -1,3 +1,4 @@
+import { needsLookup, withAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";
 
 /**
@@ -11,5 +12,32 @@ export const directFetch = (input: string | URL, init: BunFetchRequestInit = {})
 
 /** Bun's `fetch`, with its options, on every runtime. */
 export const fetchWith = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
-  // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
-  isBun ? fetch(input, init) : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
+  isBun ? fetchByAddress(input, init) : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
+
+// biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
+const fetchByName = (input: string | URL, init: BunFetchRequestInit): Promise<Response> => fetch(input, init);
+
+/** The runtime's `fetch`, without its lookup of the host name (see lookup.ts). */
+export async function fetchByAddress(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
+  const url = new URL(input);
+  if (init.proxy || init.unix || !needsLookup(url.hostname)) return await fetchByName(input, init);
+  const { signal, redirect = "follow" } = init;
+  signal?.throwIfAborted();
+  const isSecure = url.protocol === "https:";
+  const headers = new Headers(init.headers);
+  if (!headers.has("host")) headers.set("host", url.host);
+  const tls = isSecure ? { ...init.tls, serverName: init.tls?.serverName ?? url.hostname.replace(/\.$/, "") } : undefined;
+  const { promise: aborted, reject } = Promise.withResolvers<never>();
+  const abort = (): void => reject(signal?.reason);
+  signal?.addEventListener("abort", abort);
+  const sent = withAddress(url.hostname, Number(url.port) || (isSecure ? 443 : 80), (address) => {
+    const target = new URL(url);
+    target.hostname = address.includes(":") ? `[${address}]` : address;
+    return fetchByName(target, { ...init, headers, tls, redirect: redirect === "follow" ? "manual" : redirect });
+  });
+  const response = await Promise.race([sent, aborted]).finally(() => signal?.removeEventListener("abort", abort));
+  if (redirect !== "follow" || ![301, 302, 303, 307, 308].includes(response.status)) return response;
+  // The runtime would keep the Host header and the server name for the next host.
+  await response.body?.cancel();
+  return await fetchByName(input, init);
+}

@@ -1,6 +1,7 @@
 // Asking a server for an upgrade, over HTTP/1.1 with or without TLS.
 import type { Duplex } from "node:stream";
 import { trusting } from "../../platform/crypto/trust.ts";
+import { lookup } from "../../platform/runtime/lookup.ts";
 import type { TlsClientOptions } from "../model/types.ts";
 import { NodeChannel } from "./node.ts";
 
@@ -89,10 +90,13 @@ async function open(url: URL, { tls: options = {}, signal, timeout = 30_000 }: D
     const { connect } = await import("node:tls");
     const { ca, cert, key, serverName, insecureSkipVerify } = options;
     const servername = serverName ?? (/^[\d.]+$|:/.test(host) ? undefined : host);
-    socket = connect({ host, port, ...trusting(ca, insecureSkipVerify), cert, key, servername, ALPNProtocols: ["http/1.1"] }, resolve);
+    socket = connect(
+      { host, port, lookup, ...trusting(ca, insecureSkipVerify), cert, key, servername, ALPNProtocols: ["http/1.1"] },
+      resolve,
+    );
   } else {
     const { connect } = await import("node:net");
-    socket = connect({ host, port }, resolve);
+    socket = connect({ host, port, lookup }, resolve);
   }
   const abort = () => socket.destroy(signal?.reason instanceof Error ? signal.reason : new Error("aborted"));
   signal?.addEventListener("abort", abort, { once: true });

@@ -1,6 +1,7 @@
 // HTTP/2 clients over TCP, TLS and unix sockets.
 
 import type { Socket, SocketHandler } from "bun";
+import { withAddress } from "../../platform/runtime/lookup.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Connection } from "../http2/connection.ts";
 import type { ConnectionEvents, ConnectionOptions } from "../http2/options.ts";
@@ -100,12 +101,14 @@ export async function dial(address: Address, options: DialOptions = {}): Promise
     const connecting =
       "unix" in address
         ? runtime.connect({ unix: address.unix, socket })
-        : runtime.connect({
-            hostname: address.host,
-            port: address.port,
-            socket,
-            ...(options.tls ? { tls: clientTls(options.tls, address.host) } : {}),
-          });
+        : withAddress(address.host, address.port, (hostname) =>
+            runtime.connect({
+              hostname,
+              port: address.port,
+              socket,
+              ...(options.tls ? { tls: clientTls(options.tls, address.host) } : {}),
+            }),
+          );
     connecting.then(
       (made) => {
         opened = made;

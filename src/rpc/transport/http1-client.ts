@@ -1,5 +1,6 @@
 // HTTP/1.1 clients over TCP and TLS.
 import type { Socket, SocketHandler } from "bun";
+import { withAddress } from "../../platform/runtime/lookup.ts";
 import { runtime } from "../../platform/runtime/runtime.ts";
 import { Http1Client } from "../http1/client.ts";
 import type { TlsClientOptions } from "../model/types.ts";
@@ -75,7 +76,9 @@ export function dialHttp1(host: string, port: number, options: Http1DialOptions)
     connectError: (_, error) => fail(error),
   };
   const connect = async () =>
-    runtime.connect({ hostname: host, port, socket: handler, ...(tls && { tls: clientTls(tls, host, "http/1.1") }) });
+    withAddress(host, port, (hostname) =>
+      runtime.connect({ hostname, port, socket: handler, ...(tls && { tls: clientTls(tls, host, "http/1.1") }) }),
+    );
   connect().catch(fail);
   return promise;
 }

@@ -2,6 +2,7 @@
 import { connect } from "node:net";
 import type { Clock } from "../../client/clock.ts";
 import { type Hop, isLoopback, proxyFor } from "../../platform/outside-fetch.ts";
+import { lookup } from "../../platform/runtime/lookup.ts";
 import { Authorizer, type Credentials, type SendTokenRequest } from "./authorizer.ts";
 import { ConnectionError, UnexpectedStatus } from "./errors.ts";
 import { exchange, type HttpRequest, type ReadReply, readAll } from "./exchange.ts";
@@ -23,7 +24,7 @@ export interface ApiRequest extends Omit<HttpRequest, "url"> {
 async function dial(url: URL, milliseconds: number): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const port = Number(url.port) || (url.protocol === "https:" ? 443 : 80);
-  const socket = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port, timeout: milliseconds }, resolve);
+  const socket = connect({ host: url.hostname.replace(/^\[|\]$/g, ""), port, lookup, timeout: milliseconds }, resolve);
   socket.once("error", reject);
   socket.once("timeout", () => reject(Object.assign(new Error("i/o timeout"), { code: "ETIMEDOUT" })));
   await promise.finally(() => socket.destroy());

@@ -1,6 +1,7 @@
 // The Kubernetes versions that the control plane machines of a cluster run now.
-import { canConnect } from "../../../platform/can-connect.ts";
+
 import { logger } from "../../../platform/log.ts";
+import { canConnect } from "../../../platform/runtime/can-connect.ts";
 import { startFetch } from "../../../platform/runtime/start-fetch.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";

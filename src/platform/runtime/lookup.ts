@@ -1,0 +1,123 @@
+// Host names, resolved outside of this process. On Linux, Bun calls getaddrinfo
+// on the pool of one thread per CPU that also does fdatasync and file I/O, so
+// two lookups that a DNS server does not answer can stop every write. getent
+// makes the same call, with /etc/hosts and nsswitch.conf, and holds nothing up.
+import type { LookupFunction } from "node:net";
+import { canConnect } from "./can-connect.ts";
+import { isBun, runtime } from "./runtime.ts";
+
+/** Lookups in progress. Each is a process. */
+const MAX_LOOKUPS = 256;
+/** Milliseconds that a lookup may take: the C library's own limit with three servers. */
+const LOOKUP_TIMEOUT = 30_000;
+/** Milliseconds after which a lookup that failed is taken to have timed out. resolv.conf allows no shorter timeout. */
+const NO_ANSWER = 1000;
+/** Milliseconds for which connections go to the same address, as with Bun's own cache. */
+const ADDRESS_LIFETIME = 30_000;
+/** Milliseconds until the next address is tried as well (RFC 8305). */
+const ATTEMPT_DELAY = 250;
+const CONNECT_TIMEOUT = 10_000;
+const GETENT_NOT_FOUND = 2;
+
+/** Whether the runtime could block on this host. */
+export const needsLookup = (host: string): boolean =>
+  isBun && process.platform === "linux" && host !== "localhost" && !/^[\d.]*$|:/.test(host);
+
+const failure = (code: string, hostname: string): Error =>
+  Object.assign(new Error(`getaddrinfo ${code} ${hostname}`), { code, hostname, syscall: "getaddrinfo" });
+
+async function askRuntime(name: string): Promise<string[]> {
+  const found = await process.getBuiltinModule("node:dns").promises.lookup(name, { all: true });
+  return found.map(({ address }) => address);
+}
+
+let isAskingWhy = false;
+
+/** getent does not say why it failed. The runtime does, and may have one thread of its pool for that. */
+async function askWhy(name: string): Promise<string[]> {
+  if (isAskingWhy) throw failure("ENOTFOUND", name);
+  isAskingWhy = true;
+  return await askRuntime(name).finally(() => {
+    isAskingWhy = false;
+  });
+}
+
+async function getent(name: string): Promise<{ code: number; stdout: string }> {
+  const child = runtime.spawn(["getent", "ahosts", name], { stderr: "ignore", stdout: "pipe", env: process.env, timeout: LOOKUP_TIMEOUT });
+  return { stdout: await new Response(child.stdout).text(), code: await child.exited };
+}
+
+async function askGetent(name: string): Promise<string[]> {
+  // It would be read as an option.
+  if (name.startsWith("-")) throw failure("ENOTFOUND", name);
+  const started = performance.now();
+  const result = await getent(name).catch(() => undefined);
+  const addresses = new Set(result?.code === 0 ? result.stdout.match(/^[\da-f]*[.:]\S+/gm) : []);
+  if (addresses.size > 0) return [...addresses];
+  if (result && performance.now() - started >= NO_ANSWER) throw failure("EAI_AGAIN", name);
+  return await (result?.code === GETENT_NOT_FOUND ? askWhy(name) : askRuntime(name));
+}
+
+const lookups = new Map<string, Promise<string[]>>();
+
+/** At least one address, the preferred first. Rejects as `dns.lookup` does. */
+function addressesOf(name: string): Promise<string[]> {
+  const running = lookups.get(name);
+  if (running) return running;
+  if (lookups.size >= MAX_LOOKUPS) {
+    const message = `lookup ${name}: ${MAX_LOOKUPS} other lookups are waiting for the DNS server`;
+    return Promise.reject(Object.assign(failure("EAI_AGAIN", name), { message }));
+  }
+  const started = askGetent(name).finally(() => lookups.delete(name));
+  lookups.set(name, started);
+  return started;
+}
+
+/** For the option `lookup` of node:net, node:tls and node:http. */
+export const lookup: LookupFunction = (name, options, done) => {
+  if (!needsLookup(name)) return process.getBuiltinModule("node:dns").lookup(name, options, done);
+  addressesOf(name).then(
+    (addresses) => {
+      const found = addresses.map((address) => ({ address, family: address.includes(":") ? 6 : 4 }));
+      if (options.all) done(null, found);
+      else done(null, found[0]!.address, found[0]!.family);
+    },
+    (error: Error) => done(error, ""),
+  );
+};
+
+/** The address that accepts a connection first, or the preferred one if none does. */
+async function fastest(addresses: readonly string[], port: number): Promise<string> {
+  if (addresses.length === 1) return addresses[0]!;
+  const attempts: Promise<string>[] = [];
+  for (const host of addresses) {
+    const attempt = canConnect({ host, port }, CONNECT_TIMEOUT).then((connects) => (connects ? host : Promise.reject()));
+    attempts.push(attempt);
+    const isNextDue = new Promise<undefined>((resolve) => {
+      attempt.catch(resolve);
+      setTimeout(() => resolve(undefined), ATTEMPT_DELAY).unref();
+    });
+    const winner = await Promise.race([Promise.any(attempts), isNextDue]).catch(() => undefined);
+    if (winner) return winner;
+  }
+  return await Promise.any(attempts).catch(() => addresses[0]!);
+}
+
+const chosen = new Map<string, Promise<string>>();
+
+/** For `fetch` and `Bun.connect`, which have no option `lookup`: calls `use` with the address to connect to. */
+export function withAddress<T>(host: string, port: number, use: (address: string) => Promise<T>): Promise<T> {
+  if (!needsLookup(host)) return use(host);
+  const key = `${host}:${port}`;
+  const known = chosen.get(key);
+  const address = known ?? addressesOf(host).then((addresses) => fastest(addresses, port));
+  const forget = (): void => void (chosen.get(key) === address && chosen.delete(key));
+  if (!known) {
+    chosen.set(key, address);
+    setTimeout(forget, ADDRESS_LIFETIME).unref();
+  }
+  return address.then(use).catch((error: unknown) => {
+    forget();
+    throw error;
+  });
+}
