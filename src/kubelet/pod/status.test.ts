@@ -340,3 +340,17 @@ test("a pod whose sidecars had started stays initialized, and its containers tha
   expect(last.conditions?.find(({ type }) => type === "Initialized")?.status).toBe("True");
   expect(last.containerStatuses?.[0]?.state?.terminated?.reason).toBe("ContainerStatusUnknown");
 });
+
+test.each([
+  [true, { terminated: { reason: "ContainerStatusUnknown" } }],
+  [false, { waiting: { reason: "PodInitializing" } }],
+])("in 1.35, containers that never ran end with a deleted pod only if its last sidecar had started: %p", (started, state) => {
+  const pod = makePod({ initContainers: [{ name: "side", restartPolicy: "Always" }] });
+  const statusAtDeletion = { initContainerStatuses: [{ name: "side", image: "", imageID: "", ready: started, restartCount: 0, started }] };
+  const last = podStatus(
+    pod,
+    runtimePod(up, [exited("side", 143)]),
+    input({ terminal: true, gates: new FeatureGates({}, "1.35"), statusAtDeletion }),
+  );
+  expect(last.containerStatuses?.[0]?.state).toMatchObject(state);
+});

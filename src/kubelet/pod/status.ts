@@ -36,6 +36,8 @@ export interface StatusInput extends ContainerView {
   ended?: Ended;
   /** The kubelet ends the pod: nothing of it waits to be started again. */
   ending?: boolean;
+  /** What the pod said when it was deleted. */
+  statusAtDeletion?: coreV1.PodStatus | undefined;
 }
 
 const runsAgain = (c: coreV1.Container, pod: coreV1.Pod, end: coreV1.ContainerStateTerminated): boolean =>
@@ -119,6 +121,12 @@ function initializedCondition(
   const begun = regular.some((s) => s.state?.running || s.state?.terminated || s.lastState?.terminated);
   if (incomplete.length === 0 || begun || staysTrue) return ok("Initialized");
   return no("Initialized", "ContainersNotInitialized", `containers with incomplete status: [${incomplete.map((c) => c.name).join(" ")}]`);
+}
+
+/** Whether the last init container is a sidecar that the status shows as started, so that it was the regular containers' turn. */
+function lastSidecarRan({ spec }: coreV1.Pod, status: coreV1.PodStatus | undefined): boolean {
+  const last = spec.initContainers?.at(-1);
+  return last !== undefined && isSidecar(last) && status?.initContainerStatuses?.at(-1)?.started === true;
 }
 
 function containersReady(pod: coreV1.Pod, statuses: coreV1.ContainerStatus[], phase: string): Draft {
@@ -257,7 +265,9 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
 
   const hostIP = input.hostIPs[0];
   const ips = pod.spec.hostNetwork ? input.hostIPs : sandboxUp ? sandbox.ips : (old.podIPs ?? []).map((p) => p.ip);
-  const { init, regular, ephemeral } = input.terminal ? finalStatuses(pod, statuses, wasInitialized) : statuses;
+  const { init, regular, ephemeral } = input.terminal
+    ? finalStatuses(pod, statuses, wasInitialized || lastSidecarRan(pod, input.statusAtDeletion))
+    : statuses;
   return {
     ...common,
     // One that is ended before all of its containers have run has failed. As upstream, its conditions stay those of a pending pod.

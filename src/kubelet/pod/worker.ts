@@ -59,6 +59,8 @@ export class PodWorker {
   /** The last status has been published. */
   #isFinal = false;
   #removed = false;
+  /** Its status when the kubelet learned of its deletion. */
+  #statusAtDeletion: coreV1.PodStatus | undefined;
   /** What containers that are being ended were given. */
   readonly #graces = new Set<Grace>();
   #abort = new AbortController();
@@ -118,6 +120,7 @@ export class PodWorker {
       this.#volumes.invalidate();
     if (!deepEqual(pod.spec, before.spec)) this.#attempts.forgive();
     if (pod.metadata.deletionTimestamp) {
+      this.#statusAtDeletion ??= pod.status;
       this.#abort.abort();
       // Each deletion may give less time than the one before.
       for (const grace of this.#graces) grace.shorten(gracePeriod(pod));
@@ -238,6 +241,7 @@ export class PodWorker {
       // Whoever hears that it has ended takes what it had, so nobody does while its containers may run.
       ...(this.#ended && (!isActive || this.#ended.rejected) ? { ended: this.#ended } : {}),
       ending: this.#ended !== undefined,
+      statusAtDeletion: this.#statusAtDeletion,
       replacing: this.#awaitsSuccessors,
     });
     // While it ends, a phase must not look as if it had ended.
