@@ -59,8 +59,8 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^CustomResourceDefinition (additional )?cause spec\.conversion\.webhookClientConfig\.service\.name(space)?: FieldValueRequired;/,
-    difference: "If the Service of a conversion webhook lacks its name or namespace, the cause names the field that is missing.",
+      /^(CustomResourceDefinition|\w+WebhookConfiguration) (additional )?cause (spec\.conversion\.webhookClientConfig|webhooks\[\]\.clientConfig)\.service\.name(space)?: FieldValueRequired;/,
+    difference: "If the Service of a webhook lacks its name or namespace, the cause names the field that is missing.",
     reason: "Upstream swaps the two.",
   },
   {
@@ -311,6 +311,11 @@ const kubelet: readonly Omit<AcceptedDifference, "area">[] = [
       /^container\[\w+ [1-9]\]\.(metadata\.attempt: \d \| undefined|annotations\.\S+\.restartCount: "\d" \| "0"|logPath: \S+ \| "\w+\/0\.log")$/,
     difference: "After `RestartAllContainers`, a container's attempt and the name of its log file go on counting.",
     reason: "They stay equal to `restartCount` in the status. Upstream starts them at 0 again, because it has removed the logs.",
+  },
+  {
+    matches: /^status\.initContainerStatuses\[\w+\]\.lastState(\.terminated\.\w+: .+ \| undefined|: undefined \| \{\})$/,
+    difference: "An init container that has ended twice keeps its earlier run in `lastState`.",
+    reason: "Upstream removes the earlier container at once, and loses the state with it.",
   },
   {
     matches: /\.subPathWithoutImage: undefined/,
