@@ -313,9 +313,9 @@ const kubelet: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "They stay equal to `restartCount` in the status. Upstream starts them at 0 again, because it has removed the logs.",
   },
   {
-    matches: /^status\.initContainerStatuses\[\w+\]\.lastState(\.terminated\.\w+: .+ \| undefined|: undefined \| \{\})$/,
-    difference: "An init container that has ended twice keeps its earlier run in `lastState`.",
-    reason: "Upstream removes the earlier container at once, and loses the state with it.",
+    matches: /^status\.initContainerStatuses\[\w+\]\.prunedLastState(\.terminated\.\w+: .+ \| undefined|: undefined \| \{\})$/,
+    difference: "An init container that was restarted and has ended again keeps the run before in `lastState`.",
+    reason: "Upstream keeps only one ended run of an init container, and loses the state when it removes the other.",
   },
   {
     matches: /\.subPathWithoutImage: undefined/,

@@ -8,7 +8,7 @@ import { isAccepted } from "../accepted.ts";
 import type { Difference } from "../findings.ts";
 import type { Case } from "./generate.ts";
 import type { Side } from "./kubelets.ts";
-import { differences, observe } from "./observe.ts";
+import { differences, observe, prunedInitContainers } from "./observe.ts";
 
 // Time is counted in rounds, in each of which both kubelets list their containers. That takes a second, or longer on a busy machine.
 /** Rounds without a change after which the kubelets are done with a pod if they agree. */
@@ -102,7 +102,8 @@ export class Comparison implements AsyncDisposable {
       // A kubelet that has not reported yet is not done, however long it takes.
       if (state !== last || both.some(({ pod }) => !pod?.status?.startTime)) [quiet, last, found] = [0, state, undefined];
       if (quiet < EQUAL_AFTER) continue;
-      const [ours, theirs] = found ? [] : both.map(({ side, pod }) => observe(side, pod!));
+      const pruned = found ? [] : prunedInitContainers(both[1]!.side, both[1]!.pod!);
+      const [ours, theirs] = found ? [] : both.map(({ side, pod }) => observe(side, pod!, pruned));
       found ??= differences(ours!, theirs!).filter((d) => !isAccepted("Kubelet", `${d.path}: ${d.ours} | ${d.upstream}`, this.#version));
       if (found.length === 0 && !both.some(({ pod }) => isBusy(pod!))) break;
     }

@@ -69,7 +69,20 @@ function containerRecord({ config, status, stopTimeout }: Container): Json {
   };
 }
 
-export function observe({ name: side, runtime, asByDefault = (text) => text }: Side, pod: core.Pod): Observation {
+/** The init containers whose latest run has ended, and whose run before it the kubelet has removed. */
+export function prunedInitContainers({ runtime }: Side, { metadata, status }: core.Pod): string[] {
+  const runsOf = (name: string) => runtime.containersOf(metadata.uid!).filter(({ config }) => config.metadata!.name === name);
+  return (status?.initContainerStatuses ?? [])
+    .filter(({ name, state }) => state?.terminated && runsOf(name).at(-2)?.isRemoved)
+    .map(({ name }) => name);
+}
+
+/** @param pruned init containers whose `lastState` gets a path of its own, so that no other is accepted with it */
+export function observe(
+  { name: side, runtime, asByDefault = (text) => text }: Side,
+  pod: core.Pod,
+  pruned: readonly string[],
+): Observation {
   const uid = pod.metadata.uid!;
   const values = new Map<string, string>();
   const containers = Map.groupBy(runtime.containersOf(uid), ({ config }) => config.metadata!.name);
@@ -83,8 +96,16 @@ export function observe({ name: side, runtime, asByDefault = (text) => text }: S
       flatten(containerRecord(run), `container[${name} ${i}]`, "", values);
     });
   }
+  const initContainerStatuses = pod.status?.initContainerStatuses?.map((status) =>
+    pruned.includes(status.name) ? { ...status, lastState: undefined, prunedLastState: status.lastState } : status,
+  );
   // Those of a pod that has ended depend on when upstream last saw its cgroup.
-  flatten({ ...pod.status, ...(isTerminalPhase(pod.status?.phase) && { resources: undefined }) }, "status", "", values);
+  flatten(
+    { ...pod.status, initContainerStatuses, ...(isTerminalPhase(pod.status?.phase) && { resources: undefined }) },
+    "status",
+    "",
+    values,
+  );
   const normalized = (text: string) =>
     text
       .replaceAll(uid, "<uid>")
