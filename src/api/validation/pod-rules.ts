@@ -51,7 +51,8 @@ function claims(spec: core.PodSpec, field: string, errors: Errors): void {
       errors.invalid(at, c, "at most one of `resourceClaimName` or `resourceClaimTemplateName` may be specified");
   });
   for (const [c, at] of containersWithPaths(spec, field)) usedClaims(c.resources?.claims, declared, `${at}.resources.claims`, errors);
-  usedClaims(spec.resources?.claims, declared, `${field}.resources.claims`, errors);
+  // A Windows pod's resources are forbidden as a whole.
+  if (spec.os?.name !== "windows") usedClaims(spec.resources?.claims, declared, `${field}.resources.claims`, errors);
 }
 
 /** Each once: a claim as a whole, or some of its requests. */

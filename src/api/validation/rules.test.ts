@@ -83,6 +83,15 @@ test.each([
 });
 
 test.each([
+  ["linux", true],
+  ["windows", false],
+])("an unknown claim in the resources of a %s pod has an error of its own: %p", (name, isNamed) => {
+  const fields = rejected("Pod", { spec: { os: { name }, resources: { claims: [{ name: "c" }] } } });
+  expect(fields).not.toEqual([]);
+  expect(fields.includes("spec.resources.claims[0]")).toBe(isNamed);
+});
+
+test.each([
   [{ azureDisk: { diskName: "d", diskURI: "https://a" } }, []],
   [{ azureDisk: { diskName: "d", diskURI: "https://a", kind: "Managed" } }, ["azureDisk.diskURI"]],
   [{ cinder: { volumeID: "v", secretRef: {} } }, ["cinder.secretRef.name"]],
