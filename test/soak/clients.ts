@@ -9,7 +9,15 @@ import { HttpTransport } from "../../src/client/http.ts";
 import type { Target } from "../../src/client/transport.ts";
 import { fetchWith } from "../../src/platform/runtime/direct-fetch.ts";
 import { assertLinearizable, type Operation, type Value } from "../../src/store/testing/linearizability.ts";
-import { assertNone, checkRevisions, checkWatch, type Delivery, type Read, type Write } from "../../src/store/testing/revisions.ts";
+import {
+  assertNone,
+  type Change,
+  checkRevisions,
+  checkWatch,
+  type Delivery,
+  type Read,
+  type Write,
+} from "../../src/store/testing/revisions.ts";
 import { until } from "../e2e/support/cluster.ts";
 import { type Present, StoreHistory } from "./store-history.ts";
 
@@ -113,11 +121,8 @@ export class Clients implements AsyncDisposable {
     const { kind } = this.#registers;
     for (const [i, w] of this.#watches.entries())
       for (const span of w.spans(last)) assertNone(`watch ${i} of ${kind}`, checkWatch(history, span));
-    // Nobody saw it, so it never happened, and the search need not try when it did.
-    const values = new Set(history.map((c) => c.value));
-    const happened = (o: Operation) => o.return !== Number.POSITIVE_INFINITY || o.type === "delete" || values.has(o.value);
     assertNone(`what clients were told of ${kind}`, checkRevisions(history, this.#writes, this.#reads));
-    assertLinearizable(this.#operations.filter(happened));
+    assertLinearizable(settled(this.#operations, history, this.#writes));
     const written = new Map<string, string>();
     for (const { key, value } of history) {
       if (value === null) written.delete(key);
@@ -285,6 +290,21 @@ export class Clients implements AsyncDisposable {
     }));
     this.#reads.push({ client, ...span, includes: () => true, found, revision: Number(answer.metadata.resourceVersion) });
   }
+}
+
+/**
+ * The operations, with what the history tells of puts that got no answer. Left open, an hour's worth of them makes the search too large.
+ * One that is not in the history never happened. One that is, happened before the answer to any later write.
+ */
+function settled(operations: readonly Operation[], history: readonly Change[], writes: readonly Write[]): Operation[] {
+  const revisions = new Map(history.map(({ value, revision }) => [value, revision]));
+  return operations.flatMap((o): Operation[] => {
+    if (o.return !== Number.POSITIVE_INFINITY || o.type === "delete") return [o];
+    const revision = revisions.get(o.value);
+    if (revision === undefined) return [];
+    const latest = writes.reduce((soonest, w) => ((w.revision ?? 0) > revision ? Math.min(soonest, w.return) : soonest), o.return);
+    return [o.type === "cas" ? { ...o, return: latest, succeeded: true } : { ...o, return: latest }];
+  });
 }
 
 /** A watch that goes on after every end, at the revision it came to. */
