@@ -14,7 +14,7 @@ import { type Servers, startServers } from "./servers.ts";
 import { targetOf } from "./targets.ts";
 
 const starts = Object.keys(samples).flatMap((kind) => targetOf(kind).samples.map((_, sample) => ({ kind, sample })));
-const requestsPerSample = cases(800, 10_000) / starts.length;
+const count = cases(800, 10_000);
 
 /** A Binding is created through its pod. The rules of a user are a list in no defined order. */
 const withoutSample = ["authorization.k8s.io/v1/SelfSubjectRulesReview", "v1/Binding"];
@@ -59,6 +59,7 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
       `answer alike for ${kind}, sample ${sample}`,
       async () => {
         if (!theirs.includes(kind)) return;
+        const requestsPerSample = count / starts.filter((start) => theirs.includes(start.kind)).length;
         const random = new Random(seeded(seed + Bun.hash.crc32(`${kind} ${sample}`)));
         // A server that emulates an older version still knows the fields of its own.
         const emulated = servers.versions.flags.length > 0 ? parseKubernetesVersion(servers.versions.kubun) : undefined;
@@ -77,6 +78,6 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
         }
         expect(reports).toEqual([]);
       },
-      300_000 + 1_000 * requestsPerSample,
+      300_000 + (3_000 * count) / starts.length,
     );
 });
