@@ -65,7 +65,8 @@ function uncountedPods({ uncountedTerminatedPods: uncounted }: batch.JobStatus, 
 
 function counters({ spec, status = {} }: batch.Job, { status: before = {} }: batch.Job, errors: Errors): void {
   for (const name of ["active", "succeeded", "failed", "ready", "terminating"] as const) errors.nonNegative(`status.${name}`, status[name]);
-  if ((status.ready ?? 0) > (status.active ?? 0)) errors.invalid("status.ready", status.ready, "cannot set more ready pods than active");
+  if (status.ready !== undefined && status.ready > (status.active ?? 0))
+    errors.invalid("status.ready", status.ready, "cannot set more ready pods than active");
   uncountedPods(status, errors);
   // One that is scaled down forgets the indexes that it has no more.
   const isElastic = spec.completionMode === "Indexed" && spec.completions === spec.parallelism;

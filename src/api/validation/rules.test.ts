@@ -82,6 +82,10 @@ test.each([
   expect(fields).toEqual(isValid ? [] : ["spec.securityContext.windowsOptions.runAsUserName"]);
 });
 
+test("a Job's negative count of active pods is no error of an absent count of ready ones", () => {
+  expect(rejected("Job", { status: { active: -1 } }, { from: {}, subresource: "status" })).toEqual(["status.active"]);
+});
+
 test.each([
   ["linux", true],
   ["windows", false],
