@@ -74,7 +74,19 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Clients retry a 500.",
   },
   {
-    matches: /^Widget status 200\/500 .*request to convert CR to an invalid group\/version: autoscaling/,
+    matches:
+      /^Service status 422\/500 [^;]*; ours: "[^;]*spec\.healthCheckNodePort: .*; upstream: "[^;]*failed to allocate requested HealthCheck/,
+    difference: "A Service that asks for a `healthCheckNodePort` that it cannot have gets 422 instead of 500.",
+    reason: "So it is for other node ports, and clients retry a 500.",
+  },
+  {
+    matches:
+      /^ServiceAccount status 200\/500 [^;]*; ours: 200; upstream: "map: [^;]* does not contain declared merge key: name"; steps: .*secrets=\[(.*,)?\{(?![^}]*"name":"[^"]).*; strategic [^;]*secrets[^;]*$/,
+    difference: "A strategic merge patch can change a ServiceAccount's `secrets` even if a stored entry has no name.",
+    reason: "Upstream stores such an entry, and then fails with 500 to merge the list.",
+  },
+  {
+    matches: /^Widget status (200|422)\/500 .*request to convert CR to an invalid group\/version: autoscaling/,
     difference: "Server-side apply to a custom resource's `/scale` works in every version of the resource.",
     reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
   },
@@ -161,7 +173,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Service status 200\/422 metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Pod (status 200\/422|additional cause) spec\.nodeName.*\/binding[^;]*target.*; /,
+      /^Service (status 200\/422|additional cause) metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Pod (status 200\/422|additional cause) spec\.nodeName.*\/binding[^;]*target.*; /,
     difference:
       "A Service that got an invalid annotation through its status, or a pod that was bound to an invalid node name, can still be updated.",
     reason: "kubun rejects only errors that the stored object does not have.",
@@ -205,6 +217,12 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     matches: /^Widget status 200\/422 .*Invalid value: \\"null\\".*steps: .*apply [^;]*:\{\}.*; apply[^;]*$/,
     difference: "If a manager of a custom resource stops applying a map's entry whose value is `{}`, the entry is removed.",
     reason: "Upstream leaves a `null` there, and then rejects the object.",
+  },
+  {
+    matches:
+      /^Widget status 200\/422 (?<map>[\w.]+): FieldValueTypeInvalid;.*Invalid value: \\"null\\".*steps: .*apply.*; apply[^;]* \k<map>=\{\}[^;]*$/,
+    difference: "If a manager of a custom resource applies `{}` for a map whose entries it owned, the map becomes empty.",
+    reason: "Upstream turns it into `null`, and then rejects the object.",
   },
   {
     matches: /^\w+ status 200\/409 .*steps: .*finalizers=\[("[^"]*"),\1\].*; apply as kubectl[^;]*$/,
