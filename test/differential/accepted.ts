@@ -53,6 +53,12 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream validates their metadata only if the rest is valid.",
   },
   {
+    matches:
+      /^ResourceClaim(Template)? additional cause [^;]*; ours: "ResourceClaim\S+ \S+ is invalid: [^\s[]\S*\.adminAccess: Forbidden: admin access to devices requires[^;]*; upstream: .*admin access to devices requires/,
+    difference: "A ResourceClaim or template that is refused `adminAccess` in its namespace is not told of its other errors.",
+    reason: "kubun checks permissions before it validates. Upstream makes this check part of validation.",
+  },
+  {
     matches: /^(Pod|Node) additional cause (status\.(pod|host)IPs|spec\.podCIDRs): InternalError;/,
     difference: "An invalid address in a list of two has no further cause of the type `InternalError`.",
     reason: "Upstream adds one when it fails to parse the address a second time.",
