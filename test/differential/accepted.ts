@@ -215,7 +215,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ status (20[01]|409|422)\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][.\w]*: field not declared in schema"/,
+      /^\w+ status (20[01]|409|422)\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][.\w/-]*: field not declared in schema"/,
     difference: "In a server-side apply, an unknown field inside an atomic list is handled as in other writes, by `fieldValidation`.",
     reason: "Upstream fails with 500.",
   },
