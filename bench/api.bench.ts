@@ -8,6 +8,7 @@ import { configMap, databaseDefinition } from "./api/objects.ts";
 import { compiled, OURS, type Programs, Server } from "./api/servers.ts";
 import { type Sizes, updateConfigMap, type Workload, workloads } from "./api/workloads.ts";
 import { Lines } from "./lines.ts";
+import { findPeer } from "./peers.ts";
 import { cpuSecondsOf, peakMemoryOf, settledMemory } from "./processes.ts";
 import type { BenchOptions, Row } from "./report.ts";
 
@@ -31,11 +32,9 @@ const say = (text: string) => console.error(`  ${text}`);
 
 /** Upstream's kube-apiserver with an etcd, where both are there. */
 function upstream(): Programs | undefined {
-  const apiserver = process.env.KUBUN_KUBE_APISERVER || Bun.which("kube-apiserver");
-  const etcd = process.env.KUBUN_ETCD || Bun.which("etcd");
-  if (apiserver && etcd) return { name: "kube-apiserver", store: [etcd, "--log-level=error"], apiserver: [apiserver] };
-  say("without upstream's: no kube-apiserver on PATH or in KUBUN_KUBE_APISERVER, or no etcd");
-  return undefined;
+  const [apiserver, etcd] = [findPeer("kube-apiserver"), findPeer("etcd")];
+  if (!apiserver || !etcd) return undefined;
+  return { name: `${apiserver.title}, ${etcd.title}`, store: [etcd.path, "--log-level=error"], apiserver: [apiserver.path] };
 }
 
 async function measure(client: Client, { what, beside, aim = "", ...load }: Workload, lines: Lines, hasAims: boolean): Promise<void> {
@@ -46,6 +45,7 @@ async function measure(client: Client, { what, beside, aim = "", ...load }: Work
   const before = cpuSecondsOf(pids);
   const { requests, perSecond, p99, busy } = await running.result;
   const cpu = cpuSecondsOf(pids) - before;
+  say(`  ${what}: ${perSecond.toFixed(1)}/s, p99 ${p99.toFixed(1)} ms`);
   if (busy > 0.9) say(`the client is what is measured: ${name}, ${what}`);
   lines.add(isOurs, perSecond, what, "1/s", hasAims ? aim : "");
   lines.add(isOurs, p99, `${what}: p99`, "ms", "", false);
@@ -84,9 +84,9 @@ async function fanOut(client: Client, watchers: number, events: number, lines: L
   const name = `watched-by-${watchers}`;
   const path = `/api/v1/namespaces/${namespace}/configmaps`;
   const { metadata } = (await (await server.ask(path, configMap(name, ""))).json()) as { metadata: { resourceVersion: string } };
-  using watching = await client.watch({ path: `${path}?watch=1&resourceVersion=${metadata.resourceVersion}`, watchers, events });
-  using changes = await client.load({ request: updateConfigMap(namespace, name), requests: events });
-  const [{ seconds, busy }] = await Promise.all([watching.result, changes.result]);
+  const change = updateConfigMap(namespace, name);
+  using watching = await client.watch({ path: `${path}?watch=1&resourceVersion=${metadata.resourceVersion}`, watchers, change, events });
+  const { seconds, busy } = await watching.result;
   if (busy > 0.9) say(`the client is what is measured: ${server.name}, ${watchers} watchers`);
   lines.add(server.name === OURS, (watchers * events) / seconds, `events to ${watchers} watchers`, "1/s", "");
 }
@@ -106,20 +106,21 @@ async function large(programs: Programs, lines: Lines): Promise<void> {
   lines.add(isOurs, (await settledMemory(server.pids)).pss, "memory after that start", "MiB", "", false);
 }
 
-export default async function api({ quick }: BenchOptions): Promise<Row[]> {
+export default async function api({ quick, only }: BenchOptions): Promise<Row[]> {
   using ours = await compiled();
   const theirs = upstream();
   const sides = theirs ? [ours, theirs] : [ours];
-  const all = ["cold", "warm", "cold, one CPU", "warm, one CPU", "large"].map((name) => new Lines(`api, ${name}`));
-  const [cold, warm, coldOnOne, warmOnOne, many] = all as [Lines, Lines, Lines, Lines, Lines];
+  const all = ["cold", "warm", "one CPU", "large"].map((name) => new Lines(`api, ${name}`));
+  const [cold, warm, onOne, many] = all as [Lines, Lines, Lines, Lines];
   if (quick) for (const side of sides) await session(side, allCpus, { changes: 200, seconds: 0.7 }, cold);
   else {
-    const sizes: Sizes = { changes: 500, seconds: 2 };
+    const sizes: Sizes = { changes: 300, seconds: 1.5 };
     // The servers take turns, since a shared machine is a third faster at one moment than at another.
-    for (let round = 1; round <= ROUNDS; round++)
-      for (const side of sides) await session(side, allCpus, sizes, cold, round === ROUNDS ? warm : undefined);
-    for (const side of sides) await session(side, oneCpu, sizes, coldOnOne, warmOnOne);
-    for (const side of sides) await large(side, many);
+    if (only.test("cold") || only.test("warm"))
+      for (let round = 1; round <= ROUNDS; round++)
+        for (const side of sides) await session(side, allCpus, sizes, cold, round === ROUNDS && only.test("warm") ? warm : undefined);
+    if (only.test("one CPU")) for (const side of sides) await session(side, oneCpu, sizes, onOne);
+    if (only.test("large")) for (const side of sides) await large(side, many);
   }
   return all.flatMap((lines) => lines.rows(theirs?.name ?? null));
 }

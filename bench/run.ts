@@ -9,7 +9,7 @@ import { type Benchmark, type Row, table } from "./report.ts";
 
 const flags = {
   quick: bool(false, "end within a minute"),
-  only: text("REGEX", "", "of tasks and scheduler, run only the workloads whose names match"),
+  only: text("REGEX", "", "of api, tasks and scheduler, run only the workloads whose names match"),
   json: text("FILE", "", "write the rows there too"),
 };
 

@@ -2,6 +2,7 @@
 // it in transactions, which is how a server finds them that others have written.
 import { connect, createClient } from "../../src/rpc/client.ts";
 import { KV } from "../../src/rpc/gen/etcd/rpc_pb.ts";
+import { until } from "../processes.ts";
 import { pod } from "./objects.ts";
 import type { Server } from "./servers.ts";
 
@@ -29,8 +30,11 @@ export async function createPods(server: Server, namespace: string, count: numbe
     });
     await store.txn({ success: copies });
   }
-  // The newest state, which the server has to have seen for it.
-  const answer = await server.ask(`${path}?limit=1`);
-  const { metadata } = (await answer.json()) as { metadata: { remainingItemCount?: number } };
-  if ((metadata.remainingItemCount ?? 0) < count - 1) throw new Error(`${server.name} lists ${metadata.remainingItemCount} pods and one`);
+  // The newest state. A server that is too far behind it refuses the list.
+  const listsAll = async () => {
+    const answer = await server.ask(`${path}?limit=1`).catch(() => undefined);
+    const list = (await answer?.json()) as { metadata: { remainingItemCount?: number } } | undefined;
+    return list?.metadata.remainingItemCount === count - 1 || undefined;
+  };
+  await until(`${server.name} does not list ${count} pods`, 60, listsAll, 100);
 }
