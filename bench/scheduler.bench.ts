@@ -28,6 +28,7 @@ async function bound(chosen: readonly Workload[], quick: boolean): Promise<Row[]
   const add = async (isOurs: boolean, command: readonly string[], workload: Workload) => {
     const { rate, waits, cpu, memory, preempted } = await bind(command, workload, MOST);
     const { name, arrival = Number.POSITIVE_INFINITY } = workload;
+    console.error(`${isOurs ? "kubun" : peer!.title}: ${name}: ${rate.toFixed(0)} pods/s, ${cpu.toFixed(2)} ms of CPU time per pod`);
     if (Number.isFinite(arrival)) {
       lines.add(isOurs, quantile(waits, 0.5), `${name}, p50 until bound`, "ms", "", false);
       lines.add(isOurs, quantile(waits, 0.99), `${name}, p99 until bound`, "ms", "", false);
