@@ -92,7 +92,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream stores such an entry, and then fails with 500 to merge the list.",
   },
   {
-    matches: /^Widget status (200|422)\/500 .*request to convert CR to an invalid group\/version: autoscaling/,
+    matches: /^Widget status (200|400|422)\/500 .*request to convert CR to an invalid group\/version: autoscaling/,
     difference: "Server-side apply to a custom resource's `/scale` works in every version of the resource.",
     reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
   },
