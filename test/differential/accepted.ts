@@ -284,6 +284,10 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream leaves it stale until a pod has to be created or deleted.",
   },
   {
+    difference: "A pod that ends while it is not ready leaves its Service's Endpoints and EndpointSlices at once.",
+    reason: "Upstream reacts to a pod's readiness and not to its phase, so it lists the pod until something else changes.",
+  },
+  {
     difference:
       "A Job reacts to each pod that ends at once. If one pod fails the Job, others that end within the same second count as failed.",
     reason: "Upstream collects changes of pods for a second, which delays every Job.",

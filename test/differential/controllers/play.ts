@@ -57,6 +57,11 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
       isResynced = true;
       await sides[1].resyncDaemonSets();
     }
+    // Upstream leaves a pod in the endpoints if it ends without a change of its readiness.
+    if (sides[1].hasUnreadyPodEnded && found.every(({ path }) => /^Endpoint(s|Slice)\b/.test(path))) {
+      sides[1].hasUnreadyPodEnded = false;
+      await sides[1].resyncServices();
+    }
   }
   return found ?? [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
 }

@@ -16,6 +16,8 @@ type SingleStep = Exclude<Step, { do: "runKubelets" }>;
 export class Side {
   /** Counts the changes of the scenario's objects. */
   changes = 0;
+  /** Whether a pod that was running, but not ready, has ended. */
+  hasUnreadyPodEnded = false;
   readonly #api: ApiTransport;
   readonly #scope: string;
   readonly #describer: Describer;
@@ -34,6 +36,10 @@ export class Side {
   observe(object: KubeObject, isDeleted: boolean): void {
     this.#touch();
     this.#describer.learn(object);
+    if (object.kind === "Pod" && isTerminal(object as coreV1.Pod)) {
+      const before = this.#objects.get(object.metadata.uid!) as coreV1.Pod | undefined;
+      if (before?.status?.phase === "Running" && !isReady(before)) this.hasUnreadyPodEnded = true;
+    }
     if (!isDeleted) return void this.#objects.set(object.metadata.uid!, object);
     this.#objects.delete(object.metadata.uid!);
     if (object.kind !== "Pod") return;
@@ -83,6 +89,14 @@ export class Side {
     const patch = { metadata: { annotations: { [RESYNC]: String(this.changes) } } };
     for (const { kind, metadata } of [...this.#objects.values()])
       if (kind === "DaemonSet") await this.#api.patch(this.#target("apps/v1/DaemonSet", metadata.name!), "merge", patch).catch(ignoreGone);
+  }
+
+  /** The same for the controllers of the Services' endpoints. */
+  async resyncServices(): Promise<void> {
+    const patch = { metadata: { annotations: { [RESYNC]: String(this.changes) } } };
+    const { name: _, ...services } = this.#target("v1/Service", "");
+    for (const { metadata } of (await this.#api.list<coreV1.Service>(services)).items)
+      await this.#api.patch(this.#target("v1/Service", metadata.name!), "merge", patch).catch(ignoreGone);
   }
 
   /** Makes one move for each pod. Returns whether there was any. */
