@@ -309,7 +309,12 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
   },
 ];
 
-const scheduler: readonly Omit<AcceptedDifference, "area">[] = [];
+const scheduler: readonly Omit<AcceptedDifference, "area">[] = [
+  {
+    difference: "A pod whose PVC is deleted while it waits for the volume loses its `nominatedNodeName`.",
+    reason: "Upstream means to clear it too, but compares with a copy of the pod from before the nomination, and writes nothing.",
+  },
+];
 
 /** The name of a difference is "PATH: OURS | UPSTREAM'S", with `undefined` for a value that is absent. */
 const kubelet: readonly Omit<AcceptedDifference, "area">[] = [

@@ -66,6 +66,15 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
   return found ?? [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];
 }
 
+/** Whether only upstream has a nominated node for a pod whose PVC is gone. The snapshot has no message for a nominated pod. */
+const isStaleNomination = (found: readonly Difference[]): boolean =>
+  found.some(({ path }) => path === "Pod.status.conditions.message") &&
+  found.every(({ path, ours, upstream }) =>
+    path === "Pod.status.conditions.message"
+      ? upstream === undefined && /persistentvolumeclaim "\w+" not found/.test(String(ours))
+      : path === "Pod.status.nominatedNodeName" && ours === undefined,
+  );
+
 async function play(pair: Pair, seed: number, versions: Versions): Promise<Failure | undefined> {
   const scenario = generate(seed, versions.kubun);
   const sides = await pair.newScope();
@@ -86,6 +95,8 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
   // See the accepted differences. The scenario ends here, because the garbage collectors would go on from different owners.
   if (sides[1].hasWaitingStatefulSet && found.every(({ path }) => path.startsWith("PersistentVolumeClaim.metadata.ownerReferences")))
     found = [];
+  // So it does here, because the nomination takes room on the node.
+  if (isStaleNomination(found)) found = [];
   // The schedulers would try them again after every change in other scenarios.
   await onBoth((side) => side.take({ do: "deletePendingPods" }));
   return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;
