@@ -284,6 +284,10 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream leaves it stale until a pod has to be created or deleted.",
   },
   {
+    difference: "A PodDisruptionBudget's `expectedPods` follows the replicas of a workload even if none of its pods changes.",
+    reason: "Upstream recounts only when the budget or one of its pods changes.",
+  },
+  {
     difference: "A pod that ends while it is not ready leaves its Service's Endpoints and EndpointSlices at once.",
     reason: "Upstream reacts to a pod's readiness and not to its phase, so it lists the pod until something else changes.",
   },

@@ -55,12 +55,17 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
     // Upstream may leave the status stale after a change of a node. Its cache has the node by now.
     if (!isResynced && found.every(({ path }) => path.startsWith("DaemonSet.status."))) {
       isResynced = true;
-      await sides[1].resyncDaemonSets();
+      await sides[1].resync("apps/v1/DaemonSet");
+    }
+    // Nor does it recount a budget when a workload is scaled and none of its pods changes.
+    if (!isResynced && found.some(({ path }) => path === "PodDisruptionBudget.status.expectedPods")) {
+      isResynced = true;
+      await sides[1].resync("policy/v1/PodDisruptionBudget");
     }
     // Upstream leaves a pod in the endpoints if it ends without a change of its readiness.
     if (sides[1].hasUnreadyPodEnded && found.every(({ path }) => /^Endpoint(s|Slice)\b/.test(path))) {
       sides[1].hasUnreadyPodEnded = false;
-      await sides[1].resyncServices();
+      await sides[1].resync("v1/Service");
     }
   }
   return found ?? [{ path: "changes that do not end", ours: sides[0].changes, upstream: sides[1].changes }];

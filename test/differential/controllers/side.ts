@@ -84,19 +84,12 @@ export class Side {
     return this.#objects.values().some(isOrdered) && this.#pods().some((pod) => !isReady(pod) || pod.metadata.deletionTimestamp);
   }
 
-  /** Has the controller look at the DaemonSets again, by a change that is not compared. */
-  async resyncDaemonSets(): Promise<void> {
+  /** Has the controllers look at the objects of a kind again, by a change that is not compared. */
+  async resync(kind: Kind): Promise<void> {
     const patch = { metadata: { annotations: { [RESYNC]: String(this.changes) } } };
-    for (const { kind, metadata } of [...this.#objects.values()])
-      if (kind === "DaemonSet") await this.#api.patch(this.#target("apps/v1/DaemonSet", metadata.name!), "merge", patch).catch(ignoreGone);
-  }
-
-  /** The same for the controllers of the Services' endpoints. */
-  async resyncServices(): Promise<void> {
-    const patch = { metadata: { annotations: { [RESYNC]: String(this.changes) } } };
-    const { name: _, ...services } = this.#target("v1/Service", "");
-    for (const { metadata } of (await this.#api.list<coreV1.Service>(services)).items)
-      await this.#api.patch(this.#target("v1/Service", metadata.name!), "merge", patch).catch(ignoreGone);
+    const { name: _, ...collection } = this.#target(kind, "");
+    for (const { metadata } of (await this.#api.list<KubeObject>(collection)).items)
+      await this.#api.patch(this.#target(kind, metadata.name!), "merge", patch).catch(ignoreGone);
   }
 
   /** Makes one move for each pod. Returns whether there was any. */
