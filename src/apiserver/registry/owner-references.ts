@@ -4,7 +4,7 @@ import type { Write } from "./steps.ts";
 
 const ADVICE = "API server dedups owner references in 1.20+, and may reject such requests as early as 1.24; please fix your requests";
 
-function dedupe({ object: { metadata }, context }: Write, when: string): void {
+export function dedupeOwners({ object: { metadata }, context }: Pick<Write, "object" | "context">, when = ""): void {
   const all = metadata.ownerReferences;
   if (!all || all.length < 2) return;
   const once = new Map<string, OwnerReference>();
@@ -21,7 +21,7 @@ function dedupe({ object: { metadata }, context }: Write, when: string): void {
 
 /** Upstream leaves those of a patch for later. */
 export function dedupeSent(write: Write): void {
-  if (!write.options.isPatch) dedupe(write, "");
+  if (!write.options.isPatch) dedupeOwners(write);
 }
 
-export const dedupeAdmitted = (write: Write): void => dedupe(write, " after mutating admission happens");
+export const dedupeAdmitted = (write: Write): void => dedupeOwners(write, " after mutating admission happens");

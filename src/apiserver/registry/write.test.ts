@@ -83,6 +83,14 @@ test("an owner that is named twice is kept once, with a warning", async () => {
   expect(patched.headers.get("warning")).toContain("duplicate entries after mutating admission happens;");
 });
 
+test("an owner that a review names twice is answered once, with a warning", async () => {
+  const owner = { apiVersion: "v1", kind: "Node", name: "n", uid: "u" };
+  const review = { metadata: { ownerReferences: [owner, owner] }, spec: { token: "t" } };
+  const { body, headers } = await s.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review);
+  expect(body.metadata.ownerReferences).toEqual([owner]);
+  expect(headers.get("warning")).toMatch(/contains duplicate entries; .* observed: u"$/);
+});
+
 test("a refusal tells the warnings too, one of which may be its cause", async () => {
   const { code, headers } = await s.call("POST", `${CORE}/services`, { metadata: { name: "b" }, spec: { port: [{ port: 80 }] } });
   expect([code, headers.get("warning")]).toEqual([422, '299 - "unknown field \\"spec.port\\""']);

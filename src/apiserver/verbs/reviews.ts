@@ -16,6 +16,7 @@ import type { Authenticator } from "../auth/authenticator.ts";
 import type { ModesAuthorizer } from "../auth/modes.ts";
 import type { ApiObject } from "../model/object.ts";
 import type { Attributes, RequestContext, UserInfo } from "../model/request.ts";
+import { dedupeOwners } from "../registry/owner-references.ts";
 import { Entry } from "../storage/entry.ts";
 import type { Authorizer } from "./api.ts";
 import type { VirtualResource } from "./virtual.ts";
@@ -235,6 +236,7 @@ export const reviews = (options: ReviewOptions): VirtualResource[] =>
     return {
       info,
       async create(context, target, object) {
+        dedupeOwners({ object, context });
         const { metadata, spec = {}, ...rest } = object;
         if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await answer({ ...object, spec }, context, target.namespace);
