@@ -3,6 +3,7 @@ import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { labelMatcher } from "../../api/rules/label-matcher.ts";
+import { isActive } from "../../api/rules/pods.ts";
 import { isNotFound } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import { jobs, keyOf, pods } from "../../client/resources.ts";
@@ -23,6 +24,15 @@ export function jobController(ctx: ControllerContext, workers: number): Controll
 
 const isOurs = ({ spec }: batchV1.Job) => !spec.managedBy || spec.managedBy === "kubernetes.io/job-controller";
 
+/**
+ * Milliseconds for which a Job waits for its other pods after one that may decide its outcome, so that pods
+ * that end together are judged together. Upstream waits as long after every change of a pod.
+ */
+const BATCH_PERIOD = 1000;
+
+const mayDecide = (job: batchV1.Job, { status }: coreV1.Pod): boolean =>
+  status?.phase === "Failed" || (status?.phase === "Succeeded" && !!job.spec.successPolicy);
+
 class JobController implements Controller {
   readonly #ctx: ControllerContext;
   readonly #events: EventSink;
@@ -32,6 +42,8 @@ class JobController implements Controller {
   readonly #orphans: WorkQueue;
   readonly #writes: UnseenWrites;
   readonly #backoffs = new Map<string, Backoff>();
+  /** When each Job's batch period ends, in the clock's elapsed time. */
+  readonly #batchEnds = new Map<string, number>();
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
@@ -50,7 +62,10 @@ class JobController implements Controller {
     const enqueue = (job: batchV1.Job) => this.#queue.add(keyOf(job));
     this.#control.owners.on({
       add: enqueue,
-      update: (_, job) => enqueue(job),
+      update: (before, job) => {
+        if (before.metadata.generation !== job.metadata.generation) this.#batchEnds.delete(keyOf(job));
+        enqueue(job);
+      },
       delete: (job) => {
         this.#forget(keyOf(job));
         enqueue(job);
@@ -60,7 +75,13 @@ class JobController implements Controller {
     const look = (pod: coreV1.Pod) => {
       if (this.#isAbandoned(pod)) this.#orphans.add(keyOf(pod));
     };
-    this.#control.pods.on({ add: look, update: (_, pod) => look(pod) });
+    this.#control.pods.on({
+      add: look,
+      update: (before, pod) => {
+        if (before.status?.phase !== pod.status?.phase) this.#startBatch(pod);
+        look(pod);
+      },
+    });
   }
 
   start(): void {
@@ -76,6 +97,14 @@ class JobController implements Controller {
     this.#control.forget(key);
     this.#writes.forget(key);
     this.#backoffs.delete(key);
+    this.#batchEnds.delete(key);
+  }
+
+  /** A period is never extended, so a steady stream of failures does not stall the Job. */
+  #startBatch(pod: coreV1.Pod): void {
+    const key = this.#control.ownerKey(pod);
+    if (key === undefined || this.#batchEnds.has(key) || !isTracked(pod)) return;
+    if (mayDecide(this.#control.owners.lister.get(key)!, pod)) this.#batchEnds.set(key, this.#ctx.clock.elapsed() + BATCH_PERIOD);
   }
 
   /** Held for a Job that will not count it, and so would never let it go. */
@@ -112,6 +141,9 @@ class JobController implements Controller {
     const settled = await this.#control.settled(key, job);
     const owned = (await this.#control.claim(job)).map((pod) => this.#writes.latest(key, pod));
     if (!settled) return { requeueAfter: RECHECK_INTERVAL };
+    const batchLeft = (this.#batchEnds.get(key) ?? 0) - this.#ctx.clock.elapsed();
+    if (batchLeft > 0 && owned.some(isActive)) return { requeueAfter: batchLeft };
+    this.#batchEnds.delete(key);
     const backoff = this.#backoffs.get(key);
     const plan = reconcileJob({ job, pods: owned, now: this.#ctx.clock.now(), gates: this.#ctx.gates, ...(backoff ? { backoff } : {}) });
     const withdrawn = new Set(plan.withdraw);

@@ -1,0 +1,75 @@
+// When the Job controller acts on pods that end. Time is simulated.
+import { afterEach, expect, test } from "bun:test";
+import type * as batchV1 from "../../api/gen/batch/v1.ts";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { isActive } from "../../api/rules/pods.ts";
+import { jobs, pods, resource } from "../../client/resources.ts";
+import { Cluster } from "../testing.ts";
+
+let cluster: Cluster;
+afterEach(() => cluster.stop());
+
+const TASKS = 50;
+const status = (): batchV1.JobStatus | undefined => cluster.list(jobs)[0]!.status;
+
+async function start(spec: Partial<batchV1.JobSpec>): Promise<void> {
+  cluster = new Cluster(["job"]);
+  await cluster.start();
+  const labels = { app: "j" };
+  const template = { metadata: { labels }, spec: { containers: [{ name: "c" }], restartPolicy: "Never" as const } };
+  await resource(cluster.api, jobs, "default").create({
+    metadata: { name: "j" },
+    spec: { selector: { matchLabels: labels }, template, parallelism: 3, completions: 4, backoffLimit: 1, ...spec },
+  });
+  await cluster.run(TASKS);
+}
+
+/** Ends the oldest active pod, and lets that many milliseconds pass. */
+async function end(phase: coreV1.PodPhase, milliseconds: number): Promise<void> {
+  // It ended long ago, so no backoff delays its replacement.
+  const conditions = [{ type: "Ready", status: "False", lastTransitionTime: "2020-01-01T00:00:00Z" } as const];
+  await resource(cluster.api, pods, "default").updateStatus({ ...cluster.list(pods).find(isActive)!, status: { phase, conditions } });
+  await cluster.run(TASKS);
+  cluster.clock.advance(milliseconds);
+  await cluster.run(TASKS);
+}
+
+test("pods that fail within a second get no replacement if they fail the Job together", async () => {
+  await start({ backoffLimit: 2 });
+  for (let i = 0; i < 3; i++) await end("Failed", 300);
+  expect([status()?.failed, cluster.list(pods).length]).toEqual([3, 3]);
+});
+
+test("each of them fails its index", async () => {
+  await start({ completionMode: "Indexed", backoffLimitPerIndex: 0 });
+  for (let i = 0; i < 3; i++) await end("Failed", 300);
+  expect(status()?.failedIndexes).toBe("0-2");
+});
+
+test("pods that succeed within a second all count, although the first meets the successPolicy", async () => {
+  await start({ completionMode: "Indexed", successPolicy: { rules: [{ succeededCount: 1 }] } });
+  for (let i = 0; i < 3; i++) await end("Succeeded", 300);
+  expect(status()?.completedIndexes).toBe("0-2");
+});
+
+test("further failures do not extend the second", async () => {
+  await start({ backoffLimit: 6 });
+  await end("Failed", 600);
+  expect(status()?.failed).toBeUndefined();
+  await end("Failed", 400);
+  expect(status()).toMatchObject({ failed: 2, active: 3 });
+});
+
+test("a change of the spec does not wait for it", async () => {
+  await start({});
+  await end("Failed", 0);
+  await cluster.edit(jobs, "j", (job) => ({ ...job, spec: { ...job.spec, suspend: true } }));
+  await cluster.run(TASKS);
+  expect(cluster.list(pods).filter(isActive)).toEqual([]);
+});
+
+test("nor does the pod after one that succeeded", async () => {
+  await start({});
+  await end("Succeeded", 0);
+  expect(status()).toMatchObject({ succeeded: 1, active: 3 });
+});
