@@ -293,8 +293,13 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     difference:
-      "A Job reacts to each pod that ends at once. If one pod fails the Job, others that end within the same second count as failed.",
-    reason: "Upstream collects changes of pods for a second, which delays every Job.",
+      "A Job without a `successPolicy` starts its next pod as soon as one succeeds. If another pod fails the Job within a second, the new pod counts as failed too.",
+    reason:
+      "Upstream collects all changes of pods for a second, which delays every Job. kubun does so only after a pod that may decide the Job's outcome.",
+  },
+  {
+    difference: "A ResourceQuota's usage includes an object that is created while the quota is recounted.",
+    reason: "Upstream counts from a cache that may lack the object, and stays too low until its next full recount, 5 minutes by default.",
   },
   {
     difference: "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",

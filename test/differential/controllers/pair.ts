@@ -130,7 +130,13 @@ export class Pair implements AsyncDisposable {
         : [];
     const flags = {
       "kube-scheduler": [`--config=${file("scheduler.json")}`],
-      "kube-controller-manager": [`--kubeconfig=${kubeconfig}`, `--controllers=${controllers.join()}`, "--kube-api-qps=-1"],
+      "kube-controller-manager": [
+        `--kubeconfig=${kubeconfig}`,
+        `--controllers=${controllers.join()}`,
+        "--kube-api-qps=-1",
+        // See the accepted differences. kubun keeps the default, so its count has to be right without this.
+        "--resource-quota-sync-period=5s",
+      ],
     };
     const children = Object.entries(flags).map(([program, own]) => {
       const command = [upstream(program), ...own, ...versions.flags, ...gates, "--leader-elect=false", "--secure-port=0"];

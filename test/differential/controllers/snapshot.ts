@@ -33,6 +33,8 @@ const masks: readonly (readonly [RegExp, string])[] = [
   [/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, "UID"],
   [/^10\.\d+\.\d+\.\d+$/, "IP"],
   [/-[bcdfghjklmnpqrstvwxz2456789]{5}(?![\w-])/g, "-RANDOM"],
+  // Of several such pods, upstream names the first in a Go map.
+  [/(?<=^found no controllers for pod )".*"$/, "POD"],
   // The scheduler's message counts the nodes of the other scenarios too.
   [/\b0\/\d+ nodes/g, "0/N nodes"],
   [
