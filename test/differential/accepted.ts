@@ -298,6 +298,10 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
       "Upstream collects all changes of pods for a second, which delays every Job. kubun does so only after a pod that may decide the Job's outcome.",
   },
   {
+    difference: "A pod that a Job stops itself, as when it is suspended, never matches a `FailJob` rule of its `podFailurePolicy`.",
+    reason: "Upstream fails the Job only if it happens to sync between the pod's exit and its removal.",
+  },
+  {
     difference: "A ResourceQuota's usage includes an object that is created while the quota is recounted.",
     reason: "Upstream counts from a cache that may lack the object, and stays too low until its next full recount, 5 minutes by default.",
   },

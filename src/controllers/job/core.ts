@@ -128,7 +128,8 @@ const notBefore = (start: string | undefined, time: string): string => (start &&
 function failure(job: Job, pods: readonly coreV1.Pod[], counts: Tally, startTime: string | undefined, now: number): Condition | undefined {
   const { spec } = job;
   const failed = (reason: string, message: string) => condition("FailureTarget", reason, message, now);
-  for (const pod of pods) {
+  // A pod that the Job stopped itself has lost its finalizer, and its exit code says nothing about the work.
+  for (const pod of pods.filter(isTracked)) {
     const message = isFailed(job, pod) ? judgeFailure(job, pod).message : undefined;
     if (message) return failed("PodFailurePolicy", message);
   }

@@ -243,6 +243,14 @@ describe("failures", () => {
     expect(finishedCondition(c.job)?.message).toBe("Container c for pod n/j-2 failed with exit code 42 matching FailJob rule at index 2");
   });
 
+  test("of pods that a suspension stops do not match podFailurePolicy", () => {
+    const c = new Cluster({ podFailurePolicy: { rules: [rule("FailJob", [137])] } }).spec({ suspend: true });
+    // Its kubelet has reported the exit, and has not removed it yet.
+    c.pods = c.pods.map((p) => ({ ...p, metadata: { ...p.metadata, finalizers: ["example.com/kubelet"] } }));
+    expect(c.end("j-0", "Failed", 137).spec({ suspend: false }).running).toEqual(["j-1"]);
+    expect(c.end("j-1", "Failed", 137).status).toMatchObject({ failed: 1, end: "PodFailurePolicy" });
+  });
+
   test("within a pod that restarts its containers count towards backoffLimit", () => {
     const template = { spec: { containers: [{ name: "c" }], restartPolicy: "OnFailure" as const } };
     const c = new Cluster({ backoffLimit: 2, template });
