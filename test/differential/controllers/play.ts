@@ -51,7 +51,9 @@ async function settle(sides: readonly [Side, Side], scenario: Scenario, versions
     if (sides[0].changes + sides[1].changes !== before) [quiet, found] = [0, undefined];
     if (quiet < settledAfter(scenario)) continue;
     found ??= [...differences(sides[0].snapshot(), sides[1].snapshot())].filter(isNew);
-    if (found.length === 0 || (quiet > DIFFERENT_AFTER && !sides.some((side) => side.awaitsScheduler))) return found;
+    // The clusters are also equal while neither scheduler has tried a pod.
+    if (sides.some((side) => side.awaitsScheduler)) continue;
+    if (found.length === 0 || quiet > DIFFERENT_AFTER) return found;
     // Upstream may leave the status stale after a change of a node. Its cache has the node by now.
     if (!isResynced && found.every(({ path }) => path.startsWith("DaemonSet.status."))) {
       isResynced = true;

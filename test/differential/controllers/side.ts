@@ -75,7 +75,7 @@ export class Side {
 
   /** On a busy machine, a pod of low priority can wait long behind those of other scenarios. */
   get awaitsScheduler(): boolean {
-    return this.#pods().some(({ spec, status }) => !spec.nodeName && !status?.conditions?.length);
+    return this.#pods().some(({ spec, status }) => !spec.nodeName && !status?.conditions?.length && !status?.nominatedNodeName);
   }
 
   /** Whether an ordered StatefulSet waits for one of its pods. */
