@@ -148,3 +148,13 @@ test("an object that an older version took with a fault can be changed, and gets
   expect(change("ConfigMap", config("a/b"), config("a/b", { immutable: true }))).toEqual([]);
   expect(change("ConfigMap", config("a/b"), config("c/d"))).toHaveLength(1);
 });
+
+test("a Service's new healthCheckNodePort is also checked for its range", () => {
+  const service = (healthCheckNodePort: number) => ({
+    spec: { type: "LoadBalancer", externalTrafficPolicy: "Local", ports: [{ port: 80 }], healthCheckNodePort },
+  });
+  expect(change("Service", service(30_000), service(-1))).toEqual([
+    "spec.healthCheckNodePort: Forbidden: field is immutable",
+    "spec.healthCheckNodePort: Invalid value: -1: must be between 1 and 65535, inclusive",
+  ]);
+});

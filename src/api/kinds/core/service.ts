@@ -176,6 +176,8 @@ export const service: Rules<core.Service> = {
         spec.healthCheckNodePort,
         "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'",
       );
+    else if (spec.healthCheckNodePort && (spec.healthCheckNodePort < 1 || spec.healthCheckNodePort > 65_535))
+      errors.invalid("spec.healthCheckNodePort", spec.healthCheckNodePort, "must be between 1 and 65535, inclusive");
     if (balanced && spec.loadBalancerClass !== undefined)
       errors.names("spec.loadBalancerClass", spec.loadBalancerClass, qualifiedName(spec.loadBalancerClass));
     if (balanced && old?.spec.type === "LoadBalancer" && spec.loadBalancerClass !== old.spec.loadBalancerClass)
