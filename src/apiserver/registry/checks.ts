@@ -23,13 +23,16 @@ export interface Checked {
   readonly object: Fresh;
   readonly old: Stored | undefined;
   readonly subresource: string;
+  /** Errors that were found before, and are listed first. */
+  readonly known?: readonly FieldError[];
 }
 
 /** Throws 422 if the object is invalid; otherwise adds its warnings to the request. */
 export function check(checker: Checker, checked: Checked): Promise<void> | void {
   const { info, context, gates } = checker;
-  const { object, old, subresource } = checked;
-  const conclude = (errors: readonly FieldError[]) => {
+  const { object, old, subresource, known } = checked;
+  const conclude = (own: readonly FieldError[]) => {
+    const errors = known ? [...known, ...own] : own;
     if (errors.length)
       throw invalid(
         { group: info.group, kind: info.kind },

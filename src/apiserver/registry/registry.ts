@@ -86,7 +86,7 @@ export interface Strategy<T = ApiObject> {
   readonly cleanup?: string;
   /** Finalizers outside metadata hold the object back. */
   heldBack?(object: T): boolean;
-  /** Changes what a deletion leaves behind while finalizers hold it. */
+  /** Changes what the first deletion leaves behind while finalizers hold it. */
   markDeleted?(object: T): void;
   /** Finds what is wrong with an object besides what src/api knows, and warns of what only may be. */
   validate?(
@@ -96,6 +96,8 @@ export interface Strategy<T = ApiObject> {
     context: RequestContext,
     gates: FeatureGates,
   ): readonly FieldError[] | Promise<readonly FieldError[]>;
+  /** Errors that depend on other objects. Unlike `validate`, it always runs on the main thread. */
+  validateInCluster?(object: T, old: T | undefined, parts: Parts): readonly FieldError[];
   /** Says by the object whether the user may, where verb and resource do not tell. Throws a StatusError to refuse. */
   guard?(write: GuardedWrite<T>, parts: Parts): Promise<void> | void;
   /** The same for the subresource status. */

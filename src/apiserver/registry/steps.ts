@@ -187,7 +187,8 @@ export function generation({ registry, kind, subresource, object, old }: Write):
 
 export function validation({ registry, resource, object, old, subresource, context, large = false }: Write): Promise<void> | void {
   const checker = { info: resource.info, strategy: resource.strategy, gates: registry.gates, context };
-  return runTask("check", checker, { object, old, subresource }, large);
+  const known = resource.strategy.validateInCluster?.(object, old, registry.parts);
+  return runTask("check", checker, { object, old, subresource, known }, large);
 }
 
 const statuses = new WeakMap<MessageSchema, unknown>();

@@ -1,22 +1,22 @@
 // Devices that others use can be looked at from namespaces that an administrator has
 // marked for it (KEP-5018).
 import type * as resource from "../../../api/gen/resource/v1.ts";
-import { invalid } from "../../../api/status.ts";
+import type { FieldError } from "../../../api/status.ts";
 import { Errors } from "../../../api/validation/errors.ts";
 import type { Parts } from "../../registry/hook.ts";
 
 const LABEL = "resource.kubernetes.io/admin-access";
 
 interface Owned {
-  readonly metadata: { readonly name?: string; readonly namespace?: string };
+  readonly metadata: { readonly namespace?: string };
 }
 
-/** Throws a StatusError unless the namespace has the label. `at`: the field that asks for it, undefined where none does. */
-function check({ metadata }: Owned, kind: string, at: string | undefined, { labelsOf }: Parts): void {
-  if (at === undefined || labelsOf(metadata.namespace ?? "")?.[LABEL] === "true") return;
+/** An error unless the namespace has the label. `at`: the field that asks for it, undefined where none does. */
+function check({ metadata }: Owned, at: string | undefined, { labelsOf }: Parts): FieldError[] {
+  if (at === undefined || labelsOf(metadata.namespace ?? "")?.[LABEL] === "true") return [];
   const errors = new Errors();
   errors.forbidden(at, `admin access to devices requires the \`${LABEL}: true\` label on the containing namespace`);
-  throw invalid({ group: "resource.k8s.io", kind }, metadata.name ?? "", errors.list);
+  return errors.list;
 }
 
 const place = (list: readonly ({ adminAccess?: boolean } | undefined)[] | undefined, field: string): string | undefined => {
@@ -24,10 +24,9 @@ const place = (list: readonly ({ adminAccess?: boolean } | undefined)[] | undefi
   return i < 0 ? undefined : `${field}[${i}].adminAccess`;
 };
 
-export const checkRequests = (object: Owned, kind: string, devices: resource.DeviceClaim | undefined, parts: Parts): void =>
+export const checkRequests = (object: Owned, devices: resource.DeviceClaim | undefined, parts: Parts): FieldError[] =>
   check(
     object,
-    kind,
     place(
       devices?.requests?.map((r) => r.exactly),
       "spec.devices.requests",
@@ -35,8 +34,7 @@ export const checkRequests = (object: Owned, kind: string, devices: resource.Dev
     parts,
   );
 
-export function checkResults(claim: resource.ResourceClaim, old: resource.ResourceClaim | undefined, parts: Parts): void {
-  const asked = (c: resource.ResourceClaim | undefined) =>
-    place(c?.status?.allocation?.devices?.results, "status.allocation.devices.results");
-  if (asked(old) === undefined) check(claim, "ResourceClaim", asked(claim), parts);
+export function checkResults(claim: resource.ResourceClaim, old: resource.ResourceClaim, parts: Parts): FieldError[] {
+  const asked = (c: resource.ResourceClaim) => place(c.status?.allocation?.devices?.results, "status.allocation.devices.results");
+  return asked(old) === undefined ? check(claim, asked(claim), parts) : [];
 }

@@ -27,6 +27,15 @@ test("admin access takes a namespace that is marked for it", async () => {
     const refused = await s.call("POST", path, body);
     expect(refused).toMatchObject({ code: 422, body: { message: expect.stringContaining(text) } });
   }
+  const misnamed = await s.call("POST", API, { ...claim, metadata: { name: "A" } });
+  expect(misnamed.body).toMatchObject({
+    details: { causes: [{ field: "spec.devices.requests[0].adminAccess" }, { field: "metadata.name" }] },
+  });
+  await s.call("POST", API, { metadata: { name: "plain" }, spec: asks() });
+  const status = { allocation: { devices: { results: [{ request: "r", ...device, adminAccess: true }] } } };
+  expect((await s.call("PATCH", `${API}/plain/status`, { status }, "application/merge-patch+json")).body).toMatchObject({
+    details: { causes: [{ field: "status.allocation.devices.results[0].adminAccess" }] },
+  });
   const labels = { "resource.kubernetes.io/admin-access": "true" };
   await s.call("PATCH", "/api/v1/namespaces/default", { metadata: { labels } }, "application/merge-patch+json");
   expect((await s.call("POST", API, claim)).code).toBe(201);

@@ -7,5 +7,5 @@ const placed = ({ spec }: resource.ResourceClaimTemplate) => selectorsOf(spec?.s
 
 export const resourceClaimTemplate: Strategy<resource.ResourceClaimTemplate> = {
   validate: (template, old) => checkSelectors(placed(template), old && placed(old)),
-  guard: ({ object, old }, parts) => (old ? undefined : checkRequests(object, "ResourceClaimTemplate", object.spec?.spec?.devices, parts)),
+  validateInCluster: (template, old, parts) => (old ? [] : checkRequests(template, template.spec?.spec?.devices, parts)),
 };

@@ -8,9 +8,8 @@ import { checkStatusAccess } from "./status-access.ts";
 export const resourceClaim: Strategy<resource.ResourceClaim> = {
   // What it asks for can't be changed.
   validate: ({ spec }, old) => (old ? [] : checkSelectors(selectorsOf(spec?.devices, "spec.devices"))),
-  guard: ({ object, old }, parts) => (old ? undefined : checkRequests(object, "ResourceClaim", object.spec?.devices, parts)),
+  validateInCluster: (claim, old, parts) => (old ? checkResults(claim, old, parts) : checkRequests(claim, claim.spec?.devices, parts)),
   async guardStatus({ object, old, context, verb, gates }, parts) {
-    checkResults(object, old, parts);
     if (gates.enabled("DRAResourceClaimGranularStatusAuthorization"))
       await checkStatusAccess(object, old?.status ?? {}, { user: context.user, verb }, parts.rights.allowed);
   },
