@@ -31,7 +31,9 @@ export function ofScale(object: KubeObject, path: readonly string[]): ManagedFie
 export function afterScale(object: KubeObject, path: readonly string[], scale: Entries): ManagedFieldsEntry[] | undefined {
   const [managers, own] = [managersOf(object.metadata.managedFields), setOf(path)];
   const now = new Map(owning(inScale, scale));
-  for (const [id, manager] of managers) if (!now.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
+  // As upstream, an owner of the replicas stays one while it manages any part of the Scale.
+  const staying = managersOf(scale);
+  for (const [id, manager] of managers) if (!staying.has(id)) managers.set(id, { ...manager, set: difference(manager.set, own) });
   for (const [id, manager] of now) {
     const before = managers.get(id);
     managers.set(id, { ...manager, apiVersion: before?.apiVersion ?? object.apiVersion!, set: before ? union(before.set, own) : own });

@@ -26,6 +26,9 @@ test("who applies a scale meets the managers of the replicas, and becomes one", 
   expect(await scale(3, true)).toMatchObject({ spec: { replicas: 3 } });
   expect(await owners()).toEqual(["scaler Apply apps/v1 scale"]);
   await expect(deploy()).rejects.toThrow('conflict with "scaler" with subresource "scale": .spec.replicas');
+  const withoutReplicas = { apiVersion: "autoscaling/v1", kind: "Scale", metadata, spec: {} };
+  await api.patch({ ...at, subresource: "scale" }, "apply", withoutReplicas, { fieldManager: "scaler" });
+  expect(await owners()).toEqual(["scaler Apply apps/v1 scale"]);
   const mislabeled = api.patch({ ...at, subresource: "scale" }, "merge", { metadata: { labels: { a: "b/c" } } });
   await expect(mislabeled).rejects.toThrow('Scale.autoscaling "web" is invalid: metadata.labels');
 });
