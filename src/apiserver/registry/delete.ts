@@ -77,7 +77,9 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   const { strategy } = resource;
   const meta = object.metadata;
   const finalizers = finalizersFor(resource, object, options);
-  const held = finalizers.length > 0 || (strategy.heldBack?.(object) ?? false);
+  const isHeldBack = strategy.heldBack?.(object) ?? false;
+  if (meta.deletionTimestamp && isHeldBack) return "unchanged";
+  const held = finalizers.length > 0 || isHeldBack;
   const before = meta.deletionGracePeriodSeconds ?? 0;
   const grace = strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0;
   let at: number;
@@ -93,14 +95,15 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
     at = now + period * 1000;
   }
   if (!held && period === 0) return "gone";
-  if (meta.deletionTimestamp && period === before && finalizers === (meta.finalizers ?? finalizers)) return "unchanged";
+  if (meta.deletionTimestamp && period === meta.deletionGracePeriodSeconds && finalizers === (meta.finalizers ?? finalizers))
+    return "unchanged";
   const next: Fresh = { ...object, metadata: { ...meta } } as Fresh;
   next.metadata.deletionTimestamp = timestamp(at);
   next.metadata.deletionGracePeriodSeconds = period;
   if (finalizers.length) next.metadata.finalizers = [...finalizers];
   else delete next.metadata.finalizers;
   if (!meta.deletionTimestamp && meta.generation) next.metadata.generation = meta.generation + 1;
-  strategy.markDeleted?.(next);
+  if (!meta.deletionTimestamp) strategy.markDeleted?.(next);
   return next;
 }
 

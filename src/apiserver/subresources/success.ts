@@ -1,15 +1,20 @@
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { Entry } from "../storage/entry.ts";
 
 /** A Status that says yes. `code` is the answer's HTTP code. */
-export function success(code: number, details?: object): Entry {
+export function success(code: number, details?: object, metadata: object = {}): Entry {
   const status = {
     kind: "Status",
     apiVersion: "v1",
-    metadata: {},
+    metadata,
     status: "Success",
     ...(details ? { details } : {}),
     ...(code ? { code } : {}),
   };
   return new Entry("", 0, status as unknown as KubeObject);
 }
+
+/** The metadata of the Status that answers a deletion or an eviction. */
+export const deletionMeta = ({ object }: Entry, gates: FeatureGates): { resourceVersion?: string } =>
+  gates.atLeast("1.38") ? { resourceVersion: object.metadata.resourceVersion } : {};

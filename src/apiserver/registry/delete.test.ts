@@ -1,0 +1,27 @@
+import { expect, test } from "bun:test";
+import type { KubeObject } from "../../api/object.ts";
+import { startApiServer } from "../../testing/api-server.ts";
+
+test("a Namespace gets a grace period only from a deletion after it has been finalized", async () => {
+  await using s = await startApiServer();
+  const path = "/api/v1/namespaces/n";
+  const remove = async (query = "") => (await s.call("DELETE", path + query)).body as KubeObject;
+  await s.call("POST", "/api/v1/namespaces", { metadata: { name: "n", finalizers: ["example.com/a"] } });
+  const marked = await remove();
+  expect(marked.metadata.deletionGracePeriodSeconds).toBeUndefined();
+  expect(await remove("?propagationPolicy=Orphan")).toEqual(marked);
+  await s.call("PUT", `${path}/finalize`, { ...marked, spec: {} });
+  expect((await remove()).metadata).toMatchObject({ deletionTimestamp: marked.metadata.deletionTimestamp, deletionGracePeriodSeconds: 0 });
+});
+
+test("in 1.38, a deletion and an eviction answer with the resourceVersion of the removal", async () => {
+  await using s = await startApiServer({ kubernetesVersion: "1.38", disabledAdmission: ["ServiceAccount"] });
+  const [core, metadata] = ["/api/v1/namespaces/default", { name: "a" }];
+  const versionOf = async (method: string, path: string, body?: object) =>
+    Number(((await s.call(method, `${core}/${path}`, body)).body as KubeObject).metadata.resourceVersion);
+  const secret = await versionOf("POST", "secrets", { metadata });
+  expect(await versionOf("DELETE", "secrets/a?dryRun=All")).toBe(secret);
+  expect(await versionOf("DELETE", "secrets/a")).toBeGreaterThan(secret);
+  const pod = await versionOf("POST", "pods", { metadata, spec: { containers: [{ name: "c", image: "i" }] } });
+  expect(await versionOf("POST", "pods/a/eviction", { apiVersion: "policy/v1", kind: "Eviction", metadata })).toBeGreaterThan(pod);
+});
