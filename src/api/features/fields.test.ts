@@ -74,3 +74,11 @@ test("a pod loses image volumes with their mounts, restart rules with their poli
   dropDisabled(pod, gates, kept, { spec: spec() });
   expect(kept).toEqual({ spec: spec() });
 });
+
+test("a PVC loses a data source in another namespace, and a template of one keeps it", () => {
+  const claim = () => ({ spec: { dataSourceRef: { kind: "A", name: "a", namespace: "other" } } });
+  const [alone, set] = [claim(), { spec: { volumeClaimTemplates: [claim()] } }];
+  dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, new FeatureGates(), alone);
+  dropDisabled(kindNamed("apps/v1/StatefulSet").schema, new FeatureGates(), set);
+  expect<unknown>([alone, ...set.spec.volumeClaimTemplates]).toEqual([{ spec: {} }, claim()]);
+});

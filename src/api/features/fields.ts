@@ -20,6 +20,8 @@ export const keptFields: Readonly<Record<string, string>> = {
   "NodeRuntimeHandlerFeatures.userNamespaces": "upstream drops handlers only where RecursiveReadOnlyMounts is off too, and it can't be",
   "NodeStatus.runtimeHandlers": "upstream drops them only where RecursiveReadOnlyMounts is off too, and it can't be",
   "PodLogOptions.stream": "a parameter of a request, which the log's reader refuses",
+  "PodSpec.podNetwork": "without it an isolated pod would join the pod network, so validation refuses it",
+  "SeccompProfile.oci": "validation refuses the type that it belongs to",
   "TokenRequestSpec.attestations": "the request is not stored, and tokens have no attestations",
 };
 
@@ -27,6 +29,11 @@ export const keptFields: Readonly<Record<string, string>> = {
 const parents: Readonly<Record<string, "always" | "empty">> = {
   "TypedObjectReference.namespace": "always",
   "Lifecycle.stopSignal": "empty",
+};
+
+/** Fields that only one kind loses. Templates of that kind keep them. */
+const onlyIn: Readonly<Record<string, string>> = {
+  "TypedObjectReference.namespace": "k8s.io.api.core.v1.PersistentVolumeClaim",
 };
 
 /** "ContainerStatus.stopSignal" */
@@ -58,13 +65,13 @@ export function reachable(schema: MessageSchema): Set<MessageSchema> {
 }
 
 /** What to look at in a message itself. */
-type Select = (message: MessageSchema, gates: FeatureGates) => Pick<Plan, "off" | "whole">;
+type Select = (message: MessageSchema, gates: FeatureGates, root: MessageSchema) => Pick<Plan, "off" | "whole">;
 
-const disabled: Select = (message, gates) => ({
+const disabled: Select = (message, gates, root) => ({
   off: message.jsonFields.flatMap((field) => {
     if (!field.featureGate || gates.allEnabled(field.featureGate)) return [];
     const name = fieldName(message, field);
-    if (name in keptFields) return [];
+    if (name in keptFields || (onlyIn[name] ?? root.name) !== root.name) return [];
     return [{ field, ...(parents[name] ? { parent: parents[name] } : {}) }];
   }),
   whole:
@@ -83,7 +90,7 @@ function makePlan(schema: MessageSchema, gates: FeatureGates, select: Select): P
   const all = reachable(schema);
   const plans = new Map<MessageSchema, Pick<Plan, "off" | "whole"> & { into: { field: FieldSchema; plan: Plan }[] }>();
   for (const message of all) {
-    const { whole, off } = select(message, gates);
+    const { whole, off } = select(message, gates, schema);
     if (whole || off.length > 0) plans.set(message, { whole, off, into: [] });
   }
   // Those that lead there, from the inside out.

@@ -30,14 +30,20 @@ const usesRestartRules = (spec: coreV1.PodSpec) =>
 
 const isUnmasked = (container: Container) => (container.securityContext?.procMount ?? "Default") !== "Default";
 
+const losesPodNetwork = (gates: FeatureGates): boolean => gates.atLeast("1.38") && !gates.allEnabled("NetworkIsolatedPods");
+
 /** Whether one of these features is off. */
 export const podSpecLoses = (gates: FeatureGates): boolean =>
-  !gates.allEnabled("ImageVolume") || !gates.allEnabled("ContainerRestartRules") || !gates.enabled("ProcMountType");
+  !gates.allEnabled("ImageVolume") ||
+  !gates.allEnabled("ContainerRestartRules") ||
+  !gates.enabled("ProcMountType") ||
+  losesPodNetwork(gates);
 
 export function dropFromPodSpec(spec: coreV1.PodSpec, old: coreV1.PodSpec | undefined, gates: FeatureGates): void {
   if (!gates.allEnabled("ImageVolume") && !old?.volumes?.some((volume) => volume.image)) dropImageVolumes(spec);
   if (!gates.allEnabled("ContainerRestartRules") && !(old && usesRestartRules(old)))
     for (const container of containersOf(spec)) if (restartsByRule(spec, container)) delete container.restartPolicy;
+  if (spec.podNetwork === "Default" && old?.podNetwork === undefined && losesPodNetwork(gates)) delete spec.podNetwork;
   if (!gates.enabled("ProcMountType") && !(old && containersOf(old).some(isUnmasked)))
     for (const container of containersOf(spec)) if (isUnmasked(container)) container.securityContext!.procMount = "Default";
 }

@@ -24,6 +24,8 @@ const PART = "(?:0|[1-9]\\d*|\\d*[a-zA-Z-][0-9a-zA-Z-]*)";
 const semver = new RegExp(
   `^(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)\\.(?:0|[1-9]\\d*)(?:-${PART}(?:\\.${PART})*)?(?:\\+[0-9a-zA-Z-]+(?:\\.[0-9a-zA-Z-]+)*)?$`,
 );
+/** A number of 19 or more digits in a valid version, before its build metadata. */
+const LONG_NUMBER = /^(?:[^+]*\.|[\d.]+-)?\d{19,}(?:$|[.+])|^\d+\.\d+\.\d{19,}/;
 
 /** The path of a map's entry. A key that is longer than a valid one loses its middle. */
 function entry(field: string, key: string, most = LONGEST_DOMAIN + 1 + LONGEST_NAME): string {
@@ -49,8 +51,10 @@ export function poolName(name: string, field: string, errors: Errors): void {
 /** "size", or "example.com/size". */
 export function property(name: string, field: string, errors: Errors): void {
   const at = name.indexOf("/");
-  // Upstream accepts a name with several slashes.
-  if (at !== name.lastIndexOf("/")) return;
+  if (at !== name.lastIndexOf("/")) {
+    if (errors.gates.atLeast("1.38")) errors.invalid(field, name, "must not contain more than one slash");
+    return;
+  }
   const id = name.slice(at + 1);
   if (at === 0) errors.invalid(field, "", "the domain must not be empty");
   else if (at > 0) driverName(name.slice(0, at), field, errors);
@@ -64,10 +68,22 @@ export function property(name: string, field: string, errors: Errors): void {
     );
 }
 
+/** The names of the capacity that a request asks for, or that its allocation consumes. */
+export function capacityNames(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
+  if (errors.gates.atLeast("1.38")) for (const name of Object.keys(amounts ?? {})) property(name, entry(field, name), errors);
+}
+
+function version(value: string, field: string, errors: Errors): void {
+  const text = "must be a string compatible with semver.org spec 2.0.0";
+  if (!errors.gates.atLeast("1.38")) {
+    if (!semver.test(value)) errors.invalid(field, value, text);
+  } else if (!semver.test(value) || LONG_NUMBER.test(value)) errors.invalid(field, value, `${text}, with at most 18 digits in numbers`);
+}
+
 function attribute(a: resource.DeviceAttribute, field: string, errors: Errors): void {
   const text = (value: string, at: string, isVersion: boolean): void => {
     if (value.length > LONGEST_VALUE) errors.tooLong(at, LONGEST_VALUE);
-    if (isVersion && !semver.test(value)) errors.invalid(at, value, "must be a string compatible with semver.org spec 2.0.0");
+    if (isVersion) version(value, at, errors);
   };
   for (const key of ["string", "version"] as const) {
     if (a[key] !== undefined) text(a[key], `${field}.${key}`, key === "version");
@@ -86,7 +102,7 @@ function counters(map: Record<string, resource.Counter> | undefined, field: stri
   const names = Object.keys(map ?? {});
   if (names.length === 0) return errors.required(field);
   if (names.length > MOST_COUNTERS) return errors.tooMany(field, names.length, MOST_COUNTERS);
-  for (const name of names) errors.names(entry(field, name, 63), name, dns1123Label(name));
+  for (const name of names) errors.names(errors.gates.atLeast("1.38") ? field : entry(field, name, 63), name, dns1123Label(name));
 }
 
 /** Each has a name that no other has. */
@@ -125,6 +141,13 @@ function places(of: Placed & { perDeviceNodeSelection?: boolean }, field: string
     if (of[key]) found.push(key);
     else if (of[key] === false) errors.invalid(`${field}.${key}`, false, "must be either unset or set to true");
   return found;
+}
+
+/** The selectors of several devices can be joined then. */
+function oneTerm({ nodeSelector: selector }: Placed, field: string, errors: Errors): void {
+  const terms = selector?.nodeSelectorTerms;
+  if (selector && terms?.length !== 1)
+    errors.invalid(`${field}.nodeSelector.nodeSelectorTerms`, terms, "must have exactly one node selector term");
 }
 
 export function taint({ key = "", value = "", effect }: resource.DeviceTaint, field: string, errors: Errors): void {
@@ -198,6 +221,7 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
     },
   );
   const found = placedAlone ? places(d, field, errors) : [];
+  if (placedAlone && errors.gates.atLeast("1.38")) oneTerm(d, field, errors);
   const one = `exactly one of ${quoted(["nodeName", "nodeSelector"])}, or \`allNodes\` is required when \`perDeviceNodeSelection\` is set to true in the ResourceSlice spec`;
   if (!placedAlone && (d.nodeName ?? d.nodeSelector ?? d.allNodes) !== undefined)
     errors.invalid(
@@ -224,10 +248,7 @@ export function deviceSlice(spec: resource.ResourceSliceSpec, field: string, err
   const one = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
   if (found.length === 0) errors.required(field, one);
   else if (found.length > 1) errors.invalid(field, `{${quoted(found)}}`, `${one}, but multiple fields are set`);
-  const terms = spec.nodeSelector?.nodeSelectorTerms;
-  // Those of several slices can be joined then.
-  if (spec.nodeSelector && terms?.length !== 1)
-    errors.invalid(`${field}.nodeSelector.nodeSelectorTerms`, terms, "must have exactly one node selector term");
+  oneTerm(spec, field, errors);
   skippedOperations(spec.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   if (spec.sharedCounters && spec.devices) errors.invalid(field, "", "only one of `sharedCounters` or `devices` is allowed");
   const isSpecial = (spec.devices ?? []).some((d) => d.taints?.length || d.consumesCounters?.length || hasLists(d));

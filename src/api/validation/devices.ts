@@ -2,7 +2,8 @@
 // whoever allocates devices to compile.
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
-import { driverName, property } from "./device-slice.ts";
+import { compareQuantity } from "../quantity.ts";
+import { capacityNames, driverName, property } from "./device-slice.ts";
 import type { Errors } from "./errors.ts";
 
 const MOST = 32;
@@ -59,6 +60,15 @@ function request(r: Request, field: string, errors: Errors): void {
   } else if (mode !== "ExactCount") errors.notSupported(`${field}.allocationMode`, mode, ["All", "ExactCount"]);
   else if (count <= 0) errors.invalid(`${field}.count`, count, "must be greater than zero");
   r.tolerations?.forEach((one, i) => toleration(one, `${field}.tolerations[${i}]`, errors));
+  if (r.capacity?.requests && errors.gates.atLeast("1.38")) capacityRequests(r.capacity.requests, `${field}.capacity.requests`, errors);
+}
+
+function capacityRequests(requests: Readonly<Record<string, string>>, field: string, errors: Errors): void {
+  capacityNames(requests, field, errors);
+  const amounts = Object.entries(requests);
+  if (amounts.length > MOST) return errors.tooMany(field, amounts.length, MOST);
+  for (const [name, amount] of amounts)
+    if (compareQuantity(amount, "0") < 0) errors.invalid(`${field}[${name}]`, amount, "must be greater than or equal to 0");
 }
 
 function toleration({ key, operator = "Equal", value = "", effect }: resource.DeviceToleration, field: string, errors: Errors): void {

@@ -87,7 +87,7 @@ export function podUpdate({ spec }: core.Pod, { spec: old }: core.Pod, errors: E
 }
 
 /** Through /ephemeralcontainers: what was added stays as it is. */
-export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata }: core.Pod, errors: Errors): void {
+export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata, status }: core.Pod, errors: Errors): void {
   if (isMirrorPod({ metadata })) errors.forbidden("[]", "static pods do not support ephemeral containers");
   for (const before of old.ephemeralContainers ?? []) {
     const now = spec.ephemeralContainers?.findLast((c) => c.name === before.name);
@@ -95,4 +95,15 @@ export function ephemeralUpdate({ spec }: core.Pod, { spec: old, metadata }: cor
     if (!now) errors.forbidden("spec.ephemeralContainers", `${what} removed`);
     else if (!deepEqual(now, before)) errors.forbidden("spec.ephemeralContainers", `${what} changed`);
   }
+  if (!errors.gates.atLeast("1.38")) return;
+  const namesOf = (...lists: (readonly { name: string }[] | undefined)[]) => new Set(lists.flatMap((list = []) => list.map((c) => c.name)));
+  const reported = namesOf(status?.initContainerStatuses, status?.containerStatuses, status?.ephemeralContainerStatuses);
+  const stale = reported.difference(namesOf(old.initContainers, old.containers, old.ephemeralContainers));
+  spec.ephemeralContainers?.forEach(({ name }, i) => {
+    if (stale.has(name))
+      errors.forbidden(
+        `spec.ephemeralContainers[${i}].name`,
+        `a status for container ${JSON.stringify(name)} is still present; the name may not be reused until the previous container's status is removed`,
+      );
+  });
 }

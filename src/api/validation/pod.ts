@@ -50,6 +50,8 @@ export function podSpec(spec: core.PodSpec, field: string, errors: Errors, added
   if (spec.hostname) errors.names(`${field}.hostname`, spec.hostname, dns1123Label(spec.hostname));
   if (spec.subdomain) errors.names(`${field}.subdomain`, spec.subdomain, dns1123Label(spec.subdomain));
   hostnameOverride(spec, `${field}.hostnameOverride`, errors);
+  if (spec.podNetwork !== undefined && !errors.gates.allEnabled("NetworkIsolatedPods"))
+    errors.forbidden(`${field}.podNetwork`, "the NetworkIsolatedPods feature gate is disabled");
   if (spec.runtimeClassName !== undefined)
     errors.names(`${field}.runtimeClassName`, spec.runtimeClassName, dns1123Subdomain(spec.runtimeClassName));
   if (spec.priorityClassName) errors.names(`${field}.priorityClassName`, spec.priorityClassName, dns1123Subdomain(spec.priorityClassName));

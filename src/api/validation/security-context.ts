@@ -38,10 +38,18 @@ function profile(
   else if (Buffer.byteLength(name) > MAX_APP_ARMOR_PROFILE) errors.tooLong(at, MAX_APP_ARMOR_PROFILE);
 }
 
+function ociProfile({ type, oci }: core.SeccompProfile, field: string, errors: Errors): void {
+  if (type === "OCI" && !errors.gates.allEnabled("SecurityProfileOCI"))
+    errors.notSupported(`${field}.type`, type, ["Localhost", "RuntimeDefault", "Unconfined"]);
+  if (type === "OCI" && !oci) errors.invalid(`${field}.oci`, "", 'must be specified when `type` is "OCI"');
+  if (type !== "OCI" && oci) errors.invalid(`${field}.oci`, "", 'may only be specified when `type` is "OCI"');
+}
+
 /** The fields that a pod's and a container's have in common. */
 function common(context: core.SecurityContext | core.PodSecurityContext, field: string, errors: Errors): void {
   for (const key of ["runAsUser", "runAsGroup"] as const) unixId(context[key], `${field}.${key}`, errors);
   for (const key of ["seccompProfile", "appArmorProfile"] as const) if (context[key]) profile(key, context[key], field, errors);
+  if (context.seccompProfile && errors.gates.atLeast("1.38")) ociProfile(context.seccompProfile, `${field}.seccompProfile`, errors);
   if (context.windowsOptions) windowsOptions(context.windowsOptions, `${field}.windowsOptions`, errors);
 }
 

@@ -24,12 +24,21 @@ export const deviceTaintRule: Rules<resource.DeviceTaintRule> = {
       if (count > MAX_CONDITIONS) errors.tooMany("status.conditions", count, MAX_CONDITIONS);
       return;
     }
-    const { driver, pool, device } = spec.deviceSelector ?? {};
+    const { driver, pool, device, all } = spec.deviceSelector ?? {};
     if (driver !== undefined) driverName(driver, "spec.deviceSelector.driver", errors);
     if (pool !== undefined) poolName(pool, "spec.deviceSelector.pool", errors);
     if (device !== undefined) errors.names("spec.deviceSelector.device", device, dns1123Label(device));
+    for (const [key, value] of Object.entries({ driver, pool, device }))
+      if (all !== undefined && value !== undefined) errors.forbidden(`spec.deviceSelector.${key}`, "may not be set when all is set");
+    if (all === false) errors.invalid("spec.deviceSelector.all", all, "must not be equal to false");
     taint(spec.taint, "spec.taint", errors);
   },
+  warnings: ({ spec: { deviceSelector: selector } }, _old, gates) =>
+    gates.atLeast("1.38") && selector && Object.values(selector).every((value) => value === undefined)
+      ? [
+          "spec.deviceSelector: an empty selector matches every device from every driver in the cluster; set `all: true` to make this explicit and silence this warning",
+        ]
+      : [],
   table: {
     columns: [nameColumn, text("Key"), text("Value"), text("Effect"), text("TimeAdded"), ageColumn],
     cells(rule) {

@@ -1,5 +1,6 @@
 import type * as scheduling from "../../gen/scheduling/v1.ts";
 import { age, ageColumn, flag, name, nameColumn, number, text } from "../../printers/column.ts";
+import { IMMUTABLE } from "../../validation/errors.ts";
 import type { Rules } from "../model/kind.ts";
 
 const systemValues: Readonly<Record<string, number>> = { "system-node-critical": 2_000_001_000, "system-cluster-critical": 2_000_000_000 };
@@ -25,7 +26,10 @@ export const priorityClass: Rules<scheduling.PriorityClass> = {
     if (problem)
       errors.forbidden("metadata.name", `priority class names with 'system-' prefix are reserved for system use only. error: ${problem}`);
     if (old) errors.skip("preemptionPolicy");
-    if (old && p.value !== old.value) errors.forbidden("value", "may not be changed in an update.");
+    if (old && p.value !== old.value) {
+      if (errors.gates.atLeast("1.38")) errors.invalid("value", p.value, IMMUTABLE);
+      else errors.forbidden("value", "may not be changed in an update.");
+    }
   },
   table: {
     columns: [nameColumn, number("Value"), flag("Global-Default"), ageColumn, text("PreemptionPolicy")],

@@ -1,0 +1,104 @@
+// Rules that 1.38 adds without a feature gate.
+import { expect, test } from "bun:test";
+import { copy } from "../equal.ts";
+import { dropDisabled } from "../features/fields.ts";
+import { FeatureGates } from "../features/gates.ts";
+import { kindNamed, kinds } from "../kinds/mod.ts";
+import type { KubeObject } from "../object.ts";
+import { validate } from "./mod.ts";
+
+const [older, newer] = [new FeatureGates({}, "1.37"), new FeatureGates({}, "1.38")];
+const infoOf = (kind: string) => kinds.findLast((k) => k.kind === kind) ?? kindNamed(`resource.k8s.io/v1/${kind}` as never);
+
+/** The causes, as "field reason". */
+function causes(kind: string, body: object, { old, door, gates = newer }: { old?: object; door?: string; gates?: FeatureGates } = {}) {
+  const info = infoOf(kind);
+  const made = (fields: object): KubeObject => {
+    const object = copy({ metadata: { name: "a", ...(info.namespaced && { namespace: "default" }) }, ...fields });
+    info.defaults?.(object, gates);
+    return object;
+  };
+  const errors = validate(info, made(body), old && made(old), door, gates);
+  return errors.map(({ field, reason }) => `${field} ${reason.replace("FieldValue", "")}`);
+}
+
+const pod = (more: object = {}) => ({ spec: { containers: [{ name: "c", image: "i" }], ...more } });
+const slice = (device: object, placed: object = { nodeName: "n" }) => ({
+  spec: { driver: "d", pool: { name: "p", resourceSliceCount: 1 }, devices: [{ name: "a", ...device }], ...placed },
+});
+const claim = (more: object = {}) => ({ spec: { devices: { requests: [{ name: "r", exactly: { deviceClassName: "c", ...more } }] } } });
+
+test("capacity has valid names, and requests for it are not negative", () => {
+  const asking = claim({ capacity: { requests: { "a/b/c": "1", size: "-1", "example.com/size": "0" } } });
+  const at = "spec.devices.requests[0].exactly.capacity.requests";
+  expect(causes("ResourceClaim", asking)).toEqual([`${at}[a/b/c] Invalid`, `${at}[size] Invalid`]);
+  expect(causes("ResourceClaim", asking, { gates: older })).toEqual([]);
+  const results = [{ request: "r", driver: "d", pool: "p", device: "a", consumedCapacity: { "a-b": "1" } }];
+  expect(
+    causes("ResourceClaim", { ...claim(), status: { allocation: { devices: { results } } } }, { old: claim(), door: "status" }),
+  ).toEqual(["status.allocation.devices.results[0].consumedCapacity[a-b] Invalid"]);
+});
+
+test("the numbers of a version have at most 18 digits", () => {
+  const isValid = (version: string, gates = newer) =>
+    causes("ResourceSlice", slice({ attributes: { v: { version: version.replace("N", "1".repeat(19)) } } }), { gates }).length === 0;
+  const [long, fine] = [
+    ["N.0.0", "0.N.0", "0.0.N", "0.0.N-a", "0.0.0-N", "0.0.0-a.N+b"],
+    [`${"1".repeat(18)}.0.0`, "0.0.0+N", "0.0.0+a.N", "0.0.0-a-N", "0.0.0-Na", "0.0.0-N-a"],
+  ];
+  expect([...long, ...fine].filter((version) => isValid(version))).toEqual(fine);
+  expect(long.filter((version) => isValid(version, older))).toEqual(long);
+});
+
+test("a device's node selector has one term, unless it was stored with more", () => {
+  const term = { matchExpressions: [{ key: "a", operator: "Exists" }] };
+  const two = slice({ nodeSelector: { nodeSelectorTerms: [term, term] } }, { perDeviceNodeSelection: true });
+  expect(causes("ResourceSlice", two)).toEqual(["spec.devices[0].nodeSelector.nodeSelectorTerms Invalid"]);
+  expect(causes("ResourceSlice", two, { old: two })).toEqual([]);
+  expect(causes("ResourceSlice", two, { gates: older })).toEqual([]);
+});
+
+test("a DeviceTaintRule selects all devices with `all` alone, and is warned of an empty selector", () => {
+  const rule = (deviceSelector: object) => ({
+    metadata: { name: "a" },
+    spec: { deviceSelector, taint: { key: "a", effect: "NoSchedule" } },
+  });
+  expect(causes("DeviceTaintRule", rule({ all: true }))).toEqual([]);
+  expect(causes("DeviceTaintRule", rule({ all: false, pool: "p" }))).toEqual([
+    "spec.deviceSelector.pool Forbidden",
+    "spec.deviceSelector.all Invalid",
+  ]);
+  const warnings = (selector: object, gates = newer) => infoOf("DeviceTaintRule").warnings!(rule(selector), undefined, gates).length;
+  expect([warnings({}), warnings({ all: true }), warnings({}, older)]).toEqual([1, 0, 0]);
+});
+
+test("a pod that asks for isolation or an OCI profile is refused while their gates are off", () => {
+  const kept = (more: object) => {
+    const object = pod(more);
+    dropDisabled(infoOf("Pod").schema, newer, object);
+    return object;
+  };
+  expect(kept({ podNetwork: "Default" })).toEqual(pod());
+  expect(causes("Pod", kept({ podNetwork: "Isolated" }))).toEqual(["spec.podNetwork Forbidden"]);
+  expect(causes("Pod", kept({ securityContext: { seccompProfile: { type: "OCI" } } }))).toEqual([
+    "spec.securityContext.seccompProfile.type NotSupported",
+    "spec.securityContext.seccompProfile.oci Invalid",
+  ]);
+});
+
+test("an ephemeral container cannot take a name that still has a status", () => {
+  const old = { ...pod(), status: { containerStatuses: [{ name: "e" }] } };
+  const adding = (name: string) =>
+    causes("Pod", pod({ ephemeralContainers: [{ name, image: "i" }] }), { old, door: "ephemeralcontainers" });
+  expect([adding("e"), adding("f")]).toEqual([["spec.ephemeralContainers[0].name Forbidden"], []]);
+});
+
+test("some causes have another field or reason", () => {
+  const both = (kind: string, body: object, old?: object) => [older, newer].flatMap((gates) => causes(kind, body, { old, gates }));
+  expect(both("PriorityClass", { value: 1 }, { value: 2 })).toEqual(["value Forbidden", "value Invalid"]);
+  expect(both("CSIStorageCapacity", {})).toEqual(["storageClassName Invalid", "storageClassName Required"]);
+  expect(both("CSIDriver", { spec: { attachRequired: false } }, { spec: {} })).toEqual([
+    "spec.attachedRequired Invalid",
+    "spec.attachRequired Invalid",
+  ]);
+});
