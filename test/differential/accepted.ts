@@ -53,10 +53,31 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream validates their metadata only if the rest is valid.",
   },
   {
+    matches: /^Pod additional cause .*; upstream: "Pod \S+ is invalid: \[\]: Forbidden: (windows|static) pods cannot be resized"; /,
+    difference: "A request to resize a static or Windows pod is told of its other errors too.",
+    reason: "Upstream finds them, and discards them.",
+  },
+  {
     matches:
-      /^ResourceClaim(Template)? additional cause [^;]*; ours: "ResourceClaim\S+ \S+ is invalid: [^\s[]\S*\.adminAccess: Forbidden: admin access to devices requires[^;]*; upstream: .*admin access to devices requires/,
-    difference: "A ResourceClaim or template that is refused `adminAccess` in its namespace is not told of its other errors.",
-    reason: "kubun checks permissions before it validates. Upstream makes this check part of validation.",
+      /^PersistentVolumeClaim additional cause spec: FieldValueForbidden; ours: "[^;]*resources\[storage\]: Required value.*\+ +\\"Requests\\": null/,
+    difference: "If a bound PVC loses its `resources.requests`, the errors do not also say that its spec is immutable.",
+    reason: "Upstream says so if the map is absent, and not if it is empty.",
+  },
+  {
+    matches: /^LimitRange object \.metadata\.managedFields.*steps: .*; [^;]*"1000m"[^;]*$/,
+    difference:
+      "A write that only spells a LimitRange's quantity differently, such as `1000m` for `1`, changes no owner in `managedFields`.",
+    reason: "The stored object is the same. In an atomic list, upstream compares how Go holds the two numbers in memory.",
+  },
+  {
+    matches: /^Pod status 422\/500 .*; upstream: "Non-matching dry-run options in request and content/,
+    difference: "If an Eviction and its URL have different `dryRun` options, an invalid one gets 422 instead of 500.",
+    reason: "Clients retry a 500.",
+  },
+  {
+    matches: /^Widget status 422\/200 ; ours: "[^;]*remove for path: '\/spec\/replicas'.*; jsonPatch \/scale[^;]*$/,
+    difference: "If a custom resource has no replicas, a JSON patch that removes them from its `/scale` fails.",
+    reason: "There is nothing to remove. Upstream patches a Scale with the placeholder -2147483648, and then stores 0.",
   },
   {
     matches: /^(Pod|Node) additional cause (status\.(pod|host)IPs|spec\.podCIDRs): InternalError;/,
@@ -80,8 +101,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Clients retry a 500.",
   },
   {
-    matches:
-      /^Service status 422\/500 [^;]*; ours: "[^;]*spec\.healthCheckNodePort: .*; upstream: "[^;]*failed to allocate requested HealthCheck/,
+    matches: /^Service status 422\/500 [^;]*; ours: .*; upstream: "[^;]*failed to allocate requested HealthCheck/,
     difference: "A Service that asks for a `healthCheckNodePort` that it cannot have gets 422 instead of 500.",
     reason: "So it is for other node ports, and clients retry a 500.",
   },
@@ -92,7 +112,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream stores such an entry, and then fails with 500 to merge the list.",
   },
   {
-    matches: /^Widget status (200|400|422)\/500 .*request to convert CR to an invalid group\/version: autoscaling/,
+    matches: /^Widget status (200|400|409|422)\/500 .*request to convert CR to an invalid group\/version: autoscaling/,
     difference: "Server-side apply to a custom resource's `/scale` works in every version of the resource.",
     reason: "Upstream fails with 500 when it tries to convert the Scale to the resource's storage version.",
   },
@@ -110,7 +130,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden; ours: "(?![^;]*\]\.\k<list>: Forbidden).*\k<list>"?[=:]\[\]/,
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden; ours: "(?![^;]*\]\.\k<list>: Forbidden).*\k<list>"?[=:]\[\]|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -179,7 +199,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Service (status 200\/422|additional cause) metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Pod (status 200\/422|additional cause) spec\.nodeName.*\/binding[^;]*target.*; /,
+      /^Service (status 200\/422|additional cause) metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Service watch \.types; ours: "(?<events>[A-Z,]+),DELETED"; upstream: "\k<events>"; .*\/status[^;]*load-balancer-source-ranges|^Pod (status 200\/422|additional cause) spec\.nodeName.*\/binding[^;]*target.*; /,
     difference:
       "A Service that got an invalid annotation through its status, or a pod that was bound to an invalid node name, can still be updated.",
     reason: "kubun rejects only errors that the stored object does not have.",
@@ -234,6 +254,11 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     matches: /^\w+ status 200\/409 .*steps: .*finalizers=\[("[^"]*"),\1\].*; apply as kubectl[^;]*$/,
     difference: "kubectl's move from client-side to server-side apply also works if the object has a finalizer twice.",
     reason: "Upstream cannot compare such an object with its last applied configuration, and reports conflicts.",
+  },
+  {
+    matches: /^\w+ object \.metadata\.managedFields\[\]\.fieldsV1\.[^;]*\b[kv]:[^;]*a(\\u003c|<)b/,
+    difference: "In 1.38 too, `<`, `>` and `&` in the keys of `managedFields` are written as `\\u003c` and so on.",
+    reason: "Both spellings are the same JSON value, and stored objects have this one. Upstream stops escaping them in 1.38.",
   },
   {
     difference: "Descriptions of table columns are worded differently.",
