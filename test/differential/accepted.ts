@@ -42,7 +42,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Service (additional )?cause .*; upstream: "Service \S+ is invalid: \[?spec\.(clusterIPs|ipFamil|ports\[\d\]\.nodePort|healthCheckNodePort)\S* (Unsupported|Duplicate|Invalid value: \S+ (first value|must be (empty|a valid|'Require|'Single)|may specify|expected an|failed to allocate|provided port|(\w+ is |this cluster is )?not configured))/,
+      /^Service (additional )?cause .*; upstream: "Service \S+ is invalid: \[?spec\.(clusterIPs|ipFamil|ports\[\d\]\.nodePort|healthCheckNodePort)\S* (Unsupported|Duplicate|Invalid value: \S+ (first value|must not be an IPv4-mapped|must be (empty|a valid|'Require|'Single)|may specify|expected an|failed to allocate|provided port|(\w+ is |this cluster is )?not configured))/,
     difference: "A Service that has a wrong cluster IP, IP family or node port, and other errors too, is told of the other errors.",
     reason: "Upstream stops at those, because it allocates before it validates.",
   },

@@ -147,7 +147,11 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
     if (exempt) errors.forbidden("spec.exempt", "must be nil if the type is Limited");
     if (spec.limited) limited(spec.limited, errors);
     else errors.required("spec.limited", "must not be empty when type is Limited");
-  } else unknownType(type, "spec.type", ["Exempt", "Limited"], errors);
+  } else {
+    unknownType(type, "spec.type", ["Exempt", "Limited"], errors);
+    for (const key of ["exempt", "limited"] as const)
+      if (spec?.[key] && errors.gates.atLeast("1.38")) errors.forbidden(`spec.${key}`, "must be nil unless the type selects it");
+  }
   const fixed = fixedLevels.get(metadata.name ?? "");
   if (fixed && !deepEqual(fixed.exempt ? { ...spec, exempt: fixed.exempt } : spec, fixed))
     errors.invalid(

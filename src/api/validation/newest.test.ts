@@ -3,12 +3,12 @@ import { expect, test } from "bun:test";
 import { copy } from "../equal.ts";
 import { dropDisabled } from "../features/fields.ts";
 import { FeatureGates } from "../features/gates.ts";
-import { kindNamed, kinds } from "../kinds/mod.ts";
+import { resourceKinds } from "../kinds/mod.ts";
 import type { KubeObject } from "../object.ts";
 import { validate } from "./mod.ts";
 
 const [older, newer] = [new FeatureGates({}, "1.37"), new FeatureGates({}, "1.38")];
-const infoOf = (kind: string) => kinds.findLast((k) => k.kind === kind) ?? kindNamed(`resource.k8s.io/v1/${kind}` as never);
+const infoOf = (kind: string) => resourceKinds.findLast((k) => k.kind === kind)!;
 
 /** The causes, as "field reason". */
 function causes(kind: string, body: object, { old, door, gates = newer }: { old?: object; door?: string; gates?: FeatureGates } = {}) {
@@ -101,4 +101,19 @@ test("some causes have another field or reason", () => {
     "spec.attachedRequired Invalid",
     "spec.attachRequired Invalid",
   ]);
+});
+
+test("some objects that were refused already get other causes", () => {
+  const both = (kind: string, body: object, old?: object) => [older, newer].map((gates) => causes(kind, body, { old, gates }));
+  const attachment = (attacher: string) => ({ spec: { attacher, nodeName: "n", source: { persistentVolumeName: "v" } } });
+  expect(both("VolumeAttachment", attachment("a/b"), attachment("a"))).toEqual([
+    ["spec Invalid"],
+    ["spec Invalid", "spec.attacher Invalid"],
+  ]);
+  expect(both("PriorityLevelConfiguration", { spec: { exempt: {} } })).toEqual([
+    ["spec.type Required"],
+    ["spec.type Required", "spec.exempt Forbidden"],
+  ]);
+  expect(causes("EndpointSlice", { addressType: "b" }, { old: { addressType: "IPv4" } })).toEqual(["addressType Invalid"]);
+  expect(causes("PriorityClass", { value: 2 ** 30 }, { old: { value: 1 } })).toEqual(["value Invalid"]);
 });

@@ -213,7 +213,7 @@ const SECCOMP_TYPE = "template.spec.securityContext.seccompProfile.type";
 
 test.each<[kind: string, field: string, version: Options["version"], isRejected: boolean, patch: object]>([
   ["PodTemplate", SECCOMP_TYPE, "1.37", true, inTemplate({ securityContext: { seccompProfile: { type: "OCI" } } })],
-  ["PodTemplate", SECCOMP_TYPE, "1.38", false, inTemplate({ securityContext: { seccompProfile: { type: "OCI" } } })],
+  ["PodTemplate", SECCOMP_TYPE, "1.38", true, inTemplate({ securityContext: { seccompProfile: { type: "OCI" } } })],
   ["PodTemplate", "template.spec.volumes[0].image.reference", "1.36", false, withoutReference],
   ["PodTemplate", "template.spec.volumes[0].image.reference", "1.37", true, withoutReference],
   ["PodTemplate", "metadata.finalizers[0]", "1.35", true, { metadata: { finalizers: ["a"] } }],

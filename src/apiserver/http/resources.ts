@@ -10,7 +10,7 @@ import { yamlOf } from "../offload/codec.ts";
 import type { Deleted, DeleteOptions } from "../registry/delete.ts";
 import type { Watcher } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
-import { deletionMeta } from "../subresources/success.ts";
+import { successMeta } from "../subresources/success.ts";
 import type { Api } from "../verbs/api.ts";
 import { patchOf, readBody } from "./body.ts";
 import { EventEncoder, encodeEntry, encodeItems, encodeList, encoderOf, type Form, type IncludeObject, jsonEncoder } from "./encode.ts";
@@ -197,7 +197,7 @@ function deletion(
   const status = {
     kind: "Status",
     apiVersion: "v1",
-    metadata: deletionMeta(entry, api.registry.gates),
+    metadata: successMeta(entry, api.registry.gates),
     status: "Success",
     details: { name, ...(group ? { group } : {}), kind: plural, uid },
   };

@@ -14,7 +14,7 @@ test("a Namespace gets a grace period only from a deletion after it has been fin
   expect((await remove()).metadata).toMatchObject({ deletionTimestamp: marked.metadata.deletionTimestamp, deletionGracePeriodSeconds: 0 });
 });
 
-test("in 1.38, a deletion and an eviction answer with the resourceVersion of the removal", async () => {
+test("in 1.38, a deletion, a binding and an eviction answer with the resourceVersion of their write", async () => {
   await using s = await startApiServer({ kubernetesVersion: "1.38", disabledAdmission: ["ServiceAccount"] });
   const [core, metadata] = ["/api/v1/namespaces/default", { name: "a" }];
   const versionOf = async (method: string, path: string, body?: object) =>
@@ -23,5 +23,7 @@ test("in 1.38, a deletion and an eviction answer with the resourceVersion of the
   expect(await versionOf("DELETE", "secrets/a?dryRun=All")).toBe(secret);
   expect(await versionOf("DELETE", "secrets/a")).toBeGreaterThan(secret);
   const pod = await versionOf("POST", "pods", { metadata, spec: { containers: [{ name: "c", image: "i" }] } });
-  expect(await versionOf("POST", "pods/a/eviction", { apiVersion: "policy/v1", kind: "Eviction", metadata })).toBeGreaterThan(pod);
+  const bound = await versionOf("POST", "pods/a/binding", { apiVersion: "v1", kind: "Binding", metadata, target: { name: "n" } });
+  expect([bound > pod, await versionOf("GET", "pods/a")]).toEqual([true, bound]);
+  expect(await versionOf("POST", "pods/a/eviction", { apiVersion: "policy/v1", kind: "Eviction", metadata })).toBeGreaterThan(bound);
 });

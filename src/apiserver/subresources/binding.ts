@@ -11,7 +11,7 @@ import { podAnnotations, podAnnotationsUpdate } from "../../api/validation/pod-a
 import { topologyLabels } from "../admission/topology.ts";
 import type { Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
-import { success } from "./success.ts";
+import { success, successMeta } from "./success.ts";
 
 const info = kindOf({ group: "", version: "v1", kind: "Binding" })!;
 
@@ -46,7 +46,7 @@ export const binding: Subresource<core.Binding> = {
     if (name && name !== target.name) throw badRequest("name in URL does not match name in Binding object");
     const topology = topologyLabels(registry.resources.need("", "v1", "nodes").bucket.get(node)?.object);
     const refuse = (why: string) => conflict({ resource: "pods/binding" }, target.name, why);
-    await update(
+    const { entry } = await update(
       registry,
       resource,
       context,
@@ -89,6 +89,6 @@ export const binding: Subresource<core.Binding> = {
       // As upstream's, it leaves the managers of the pod's fields as they are.
       { subresource: "binding", prepare: () => {}, tracked: true },
     );
-    return success(201);
+    return success(201, undefined, successMeta(entry, registry.gates));
   },
 };

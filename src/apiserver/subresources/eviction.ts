@@ -16,7 +16,7 @@ import { get } from "../registry/read.ts";
 import type { Registry, Resource, Subresource } from "../registry/registry.ts";
 import { update } from "../registry/write.ts";
 import { checkPreconditions } from "../storage/errors.ts";
-import { deletionMeta, success } from "./success.ts";
+import { success, successMeta } from "./success.ts";
 
 const info = kindOf({ group: "policy", version: "v1", kind: "Eviction" })!;
 /** Pods on their way out that a budget remembers. */
@@ -163,6 +163,6 @@ export const eviction: Subresource<policy.Eviction> = {
     }
     const last = as.dryRun ? options : await mark(registry, resource, as, target, options);
     const { entry } = await remove(registry, resource, as, target.namespace, target.name, last);
-    return success(201, undefined, deletionMeta(entry, registry.gates));
+    return success(201, undefined, successMeta(entry, registry.gates));
   },
 };

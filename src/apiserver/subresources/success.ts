@@ -15,6 +15,6 @@ export function success(code: number, details?: object, metadata: object = {}): 
   return new Entry("", 0, status as unknown as KubeObject);
 }
 
-/** The metadata of the Status that answers a deletion or an eviction. */
-export const deletionMeta = ({ object }: Entry, gates: FeatureGates): { resourceVersion?: string } =>
+/** The metadata of the Status that answers a deletion, an eviction or a binding. */
+export const successMeta = ({ object }: Entry, gates: FeatureGates): { resourceVersion?: string } =>
   gates.atLeast("1.38") ? { resourceVersion: object.metadata.resourceVersion } : {};

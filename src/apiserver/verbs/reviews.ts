@@ -1,5 +1,6 @@
 // Questions about who somebody is and what they may do: kinds that are
 // answered and never stored (pkg/registry/authentication, pkg/registry/authorization).
+import { dropDisabled } from "../../api/features/fields.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as authn from "../../api/gen/authentication/v1.ts";
 import type * as authz from "../../api/gen/authorization/v1.ts";
@@ -237,6 +238,7 @@ export const reviews = (options: ReviewOptions): VirtualResource[] =>
       info,
       async create(context, target, object) {
         dedupeOwners({ object, context });
+        dropDisabled(info.schema, options.gates, object);
         const { metadata, spec = {}, ...rest } = object;
         if (info.namespaced) metadata.namespace ||= target.namespace;
         const status = await answer({ ...object, spec }, context, target.namespace);

@@ -21,7 +21,8 @@ export const priorityClass: Rules<scheduling.PriorityClass> = {
   },
   validate(p, errors, old) {
     const system = p.metadata.name?.startsWith("system-");
-    if (!system && p.value > 1_000_000_000) errors.forbidden("value", "maximum allowed value of a user defined priority is 1000000000");
+    if (!old && !system && p.value > 1_000_000_000)
+      errors.forbidden("value", "maximum allowed value of a user defined priority is 1000000000");
     const problem = system && systemProblem(p);
     if (problem)
       errors.forbidden("metadata.name", `priority class names with 'system-' prefix are reserved for system use only. error: ${problem}`);

@@ -18,8 +18,8 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
     if (spec.source?.inlineVolumeSpec) defaultVolumeSource(spec.source.inlineVolumeSpec);
   },
   validate({ spec, status }, errors, old) {
-    // Upstream checks the form of the names only in a new object.
-    if (!old || !spec.attacher) driverName(spec.attacher, "spec.attacher", errors);
+    const checksNames = !old || errors.gates.atLeast("1.38");
+    if (checksNames || !spec.attacher) driverName(spec.attacher, "spec.attacher", errors);
     errors.names("spec.nodeName", spec.nodeName ?? "", dns1123Subdomain(spec.nodeName ?? ""));
     const { inlineVolumeSpec: inline, persistentVolumeName: name } = spec.source ?? {};
     const one = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
@@ -28,7 +28,7 @@ export const volumeAttachment: Rules<storage.VolumeAttachment> = {
       errors.forbidden("spec.source", one);
       errors.skip("spec.source");
     } else if (name === "") errors.required("spec.source.persistentVolumeName", "must specify non empty persistentVolumeName");
-    if (!old && name !== undefined) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
+    if (checksNames && name !== undefined) errors.names("spec.source.persistentVolumeName", name, dns1123Subdomain(name));
     if (inline && name === undefined) volumeSpec(inline, undefined, "spec.source.inlineVolumeSpec", errors);
     const metadata = Object.entries(status?.attachmentMetadata ?? {}).flat();
     if (Buffer.byteLength(metadata.join("")) > MAX_METADATA) errors.tooLong("status.attachmentMetadata", MAX_METADATA);
