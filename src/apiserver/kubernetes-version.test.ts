@@ -65,12 +65,27 @@ describe("a field", () => {
   });
 
   test("of a feature that kubun lacks gets a warning", async () => {
-    const node = { metadata: { name: "n" }, spec: { podPreemptionPolicy: { disableResizePreemption: ["example.com/a"] } } };
-    const { code, headers } = await servers.get("1.38")!.call("POST", "/api/v1/nodes?dryRun=All", node);
-    expect([code, headers.get("warning")]).toEqual([
-      201,
-      expect.stringContaining("kubun does not implement InPlacePodVerticalScalingSchedulerPreemption"),
-    ]);
+    await using s = await startApiServer({
+      kubernetesVersion: "1.38",
+      featureGates: { VolumeBindMountOptions: true },
+      disabledAdmission: ["ServiceAccount"],
+    });
+    const { code, headers } = await s.call("POST", `${PODS}?dryRun=All`, pod);
+    expect([code, headers.get("warning")]).toEqual([201, expect.stringContaining("kubun does not implement VolumeBindMountOptions")]);
+  });
+
+  test("for a node's preemption policy is validated", async () => {
+    const causes = async (...disableResizePreemption: string[]) => {
+      const node = { metadata: { name: "n" }, spec: { podPreemptionPolicy: { disableResizePreemption } } };
+      const { body, headers } = await servers.get("1.38")!.call("POST", "/api/v1/nodes?dryRun=All", node);
+      expect(headers.get("warning")).toBeNull();
+      return body.details?.causes.map(({ reason, field }: { reason: string; field: string }) => `${reason} ${field}`);
+    };
+    const field = "spec.podPreemptionPolicy.disableResizePreemption";
+    const owners = Array.from({ length: 20 }, (_, i) => `example.com/o${i}`);
+    expect(await causes(...owners)).toBeUndefined();
+    expect(await causes(...owners, "more")).toEqual([`FieldValueTooMany ${field}`]);
+    expect(await causes("a", "not a key", "a")).toEqual([`FieldValueInvalid ${field}[1]`, `FieldValueDuplicate ${field}[2]`]);
   });
 
   const probed = (name: string, httpGet: object) => ({

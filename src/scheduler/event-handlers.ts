@@ -1,9 +1,11 @@
 // What the cluster tells the scheduler: nodes and bound pods go to the cache, others to
 // the queue, and what may give a waiting pod its place is told as an event.
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { awaitsEvaluation } from "../api/rules/deferred-resize.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import type { Clock } from "../client/clock.ts";
 import type { Cache } from "./cache.ts";
+import { evaluatesResizes, resizeInfo } from "./deferred-resize.ts";
 import type { Devices } from "./devices/mod.ts";
 import type { Profile } from "./framework/profile.ts";
 import { type ClusterEvent, nodeEvents, podEvents } from "./hints.ts";
@@ -30,9 +32,11 @@ export interface EventHandlersParts {
 
 export class EventHandlers {
   readonly #parts: EventHandlersParts;
+  readonly #evaluatesResizes: boolean;
 
   constructor(parts: EventHandlersParts) {
     this.#parts = parts;
+    this.#evaluatesResizes = [...parts.profiles.values()].some(evaluatesResizes);
   }
 
   /** Hears of all that is there and of each change. Returns what ends that. */
@@ -99,7 +103,7 @@ export class EventHandlers {
     const { cache, queue, nominator, profiles, devices, clock, event, wake } = this.#parts;
     const key = podKey(pod);
     if (pod.spec.nodeName || isTerminal(pod)) {
-      queue.remove(key);
+      if (!this.#evaluatesResizes || !this.#queueResize(pod)) queue.remove(key);
       if (nominator.remove(key, pod.spec.nodeName)) event({ resource: "pod", change: "removed", pod });
       cache.setPod(pod);
       for (const change of podEvents(before, pod)) event(change);
@@ -118,6 +122,20 @@ export class EventHandlers {
     queue.update(info, clock.elapsed());
     if (freed) event({ resource: "pod", change: "removed", pod });
     wake();
+  }
+
+  /** Returns whether the pod is in the queue for a deferred resize. */
+  #queueResize(pod: coreV1.Pod): boolean {
+    if (!awaitsEvaluation(pod) || isTerminal(pod) || pod.metadata.deletionTimestamp) return false;
+    const { cache, queue, profiles, clock, wake } = this.#parts;
+    const profile = profiles.get(pod.spec.schedulerName || "default-scheduler");
+    if (!profile || !evaluatesResizes(profile)) return false;
+    const info = resizeInfo(pod, cache.columns, profile);
+    // After a relist, the queue may still hold it from before its binding.
+    if (!queue.get(info.key)?.info.pod.spec.nodeName) queue.remove(info.key);
+    queue.update(info, clock.elapsed());
+    wake();
+    return true;
   }
 
   #podGone(pod: coreV1.Pod): void {

@@ -3,6 +3,7 @@
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { featuresToRun, undeclared } from "../api/rules/declared-features.ts";
+import { disablesResizePreemption } from "../api/rules/deferred-resize.ts";
 import { hostPorts } from "../api/rules/host-ports.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
 import { matchesRequired } from "../api/rules/node-affinity.ts";
@@ -23,6 +24,7 @@ export type Plugin =
   | "NodeAffinity"
   | "NodeDeclaredFeatures"
   | "NodePorts"
+  | "DeferredPodScheduling"
   | "NodeResourcesFit"
   | "VolumeBinding"
   | "NodeVolumeLimits"
@@ -31,7 +33,7 @@ export type Plugin =
   | "InterPodAffinity";
 
 export type ClusterEvent =
-  | { resource: "node"; change: "added" | "removed"; node: coreV1.Node }
+  | { resource: "node"; change: "added" | "removed" | "allows resize preemption"; node: coreV1.Node }
   | { resource: "node"; change: "allocatable" | "labels" | "taints" | "features"; node: coreV1.Node; before: coreV1.Node }
   /** Of pods that have a node. Those that are "leaving" still use what they have. */
   | { resource: "pod"; change: "added" | "leaving" | "removed" | "resized"; pod: coreV1.Pod }
@@ -109,6 +111,7 @@ const hints: Record<Plugin, Hint> = {
   ),
   NodePorts: (pod, event) =>
     onNode(["added"], any)(pod, event) || (event.resource === "pod" && event.change === "removed" && hostPorts(event.pod.spec).length > 0),
+  DeferredPodScheduling: onNode(["added", "allows resize preemption"], (_, node) => !disablesResizePreemption(node)),
   VolumeBinding: (pod, event) =>
     onNode(["added", "labels"], any)(pod, event) ||
     event.resource === "volume" ||
@@ -132,10 +135,18 @@ const hints: Record<Plugin, Hint> = {
   InterPodAffinity: helpsAffinity,
 };
 
+function isElsewhere(event: ClusterEvent, node: string): boolean {
+  if (event.resource === "node") return event.node.metadata.name !== node;
+  // A nomination may not have reached the pod's status yet.
+  return event.resource === "pod" && (event.pod.spec.nodeName || event.pod.status?.nominatedNodeName || node) !== node;
+}
+
 /** Whether a pod that these plugins turned away is worth another try after the event. */
 export function helps({ key, pod, profile }: PodInfo, plugins: ReadonlySet<string>, event: ClusterEvent): boolean {
   // The place that it has given up is one for others, who would never get it if this pod were tried again each time.
   if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key) return false;
+  // Only its own node can make room for a resize.
+  if (pod.spec.nodeName && isElsewhere(event, pod.spec.nodeName)) return false;
   if (event.resource === "*" || plugins.size === 0) return true;
   for (const name of plugins) {
     if (Object.hasOwn(hints, name)) {
@@ -162,6 +173,8 @@ export function nodeEvents(before: coreV1.Node, node: coreV1.Node): ClusterEvent
   if (!same(before.status?.declaredFeatures, node.status?.declaredFeatures)) changed("features");
   if (!same(before.spec?.taints, node.spec?.taints) || (before.spec?.unschedulable ?? false) !== (node.spec?.unschedulable ?? false))
     changed("taints");
+  if (disablesResizePreemption(before) && !disablesResizePreemption(node))
+    events.push({ resource: "node", change: "allows resize preemption", node });
   return events;
 }
 

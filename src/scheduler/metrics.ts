@@ -6,6 +6,20 @@ import { exponentialBounds, type Histogram, MetricSet } from "../platform/metric
 
 type Result = "scheduled" | "unschedulable" | "error";
 
+const resizeMetrics = (set: MetricSet) => ({
+  algorithm: set.histogram(
+    "scheduler_resize_scheduling_algorithm_duration_seconds",
+    "Seconds taken to evaluate a deferred resize",
+    exponentialBounds(0.001, 2, 15),
+  ),
+  preemptions: set.counter("scheduler_resize_preemption_attempts_total", "Number of attempts to preempt pods for a deferred resize"),
+  victims: set.histogram(
+    "scheduler_resize_preemption_victims",
+    "Number of victims selected for a deferred resize",
+    exponentialBounds(1, 2, 7),
+  ),
+});
+
 export class Metrics {
   readonly requests = new RequestMeter();
   readonly native: readonly Histogram[] | undefined;
@@ -34,9 +48,11 @@ export class Metrics {
     exponentialBounds(1, 2, 7),
   );
   readonly #pending = this.#set.gauge("scheduler_pending_pods", "Number of pending pods, by the queue type.");
+  readonly #resizes: ReturnType<typeof resizeMetrics> | undefined;
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
+    this.#resizes = gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? resizeMetrics(this.#set) : undefined;
     this.native = nativeHistograms(gates, this.#set, this.requests);
   }
 
@@ -57,6 +73,14 @@ export class Metrics {
   preempted(victims: number): void {
     this.#preemptions.inc();
     this.#victims.observe(victims);
+  }
+  resizeAlgorithm(ms: number): void {
+    this.#resizes?.algorithm.observe(ms / 1000);
+  }
+  /** `victims` is undefined for an attempt that found none. */
+  resizePreemption(victims: number | undefined): void {
+    this.#resizes?.preemptions.inc();
+    if (victims !== undefined) this.#resizes?.victims.observe(victims);
   }
   pending(counts: Record<"active" | "backoff" | "unschedulable" | "gated", number>): void {
     for (const [queue, n] of Object.entries(counts)) this.#pending.set(n, { queue });

@@ -96,10 +96,40 @@ export class Outcomes {
   }
 
   #makeRoom(info: PodInfo, candidate: Candidate): void {
-    const { name } = candidate.at;
-    this.#parts.nominator.add(info, name);
-    this.#parts.preemptions.begin(info, candidate);
+    this.#parts.nominator.add(info, candidate.at.name);
     this.#parts.metrics.preempted(candidate.victims.length);
+    this.#evict(info, candidate);
+  }
+
+  /** The pod keeps its PodScheduled condition, and needs no nomination: the cache counts it with what it asks for. */
+  refuseResize({ info }: Queued, { plugins, message, why, found, underWay }: Outcome): void {
+    const { queue, clock, metrics } = this.#parts;
+    queue.reject(info.key, plugins, clock.elapsed());
+    if (underWay) return;
+    const candidate = found?.[0];
+    if (candidate) {
+      this.#evict(info, candidate);
+      why = `preemption: found potential victims for pod resize on node ${candidate.at.name}, preempting ${candidate.victims.length} victims`;
+    }
+    if (why) metrics.resizePreemption(candidate?.victims.length);
+    this.#warn(info, why ? `${message} ${why}` : message);
+  }
+
+  /** The resize fits, and the rest is up to the kubelet. */
+  async acceptResize(queued: Queued): Promise<void> {
+    const { queue, podWrites, clock, wake } = this.#parts;
+    const { info } = queued;
+    const isWritten = await podWrites.evaluated(info);
+    if (this.#isReplaced(queued)) return;
+    // It may have been resized again meanwhile.
+    if (isWritten && queued.info.pod.metadata.generation === info.pod.metadata.generation) queue.done(info.key);
+    else queue.fail(info.key, clock.elapsed());
+    wake();
+  }
+
+  #evict(info: PodInfo, candidate: Candidate): void {
+    const { name } = candidate.at;
+    this.#parts.preemptions.begin(info, candidate);
     for (const victim of candidate.victims)
       this.spawn(
         this.#parts.podWrites.evict(victim, info, name).then((gone) => {
@@ -206,7 +236,11 @@ export class Outcomes {
 
   /** Says in an event and in the pod's condition why it has no node. */
   #report(info: PodInfo, reason: "Unschedulable" | "SchedulerError", message: string, nominated?: string | null): void {
-    this.#parts.recorderOf(info).event(referenceTo(info.pod, podKind), "Warning", "FailedScheduling", message, { action: "Scheduling" });
+    this.#warn(info, message);
     this.spawn(this.#parts.podWrites.refused(info, reason, message, nominated));
+  }
+
+  #warn(info: PodInfo, message: string): void {
+    this.#parts.recorderOf(info).event(referenceTo(info.pod, podKind), "Warning", "FailedScheduling", message, { action: "Scheduling" });
   }
 }

@@ -31,6 +31,9 @@ const scored = { cpu: "100m", memory: "200Mi" };
 
 export const podKey = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
 
+/** A queued pod that has a node waits for room for its deferred resize. */
+export const isResize = ({ pod }: PodInfo): boolean => !!pod.spec.nodeName;
+
 export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProfile): PodInfo {
   const requests = effectiveRequests(pod);
   requests.set("pods", 1);

@@ -1,5 +1,6 @@
 // What the scheduler writes about pods besides their binding.
 import type * as coreV1 from "../api/gen/core/v1.ts";
+import { evaluated, evaluationOf } from "../api/rules/deferred-resize.ts";
 import { disruptionTarget } from "../api/rules/pods.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isConflict, isNotFound } from "../api/status.ts";
@@ -55,6 +56,13 @@ export class PodWrites {
 
   async forgetNomination(info: PodInfo): Promise<void> {
     await this.#status("clear the nominated node of a pod", info, { nominatedNodeName: null });
+  }
+
+  /** Says that the pod's deferred resize fits. Returns whether that is written, or the pod is gone. */
+  evaluated(info: PodInfo): Promise<boolean> {
+    const lastTransitionTime = evaluationOf(info.pod)?.lastTransitionTime ?? timestamp(this.#options.clock.now());
+    const condition = { ...evaluated, observedGeneration: info.pod.metadata.generation, lastTransitionTime };
+    return this.#status("mark the resize of a pod as evaluated", info, { conditions: [condition] });
   }
 
   /** Returns whether the victim goes, or is gone. */

@@ -8,7 +8,7 @@ import type { Cache } from "./cache.ts";
 import { crowded } from "./cycle.ts";
 import { lacking, PORTS_TAKEN, unavailable } from "./diagnosis.ts";
 import type { NodeInfo } from "./node-info.ts";
-import type { PodInfo } from "./pod-info.ts";
+import { isResize, type PodInfo } from "./pod-info.ts";
 import { MASK_PORTS } from "./verdicts.ts";
 
 export interface Candidate {
@@ -58,7 +58,7 @@ function victimsOn(
   others: Others,
 ): Candidate | string[] {
   const lower = [...at.pods.values()].filter((p) => p.priority < info.priority).sort(importance);
-  if (lower.length === 0) return ["No preemption victims found for incoming pod"];
+  if (lower.length === 0) return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
   const gone = new Set<PodInfo>();
   const leave = (pod: PodInfo) => {
     cache.suppose(pod, at, -1);
@@ -110,9 +110,9 @@ const leaves = ({ metadata, status }: coreV1.Pod) =>
 export function ineligible(info: PodInfo, candidates: readonly NodeInfo[]): string | undefined {
   const { spec, status } = info.pod;
   if (spec.preemptionPolicy === "Never") return `preemption: not eligible due to preemptionPolicy=Never.`;
-  const nominated = candidates.find((at) => at.name === status?.nominatedNodeName);
-  for (const pod of nominated?.pods.values() ?? [])
-    if (pod.priority < info.priority && leaves(pod.pod)) return `preemption: not eligible due to a terminating pod on the nominated node.`;
+  const [name, which] = isResize(info) ? [spec.nodeName, "assigned"] : [status?.nominatedNodeName, "nominated"];
+  for (const pod of candidates.find((at) => at.name === name)?.pods.values() ?? [])
+    if (pod.priority < info.priority && leaves(pod.pod)) return `preemption: not eligible due to a terminating pod on the ${which} node.`;
   return undefined;
 }
 
@@ -139,8 +139,9 @@ export function preemptions(
     else found.push(candidate);
   }
   if (found.length > 0) return found;
-  if (nodes.length < cache.size) reasons.set("Preemption is not helpful for scheduling", cache.size - nodes.length);
-  return `preemption: ${unavailable(cache.size, reasons)}`;
+  const [all, purpose] = isResize(info) ? [1, "pod resize"] : [cache.size, "scheduling"];
+  if (nodes.length < all) reasons.set(`Preemption is not helpful for ${purpose}`, all - nodes.length);
+  return `preemption: ${unavailable(all, reasons)}`;
 }
 
 /** Where it costs least. */

@@ -4,7 +4,7 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Heap } from "./heap.ts";
 import { type ClusterEvent, helps } from "./hints.ts";
-import type { PodInfo } from "./pod-info.ts";
+import { isResize, type PodInfo } from "./pod-info.ts";
 
 export interface Queued {
   info: PodInfo;
@@ -53,6 +53,7 @@ export class SchedulingQueue {
   readonly #unschedulable = new Set<Queued>();
   readonly #gated = new Set<Queued>();
   readonly #inFlight = new Set<Queued>();
+  readonly #resizes = new Set<Queued>();
   /** Events since the oldest pod in flight was popped. */
   #events: ClusterEvent[] = [];
   #firstEvent = 0;
@@ -64,14 +65,16 @@ export class SchedulingQueue {
     this.#active = new Heap<Queued>(options.before ?? byPriority);
   }
 
-  /** How many pods are where. */
+  /** How many pods without a node are where. */
   get counts(): Record<"active" | "backoff" | "unschedulable" | "gated", number> {
-    return {
+    const counts = {
       active: this.#active.size,
       backoff: this.#backoff.size,
       unschedulable: this.#unschedulable.size,
       gated: this.#gated.size,
     };
+    for (const { where } of this.#resizes) if (where !== "in flight") counts[where]--;
+    return counts;
   }
 
   get(key: string): Readonly<Queued> | undefined {
@@ -96,7 +99,8 @@ export class SchedulingQueue {
       popped: 0,
     };
     this.#pods.set(info.key, queued);
-    this.#move(queued, isGated(info) ? "gated" : "active", now);
+    if (isResize(info)) this.#resizes.add(queued);
+    this.#move(queued, !isResize(info) && isGated(info) ? "gated" : "active", now);
   }
 
   /** A pod that waits has changed: what was changed in its spec or labels may let it run. */
@@ -118,6 +122,7 @@ export class SchedulingQueue {
     if (!queued) return;
     this.#leave(queued);
     this.#pods.delete(key);
+    if (isResize(queued.info)) this.#resizes.delete(queued);
   }
 
   /**

@@ -23,7 +23,7 @@ import { Namespaces } from "./namespaces.ts";
 import { Nominator } from "./nominator.ts";
 import { Outcomes } from "./outcomes.ts";
 import { newAttempt, OwnPlugins, stateOf } from "./own-plugins.ts";
-import type { PodInfo } from "./pod-info.ts";
+import { isResize, type PodInfo } from "./pod-info.ts";
 import { PodWrites, podKind } from "./pod-writes.ts";
 import { Preemptions } from "./preemption.ts";
 import { type Backoff, type Queued, SchedulingQueue } from "./queue.ts";
@@ -254,7 +254,7 @@ export class Scheduler implements Component {
       const queued = this.#queue.pop(now);
       if (!queued) break;
       // Nominated pods, host ports and the like are looked at anew for each pod.
-      const alone = this.#nominator.size > 0 || this.#own.concerns(queued.info);
+      const alone = this.#nominator.size > 0 || isResize(queued.info) || this.#own.concerns(queued.info);
       const its = alone ? undefined : this.#cycle.group(queued.info, group);
       if (batch.length > 0 && (its === undefined || its !== group)) return [batch, [queued]];
       batch.push(queued);
@@ -275,6 +275,7 @@ export class Scheduler implements Component {
   }
 
   #decide(batch: Queued[]): void {
+    if (isResize(batch[0]!.info)) return this.#decideResize(batch[0]!);
     if (this.#own.concerns(batch[0]!.info)) return this.#outcomes.spawn(this.#ask(batch[0]!));
     const began = performance.now();
     const found =
@@ -298,6 +299,14 @@ export class Scheduler implements Component {
       if ("row" in outcome) this.#outcomes.place(queued, outcome, began);
       else this.#outcomes.refuse(queued, outcome, began);
     });
+  }
+
+  #decideResize(queued: Queued): void {
+    const began = performance.now();
+    const outcome = this.#search.lookAtResize(queued.info);
+    this.metrics.resizeAlgorithm(performance.now() - began);
+    if (outcome) this.#outcomes.refuseResize(queued, outcome);
+    else this.#outcomes.spawn(this.#outcomes.acceptResize(queued));
   }
 
   /** As #decide, for a pod whose nodes others are asked about, which may take them a while. */

@@ -5,6 +5,7 @@ import type { Lister } from "../client/store.ts";
 import { Rejected } from "./binder.ts";
 import type { Cache } from "./cache.ts";
 import type { Cycle } from "./cycle.ts";
+import { asKubeletSees, diagnoseResize } from "./deferred-resize.ts";
 import { NAME as DEVICES } from "./devices/profile.ts";
 import { type Diagnosis, diagnose } from "./diagnosis.ts";
 import type { Attempt } from "./framework/plugin.ts";
@@ -108,6 +109,20 @@ export class Search {
       if (outcome.why && !info.profile.own.postFilter.some(({ name }) => name === DEVICES)) outcome.why = withDevices(info, outcome.why);
       return outcome;
     });
+  }
+
+  /** Why the deferred resize of a pod does not fit on its node, and who could make room. Undefined if it fits. */
+  lookAtResize(info: PodInfo): Outcome | undefined {
+    const { cache, nominator } = this.#parts;
+    const name = info.pod.spec.nodeName!;
+    const at = cache.node(name);
+    if (!at?.node) return { nodes: 0, plugins: new Set(["NodeName"]), message: `node "${name}" not found`, candidates: [] };
+    return asKubeletSees(info, at, cache, () =>
+      nominator.counting(info, cache, () => {
+        const diagnosis = diagnoseResize(info, at, cache);
+        return diagnosis && { ...diagnosis, ...this.#preempt(info, diagnosis, () => undefined) };
+      }),
+    );
   }
 
   /** Lets plugins change what keeps the pod away, and adds what they say of that. */

@@ -50,9 +50,12 @@ export interface Refusal {
 
 const resources = ["cpu", "memory", "ephemeral-storage"] as const;
 
+/** How the message of a refusal for lack of a resource begins. */
+export const SHORTAGE = "Node didn't have enough resource";
+
 const outOf = (resource: string, want: number, used: number, capacity: number): Refusal => ({
   reason: `OutOf${resource}`,
-  message: `Node didn't have enough resource: ${resource}, requested: ${want}, used: ${used}, capacity: ${capacity}`,
+  message: `${SHORTAGE}: ${resource}, requested: ${want}, used: ${used}, capacity: ${capacity}`,
 });
 
 const failed = (predicate: string, text: string): Refusal => ({ reason: predicate, message: `Predicate ${predicate} failed: ${text}` });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { evaluated } from "../../api/rules/deferred-resize.ts";
 import { makePod } from "../testing/pods.ts";
 import type { Place } from "./admission.ts";
 import { Allocations, resizeMessage } from "./allocations.ts";
@@ -87,7 +88,21 @@ test("pods that wait get room by what they need, their priority, their class, an
     waits("late", "2"),
     waits("smaller", "500m"),
   ];
-  expect(allocations.inTurn(waiting).map((pod) => pod.metadata.uid)).toEqual(["smaller", "important", "guaranteed", "early", "late"]);
+  const order = (preempts: boolean) => allocations.inTurn(waiting, preempts).map((pod) => pod.metadata.uid);
+  waiting[1]!.spec.preemptionPolicy = "Never";
+  expect(order(false)).toEqual(["smaller", "important", "guaranteed", "early", "late"]);
+  expect(order(true)).toEqual(["smaller", "important", "early", "late", "guaranteed"]);
+});
+
+test("the scheduler is asked again once for each shortage that it did not see", () => {
+  const allocations = new Allocations();
+  allocations.take(asks("1"));
+  const pod = asks("2", { conditions: [evaluated] });
+  const beside = (cpu: string) => allocations.settle(pod, [asks(cpu)], place).pending!;
+  expect(allocations.disputes(asks("2"), beside("1"))).toBe(false);
+  expect(["1", "1", "500m", "500m"].map((cpu) => allocations.disputes(pod, beside(cpu)))).toEqual([true, false, true, false]);
+  allocations.forgetDisputes();
+  expect(allocations.disputes(pod, beside("500m"))).toBe(true);
 });
 
 test("a container with swap gets other memory only by a restart", () => {

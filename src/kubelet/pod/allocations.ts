@@ -3,11 +3,12 @@
 // pkg/kubelet/allocation). Pure.
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { evaluationOf } from "../../api/rules/deferred-resize.ts";
 import { lasting } from "../../api/rules/pods.ts";
 import { podQos } from "../../api/rules/qos.ts";
 import { amount, podRequests } from "../../api/rules/resources.ts";
 import { isStaticPod } from "../model/labels.ts";
-import { type Place, refusal } from "./admission.ts";
+import { type Place, refusal, SHORTAGE } from "./admission.ts";
 
 /** By the container's name, and under POD_LEVEL what the pod has as a whole. */
 type Given = ReadonlyMap<string, coreV1.ResourceRequirements>;
@@ -82,6 +83,8 @@ export interface Settled {
 
 export class Allocations {
   readonly #given = new Map<string, Given>();
+  /** For each pod, the shortage about which the scheduler was last asked again. */
+  readonly #disputed = new Map<string, string>();
 
   /** Takes up a pod as it comes. One that waited for a resize when the kubelet ended has what its status tells. */
   take(pod: coreV1.Pod): Settled {
@@ -109,15 +112,36 @@ export class Allocations {
     return { pod, resized: true };
   }
 
-  /** Pods that wait, in the order in which they get room: who needs none, by priority, guaranteed ones, and else as they came. */
-  inTurn(waiting: Iterable<coreV1.Pod>): coreV1.Pod[] {
+  /**
+   * Whether to ask the scheduler again about a resize that it found room for, and the node did not. Only once for the same
+   * shortage until `forgetDisputes`, or the two would answer each other without a pause for as long as they disagree.
+   */
+  disputes(pod: coreV1.Pod, { message }: PendingResize): boolean {
+    if (!evaluationOf(pod) || !message.startsWith(SHORTAGE)) return false;
+    const shortage = `${pod.metadata.generation} ${message}`;
+    if (this.#disputed.get(pod.metadata.uid!) === shortage) return false;
+    this.#disputed.set(pod.metadata.uid!, shortage);
+    return true;
+  }
+
+  forgetDisputes(): void {
+    this.#disputed.clear();
+  }
+
+  /**
+   * Pods that wait, in the order in which they get room: who needs none, by priority, guaranteed ones, and else as they came.
+   * Where the scheduler `preempts` for resizes, a pod that may have made the room comes before its equals that never preempt.
+   */
+  inTurn(waiting: Iterable<coreV1.Pod>, preempts: boolean): coreV1.Pod[] {
     const grows = (pod: coreV1.Pod) => {
       const [wants, has] = [podRequests(pod.spec), podRequests(this.#held(pod).spec)];
       return Number([...wants].some(([name, requested]) => requested > (has.get(name) ?? 0)));
     };
     const guaranteed = (pod: coreV1.Pod) => Number(podQos(pod) === "Guaranteed");
+    const yields = (pod: coreV1.Pod) => Number(preempts && pod.spec.preemptionPolicy === "Never");
     return [...waiting].sort(
-      (a, b) => grows(a) - grows(b) || (b.spec.priority ?? 0) - (a.spec.priority ?? 0) || guaranteed(b) - guaranteed(a),
+      (a, b) =>
+        grows(a) - grows(b) || (b.spec.priority ?? 0) - (a.spec.priority ?? 0) || yields(a) - yields(b) || guaranteed(b) - guaranteed(a),
     );
   }
 
@@ -127,6 +151,7 @@ export class Allocations {
 
   forget(uid: string): void {
     this.#given.delete(uid);
+    this.#disputed.delete(uid);
   }
 }
 

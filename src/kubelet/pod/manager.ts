@@ -26,7 +26,7 @@ export interface PodManagerOptions {
   log: Logger;
 }
 
-const ORPHAN_PERIOD = 60_000;
+const HOUSEKEEPING_PERIOD = 60_000;
 
 export class PodManager {
   readonly #o: PodManagerOptions;
@@ -115,6 +115,10 @@ export class PodManager {
     else this.#admit(made);
   }
 
+  get #schedulerPreempts(): boolean {
+    return this.#o.context.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption");
+  }
+
   /** Gives a pod what it asks for by now, if the node can. */
   #settle(worker: PodWorker, pod: coreV1.Pod): void {
     const { context, place, node } = this.#o;
@@ -126,6 +130,7 @@ export class PodManager {
       if (before?.reason !== pending.reason || known !== pod.metadata.generation)
         recorder(context, pod)("Warning", `Resize${pending.reason}`, resizeMessage(pending.reason, pod, pending.message));
       this.#unsettled.set(worker.uid, pod);
+      if (this.#schedulerPreempts && this.#allocations.disputes(pod, pending)) worker.disputesEvaluation = true;
     } else this.#unsettled.delete(worker.uid);
     if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod));
     worker.update(settled);
@@ -134,7 +139,7 @@ export class PodManager {
   /** Something of the node may have become free for pods that wait for more. */
   #retryResizes(except?: string): void {
     if (this.#unsettled.size === 0 || !this.#synced) return;
-    for (const pod of this.#allocations.inTurn(this.#unsettled.values())) {
+    for (const pod of this.#allocations.inTurn(this.#unsettled.values(), this.#schedulerPreempts)) {
       const uid = pod.metadata.uid!;
       if (uid === except) continue;
       const worker = this.#workers.get(uid);
@@ -230,7 +235,12 @@ export class PodManager {
     while (waiting.length > 0) this.#admit(waiting.shift()!);
     this.#retryResizes();
     void this.#orphans();
-    this.#timer = setInterval(() => void this.#orphans(), ORPHAN_PERIOD);
+    this.#timer = setInterval(() => {
+      void this.#orphans();
+      if (!this.#schedulerPreempts) return;
+      this.#allocations.forgetDisputes();
+      this.#retryResizes();
+    }, HOUSEKEEPING_PERIOD);
     this.#timer.unref?.();
   }
 

@@ -20,6 +20,8 @@ interface Entry {
   /** What the apiserver has, as far as is known. */
   sent: coreV1.PodStatus;
   wanted?: coreV1.PodStatus;
+  /** The next patch removes the scheduler's evaluation of a deferred resize. */
+  dropsEvaluation?: boolean;
   writing?: Promise<void>;
   gone: boolean;
 }
@@ -46,7 +48,7 @@ export class StatusManager {
   }
 
   /** Asks for a status to be written; never waits. */
-  set(pod: coreV1.Pod, status: coreV1.PodStatus): void {
+  set(pod: coreV1.Pod, status: coreV1.PodStatus, dropsEvaluation = false): void {
     const uid = pod.metadata.uid!;
     let entry = this.#entries.get(uid);
     if (!entry) {
@@ -54,6 +56,7 @@ export class StatusManager {
       this.#entries.set(uid, entry);
     }
     entry.wanted = status;
+    entry.dropsEvaluation ||= dropsEvaluation;
     if (entry.uid) entry.writing ??= this.#write(entry);
   }
 
@@ -117,7 +120,9 @@ export class StatusManager {
       while (entry.wanted && entry.uid && !entry.gone && !this.#stop.signal.aborted) {
         const wanted = entry.wanted;
         const allowed = withEndsKept(entry, wanted);
-        const patch = statusPatch(entry.sent, allowed);
+        const { dropsEvaluation } = entry;
+        entry.dropsEvaluation = false;
+        const patch = statusPatch(entry.sent, allowed, dropsEvaluation);
         if (patch) {
           try {
             await this.#transport.patch({ ...pods, namespace: entry.namespace, name: entry.name, subresource: "status" }, "strategic", {
@@ -127,6 +132,7 @@ export class StatusManager {
           } catch (error) {
             // Gone, or another pod of the same name: there is nothing to write to.
             if (isNotFound(error) || ((isConflict(error) || isForbidden(error)) && (await this.#replaced(entry)))) return;
+            entry.dropsEvaluation ||= dropsEvaluation;
             this.#log.warn("Failed to update status for pod", { pod: `${entry.namespace}/${entry.name}`, err: error });
             await new Promise((resolve) => setTimeout(resolve, backoff.next()));
             continue;

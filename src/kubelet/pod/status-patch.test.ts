@@ -52,3 +52,8 @@ test("a patch holds what changed, and applied gives the new status beside what o
 test("nothing is patched where nothing changed", () => {
   expect(statusPatch(after, { ...after })).toBeUndefined();
 });
+
+test("the scheduler's evaluation of a resize is removed only on request", () => {
+  expect(statusPatch(before, before)).toBeUndefined();
+  expect(statusPatch(before, before, true)).toEqual({ conditions: [{ $patch: "delete", type: "SchedulerEvaluationCompleted" }] });
+});

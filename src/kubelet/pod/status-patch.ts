@@ -2,6 +2,7 @@
 // conditions that others write in between are not lost.
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { evaluated } from "../../api/rules/deferred-resize.ts";
 import { isOwn } from "./status.ts";
 
 type Addresses = { ip: string }[];
@@ -12,7 +13,11 @@ function addressPatch(before: Addresses = [], after: Addresses = []): unknown[] 
 }
 
 /** The patch of `status` that turns one into the other; undefined when nothing changes. */
-export function statusPatch(before: coreV1.PodStatus, after: coreV1.PodStatus): Record<string, unknown> | undefined {
+export function statusPatch(
+  before: coreV1.PodStatus,
+  after: coreV1.PodStatus,
+  dropsEvaluation = false,
+): Record<string, unknown> | undefined {
   const patch: Record<string, unknown> = {};
   const a = before as Record<string, unknown>;
   const b = after as Record<string, unknown>;
@@ -35,7 +40,7 @@ export function statusPatch(before: coreV1.PodStatus, after: coreV1.PodStatus): 
   const over = (before.conditions ?? []).filter((c) => isOwn(c) && !after.conditions?.some((a) => a.type === c.type));
   const changes = [
     ...conditions.map((c) => ({ reason: null, message: null, ...c })),
-    ...over.map(({ type }) => ({ $patch: "delete", type })),
+    ...(dropsEvaluation ? [...over, evaluated] : over).map(({ type }) => ({ $patch: "delete", type })),
   ];
   if (changes.length > 0) patch.conditions = changes;
   return Object.keys(patch).length > 0 ? patch : undefined;

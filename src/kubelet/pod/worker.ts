@@ -4,6 +4,7 @@
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { evaluationOf } from "../../api/rules/deferred-resize.ts";
 import { isSidecar, isTerminalPhase } from "../../api/rules/pods.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { metrics } from "../model/metrics.ts";
@@ -83,6 +84,8 @@ export class PodWorker {
 
   /** Why the pod has not the resources that it asks for. */
   pendingResize: PendingResize | undefined;
+  /** The next status asks the scheduler to evaluate the deferred resize again. */
+  disputesEvaluation = false;
 
   /** `done` is called when nothing of the pod is left, `published` when it has a new status. */
   constructor(ctx: PodContext, pod: coreV1.Pod, done: (uid: string) => void, published?: () => void) {
@@ -251,8 +254,14 @@ export class PodWorker {
       metrics.podStart.observe((performance.now() - this.#firstSeen) / 1000);
     this.#status = status;
     this.#published?.();
-    if (!this.#removed) statuses.set(this.#pod, status);
+    if (!this.#removed) statuses.set(this.#pod, status, this.#dropsEvaluation(isActive));
+    this.disputesEvaluation = false;
     return status;
+  }
+
+  #dropsEvaluation(isActive: boolean): boolean {
+    if (!evaluationOf(this.#pod) || !this.#ctx.node.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption")) return false;
+    return this.disputesEvaluation || !isActive || this.pendingResize?.reason !== "Deferred";
   }
 
   /** The pod with the status last made here, and others' conditions as the apiserver has them. */

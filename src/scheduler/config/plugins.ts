@@ -1,4 +1,5 @@
 // The plugins that are built in, and which of them a profile has where.
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type { PluginRef, PluginSet, PluginSets, Point } from "./types.ts";
 
 interface BuiltIn {
@@ -10,7 +11,7 @@ const filters = ["preFilter", "filter"] as const;
 const scores = ["preScore", "score"] as const;
 
 /** By upstream's names, in the order of its default profile. */
-export const builtIn: Readonly<Record<string, BuiltIn>> = {
+const all: Readonly<Record<string, BuiltIn>> = {
   SchedulingGates: { points: ["preEnqueue"] },
   PrioritySort: { points: ["queueSort"] },
   NodeUnschedulable: { points: ["filter"] },
@@ -18,6 +19,7 @@ export const builtIn: Readonly<Record<string, BuiltIn>> = {
   TaintToleration: { points: ["filter", ...scores], weight: 3 },
   NodeAffinity: { points: [...filters, ...scores], weight: 2 },
   NodePorts: { points: filters },
+  DeferredPodScheduling: { points: [...filters, "bind"] },
   NodeResourcesFit: { points: [...filters, ...scores] },
   VolumeRestrictions: { points: filters },
   NodeVolumeLimits: { points: filters },
@@ -33,9 +35,15 @@ export const builtIn: Readonly<Record<string, BuiltIn>> = {
   NodeDeclaredFeatures: { points: filters },
 };
 
-export const isBuiltIn = (name: string, point: Point): boolean => builtIn[name]?.points.includes(point) ?? false;
+const { DeferredPodScheduling: _, ...withoutResizes } = all;
 
-const defaults: PluginRef[] = Object.entries(builtIn).map(([name, { weight }]) => ({ name, ...(weight ? { weight } : {}) }));
+export const builtInWith = (gates: FeatureGates): Readonly<Record<string, BuiltIn>> =>
+  gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? all : withoutResizes;
+
+export const isBuiltIn = (name: string, point: Point, gates: FeatureGates): boolean =>
+  builtInWith(gates)[name]?.points.includes(point) ?? false;
+
+const defaults: PluginRef[] = Object.entries(all).map(([name, { weight }]) => ({ name, ...(weight ? { weight } : {}) }));
 
 /** What a profile says of all points, over what holds by default: what it names again keeps its place. */
 function merged({ enabled = [], disabled = [] }: PluginSet = {}): PluginRef[] {

@@ -8,7 +8,7 @@ import { qualifiedName } from "../../api/names.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { isExtended } from "../../api/validation/resource-names.ts";
 import { argsChecks } from "./args.ts";
-import { builtIn, pluginsAt } from "./plugins.ts";
+import { builtInWith, pluginsAt } from "./plugins.ts";
 import {
   argsShapes,
   configurationShape,
@@ -79,7 +79,7 @@ function pluginArguments({ pluginConfig = [] }: ProfileConfig, path: string, ext
       if (found.length === 0) (argsChecks[known] as (a: object, at: string, e: Errors) => void)(args ?? {}, `${at}.args`, errors);
       unfit.push(...found);
     } else if (removed.includes(name)) errors.invalid(at, name, WAS_REMOVED);
-    else if (name in builtIn) errors.invalid(at, name, "this plugin takes no arguments");
+    else if (name in builtInWith(errors.gates)) errors.invalid(at, name, "this plugin takes no arguments");
     else if (extendsPoint(name, "filter") === undefined) errors.invalid(at, name, unknown(name));
   });
   return unfit;
@@ -95,6 +95,7 @@ const missing: Readonly<Record<string, string>> = {
 const unknown = (name: string) => (Object.hasOwn(missing, name) ? missing[name]! : "no such plugin: load custom plugins with --plugin");
 
 function plugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): void {
+  const builtIn = builtInWith(errors.gates);
   const isAt = (name: string, point: Point) => builtIn[name]?.points.includes(point) ?? extendsPoint(name, point);
   for (const point of [...points, "multiPoint"] as const) {
     const { enabled = [], disabled = [] } = sets[point] ?? {};

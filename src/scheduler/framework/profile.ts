@@ -105,7 +105,7 @@ function profile(
   managed: ReadonlySet<string> = new Set(),
 ): Profile {
   const args = <N extends keyof PluginArgs>(name: N) => (config.pluginConfig?.find((p) => p.name === name)?.args ?? {}) as PluginArgs[N];
-  const at = pluginsAt(config.plugins, (name, point) => extendsPoint(own.get(name), point) ?? isBuiltIn(name, point));
+  const at = pluginsAt(config.plugins, (name, point) => extendsPoint(own.get(name), point) ?? isBuiltIn(name, point, gates));
   const names = (point: Point) => new Set(at(point).map((p) => p.name));
   const weights = new Map(at("score").map((p) => [p.name, p.weight]));
   const { ignoredResources = [], ignoredResourceGroups = [] } = args("NodeResourcesFit");

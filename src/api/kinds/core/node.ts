@@ -73,6 +73,16 @@ function declaredFeatures(names: readonly string[] | undefined, errors: Errors):
   }
 }
 
+const MAX_POLICY_OWNERS = 20;
+
+function preemptionPolicy({ spec }: core.Node, errors: Errors): void {
+  const field = "spec.podPreemptionPolicy.disableResizePreemption";
+  const owners = spec.podPreemptionPolicy?.disableResizePreemption ?? [];
+  if (owners.length > MAX_POLICY_OWNERS) return errors.tooMany(field, owners.length, MAX_POLICY_OWNERS);
+  for (const [i, owner] of owners.entries()) errors.names(`${field}[${i}]`, owner, qualifiedName(owner));
+  for (const i of repeatedIndexes(owners)) errors.duplicate(`${field}[${i}]`, owners[i]);
+}
+
 export const node: Rules<core.Node> = {
   bodies: { proxy: { group: "", version: "v1", kind: "NodeProxyOptions" } },
   collection: "minions",
@@ -100,6 +110,12 @@ export const node: Rules<core.Node> = {
     if (door !== "status" && swap !== undefined && swap <= 0)
       errors.invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero");
     declaredFeatures(n.status?.declaredFeatures, errors);
+    // An earlier kubun stored it without validation, and such a Node must still take updates.
+    if (
+      errors.gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") &&
+      !deepEqual(n.spec.podPreemptionPolicy, old?.spec.podPreemptionPolicy)
+    )
+      preemptionPolicy(n, errors);
     if (!old) return;
     const addresses = n.status?.addresses ?? [];
     for (const i of repeatedIndexes(addresses.map(({ type, address }) => `${type} ${address}`)))

@@ -1,0 +1,21 @@
+// What the kubelet and the scheduler tell each other about a resize for which the node has no room
+// (InPlacePodVerticalScalingSchedulerPreemption).
+import type * as coreV1 from "../gen/core/v1.ts";
+
+/** The scheduler sets this condition when a deferred resize fits in its view. The kubelet removes it. */
+export const evaluated = { type: "SchedulerEvaluationCompleted", status: "True", reason: "DeferredPodResize" } as const;
+
+export const isResizeDeferred = ({ status }: coreV1.Pod): boolean =>
+  status?.conditions?.find((c) => c.type === "PodResizePending")?.reason === "Deferred";
+
+/** The scheduler's condition, for whichever generation it was set. */
+export const evaluationOf = ({ status }: coreV1.Pod): coreV1.PodCondition | undefined =>
+  status?.conditions?.find((c) => c.type === evaluated.type && c.status === evaluated.status && c.reason === evaluated.reason);
+
+export function awaitsEvaluation(pod: coreV1.Pod): boolean {
+  if (!isResizeDeferred(pod)) return false;
+  const evaluation = evaluationOf(pod);
+  return !evaluation || evaluation.observedGeneration !== pod.metadata.generation;
+}
+
+export const disablesResizePreemption = ({ spec }: coreV1.Node): boolean => !!spec?.podPreemptionPolicy?.disableResizePreemption?.length;
