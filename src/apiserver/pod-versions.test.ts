@@ -1,10 +1,10 @@
-// What Kubernetes 1.36 and 1.37 changed for pods: resizes, restart rules and pod-level resources.
+// What Kubernetes 1.36 and later changed for pods: resizes, restart rules and pod-level resources.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import { supportedFeatures } from "../api/rules/declared-features.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 
-const versions = ["1.35", "1.36", "1.37"] as const;
+const versions = ["1.35", "1.36", "1.37", "1.38"] as const;
 const servers = new Map<string, TestApiServer>();
 const PODS = "/api/v1/namespaces/default/pods";
 let count = 0;
@@ -55,6 +55,28 @@ test("init containers can be resized from 1.36 on, but not restarted for it", as
   expect((await resize("1.35", init("1"), init("2"))).message).toContain("resources for non-sidecar init containers are immutable");
   const restarting = init("1", { resizePolicy: [{ resourceName: "cpu", restartPolicy: "RestartContainer" }] });
   expect((await create("1.36", restarting)).body.message).toContain("must not be set to 'RestartContainer' for non-sidecar initContainers");
+});
+
+test("the sizeLimit of a memory-backed volume can be resized from 1.38 on, on a node that declares it", async () => {
+  const volume = (sizeLimit?: string | null, medium = "Memory") => ({ volumes: [{ name: "v", emptyDir: { medium, sizeLimit } }] });
+  const limitAfter = async (version: string, before: object, patch: object) =>
+    (await resize(version, before, patch)).spec.volumes[0].emptyDir.sizeLimit;
+  expect(await limitAfter("1.37", volume("1Mi"), volume("2Mi"))).toBe("1Mi");
+  expect(await limitAfter("1.38", volume("1Mi"), volume("2Mi"))).toBe("2Mi");
+  expect(await limitAfter("1.38", volume(), volume("2Mi"))).toBe("2Mi");
+  expect(await limitAfter("1.38", volume("1Mi"), volume(null))).toBeUndefined();
+  const refusals: [before: object, patch: object, message: string][] = [
+    [
+      volume("1Mi", ""),
+      volume("2Mi", ""),
+      "[0].emptyDir.sizeLimit: Forbidden: sizeLimit is only mutable for memory-backed emptyDir volumes",
+    ],
+    [volume("1Mi"), volume("1Mi", ""), "[0]: Forbidden: only sizeLimit of memory-backed emptyDir volumes is mutable on resize"],
+    [volume("1Mi"), { volumes: null }, "spec.volumes: Forbidden: volumes may not be added or removed on resize"],
+    [volume("1Mi"), { volumes: [{ name: "w", emptyDir: {} }, { $patch: "replace" }] }, "[0].name: Forbidden: volumes may not be renamed"],
+    [{ ...volume("1Mi"), nodeName: "old" }, volume("2Mi"), "requires features InPlacePodVerticalScalingMemoryBackedVolumes"],
+  ];
+  for (const [before, patch, message] of refusals) expect((await resize("1.38", before, patch)).message).toContain(message);
 });
 
 test("a resize beyond the node's allocatable is refused from 1.36 on", async () => {

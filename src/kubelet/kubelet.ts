@@ -245,6 +245,7 @@ export class Kubelet implements Component {
         sysctls,
         declaredFeatures: gates.enabled("NodeDeclaredFeatures") ? declaredFeatures(gates) : undefined,
         pinnedBy: context.topology?.pinnedBy,
+        noVolumeResize: !context.memoryVolumes ? "is disabled" : cgroups().version === 1 ? "is not supported on cgroups v1" : undefined,
         swaps: (pod, container) => swapLimit(pod, container, context.node) > 0,
         apparmor: this.#machine.apparmor,
         pressure: () => this.#eviction?.conditions ?? [],

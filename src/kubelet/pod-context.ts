@@ -41,6 +41,7 @@ import { ProbeManager } from "./probes/manager.ts";
 import type { KubeletSettings } from "./settings.ts";
 import type { TopologyManager } from "./topology/manager.ts";
 import { VolumeManager } from "./volumes/manager.ts";
+import { MemoryVolumes } from "./volumes/memory-volumes.ts";
 
 const crashLoop = { initial: 10_000, max: 300_000 };
 
@@ -141,6 +142,9 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
       claim: (namespace, name) => o.transport.get<coreV1.PersistentVolumeClaim>({ ...persistentVolumeClaims, namespace, name }),
       persistentVolume: (name) => o.transport.get<coreV1.PersistentVolume>({ ...persistentVolumes, name }),
     }),
+    memoryVolumes: gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")
+      ? new MemoryVolumes(o.rootDir, resources.memory)
+      : undefined,
     devices: parts.devices,
     topology,
     claims,

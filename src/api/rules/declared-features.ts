@@ -2,6 +2,7 @@
 // k8s.io/component-helpers/nodedeclaredfeatures).
 import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
+import { resizesMemoryVolume } from "./memory-volumes.ts";
 import { isSidecar } from "./pods.ts";
 import { canRestartAll } from "./restarts.ts";
 
@@ -10,6 +11,7 @@ export const supportedFeatures = [
   "DRAOptionalNodeOperations",
   "InPlacePodLevelResourcesVerticalScaling",
   "InPlacePodVerticalScalingInitContainers",
+  "InPlacePodVerticalScalingMemoryBackedVolumes",
   "RestartAllContainersOnContainerExits",
 ] as const;
 
@@ -37,6 +39,7 @@ export function featuresToUpdate(old: core.PodSpec, spec: core.PodSpec): string[
   return [
     ...(deepEqual(old.resources, spec.resources) ? [] : ["InPlacePodLevelResourcesVerticalScaling"]),
     ...(resizesInit ? ["InPlacePodVerticalScalingInitContainers"] : []),
+    ...(resizesMemoryVolume(old, spec) ? ["InPlacePodVerticalScalingMemoryBackedVolumes"] : []),
   ];
 }
 

@@ -1,7 +1,9 @@
-// What the subresource resize may change of a pod: CPU and memory, which can't be removed
-// (pkg/apis/core/validation, ValidatePodResize).
+// What the subresource resize may change of a pod: CPU and memory, which can't be removed, and the
+// sizeLimit of memory-backed volumes (pkg/apis/core/validation, ValidatePodResize).
 import { deepEqual } from "../equal.ts";
 import type * as core from "../gen/core/v1.ts";
+import { compareQuantity } from "../quantity.ts";
+import { sizeLimitBytes } from "../rules/memory-volumes.ts";
 import { isMirrorPod, isSidecar } from "../rules/pods.ts";
 import { assignedQosClass, podQos } from "../rules/qos.ts";
 import type { Errors } from "./errors.ts";
@@ -73,6 +75,27 @@ function initContainer(now: core.Container, before: core.Container, field: strin
     errors.forbidden(field, "non-sidecar init containers with a resize policy of RestartContainer cannot be resized");
 }
 
+function sizeLimit(now: core.EmptyDirVolumeSource, before: core.EmptyDirVolumeSource, field: string, errors: Errors): void {
+  if (!errors.gates.atLeast("1.38") && !sizeLimitBytes(now) !== !sizeLimitBytes(before))
+    return errors.forbidden(field, "adding or removing sizeLimit on an existing volume is not allowed");
+  const isSame =
+    now.sizeLimit && before.sizeLimit ? compareQuantity(now.sizeLimit, before.sizeLimit) === 0 : now.sizeLimit === before.sizeLimit;
+  if (!isSame && now.medium !== "Memory") errors.forbidden(field, "sizeLimit is only mutable for memory-backed emptyDir volumes");
+}
+
+const withoutSizeLimit = (v: core.Volume): core.Volume => (v.emptyDir ? { ...v, emptyDir: { ...v.emptyDir, sizeLimit: undefined } } : v);
+
+function volumes(list: readonly core.Volume[], old: readonly core.Volume[], errors: Errors): void {
+  if (list.length !== old.length) return errors.forbidden("spec.volumes", "volumes may not be added or removed on resize");
+  old.forEach((before, i) => {
+    const [now, field] = [list[i]!, `spec.volumes[${i}]`];
+    if (now.name !== before.name) errors.forbidden(`${field}.name`, "volumes may not be renamed or reordered on resize");
+    else if (!deepEqual(withoutSizeLimit(now), withoutSizeLimit(before)))
+      errors.forbidden(field, "only sizeLimit of memory-backed emptyDir volumes is mutable on resize");
+    else if (now.emptyDir) sizeLimit(now.emptyDir, before.emptyDir!, `${field}.emptyDir.sizeLimit`, errors);
+  });
+}
+
 export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Errors): void {
   const { spec: old } = oldPod;
   // The stored pod is validated against itself to excuse the errors that it already has. None of these is excused.
@@ -100,4 +123,5 @@ export function resizeUpdate({ spec }: core.Pod, oldPod: core.Pod, errors: Error
     nothingRemoved(now.resources, before.resources, "resource", `spec.containers[${i}].resources`, errors);
     if (!isResizeOf(now, before, errors)) errors.forbidden("spec", `${ONLY_CPU_AND_MEMORY} are mutable`);
   });
+  if (errors.gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) volumes(spec.volumes ?? [], old.volumes ?? [], errors);
 }

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { FeatureGates } from "../../api/features/gates.ts";
 import { makePod } from "../testing/pods.ts";
 import { hasStorageLimits, storageExcess } from "./limits.ts";
 
@@ -30,4 +31,11 @@ test("the limit of a volume, of all containers and of one are told apart", () =>
   const two = structuredClone(pod);
   two.spec.containers[1]!.resources = { limits: { "ephemeral-storage": "1Gi" } };
   expect(storageExcess(two, stored(0, 21, 21))?.message).toBe('Container a exceeded its local ephemeral storage limit "20Mi". ');
+});
+
+test("from 1.38 on, no pod is evicted for a memory-backed volume, which may hold more than a limit that it was resized to", () => {
+  const pod = makePod({ volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit: "1Ki" } }] });
+  const stored = { volumes: new Map([["v", 2048]]), containers: new Map(), total: 0 };
+  expect(storageExcess(pod, stored)?.signal).toBe("emptydirfs.limit");
+  expect(storageExcess(pod, stored, new FeatureGates({}, "1.38"))).toBeUndefined();
 });

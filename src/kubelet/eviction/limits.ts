@@ -1,5 +1,6 @@
 // Pods that keep more on the node's disk than they may, whether the node is short
 // of it or not (upstream's localStorageEviction). Pure.
+import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { canonicalQuantity, formatQuantity, toBytes, valueOfQuantity } from "../../api/quantity.ts";
 import { containerLimits } from "../../api/rules/resources.ts";
@@ -30,8 +31,10 @@ export interface Excess {
 }
 
 /** Why a pod has to go; undefined where it stays within its limits. */
-export function storageExcess({ spec }: coreV1.Pod, stored: Stored): Excess | undefined {
+export function storageExcess({ spec }: coreV1.Pod, stored: Stored, gates: FeatureGates = defaultGates): Excess | undefined {
   for (const { name, emptyDir } of spec.volumes ?? []) {
+    // The kernel enforces this limit, and a volume that is being resized may hold more than the new one.
+    if (emptyDir?.medium === "Memory" && gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes")) continue;
     const limit = emptyDir?.sizeLimit;
     if (limit !== undefined && toBytes(limit) > 0 && (stored.volumes.get(name) ?? 0) > toBytes(limit))
       return {

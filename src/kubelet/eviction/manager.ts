@@ -122,7 +122,7 @@ export class EvictionManager {
     this.#restUntil = now + (now - begun) * REST;
     let any = false;
     for (const [pod, stored] of all) {
-      const excess = storageExcess(pod, stored);
+      const excess = storageExcess(pod, stored, this.#o.context.node.gates);
       if (excess && this.#evict(pod, { message: excess.message }, AT_ONCE, excess.signal)) any = true;
     }
     return any;

@@ -34,6 +34,8 @@ export interface Place {
   declaredFeatures?: readonly string[] | undefined;
   /** The policy by which guaranteed pods get CPUs or memory of their own, if any. */
   pinnedBy?: string;
+  /** Why the sizeLimit of memory-backed volumes cannot change on this node, if so. */
+  noVolumeResize?: "is disabled" | "is not supported on cgroups v1" | undefined;
   /** Whether a container gets swap. */
   swaps?(pod: coreV1.Pod, container: coreV1.Container): boolean;
   /** What the node is short of. */

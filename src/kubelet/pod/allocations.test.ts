@@ -1,4 +1,5 @@
 import { describe, expect, test } from "bun:test";
+import { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { evaluated } from "../../api/rules/deferred-resize.ts";
 import { makePod } from "../testing/pods.ts";
@@ -117,4 +118,42 @@ test("a container with swap gets other memory only by a restart", () => {
   };
   expect(pending("NotRequired")).toEqual({ reason: "Infeasible", message: "In-place resize of containers with swap is not supported." });
   expect(pending("RestartContainer")).toBeUndefined();
+});
+
+describe("a new sizeLimit of a memory-backed volume", () => {
+  const first = asks("1");
+  const sized = (sizeLimit: string, cpu = "1"): coreV1.Pod => ({
+    ...first,
+    spec: { ...asks(cpu).spec, volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit } }] },
+  });
+  const limit = (pod: coreV1.Pod) => pod.spec.volumes![0]!.emptyDir!.sizeLimit;
+  function settle(next: coreV1.Pod, more: Partial<Place> = {}) {
+    const allocations = new Allocations();
+    allocations.take(sized("1Mi"));
+    const { pod, pending, resized } = allocations.settle(next, [asks("600m")], { ...place, ...more });
+    return [limit(pod), resized ?? pending?.reason, pending?.message];
+  }
+
+  test("is granted", () => expect(settle(sized("2Mi"))).toEqual(["2Mi", true, undefined]));
+
+  test("waits with the rest of its resize", () => expect(settle(sized("2Mi", "1500m")).slice(0, 2)).toEqual(["1Mi", "Deferred"]));
+
+  test("is infeasible on cgroup v1", () =>
+    expect(settle(sized("2Mi"), { noVolumeResize: "is not supported on cgroups v1" })).toEqual([
+      "1Mi",
+      "Infeasible",
+      "Memory-backed emptyDir volume resize is not supported on cgroups v1",
+    ]));
+
+  test("still waits after a restart of the kubelet", () => {
+    const status = { conditions: [{ type: "PodResizePending", status: "True", reason: "Deferred" }] };
+    const { pod, pending } = new Allocations().take({ ...sized("2Mi"), status }, { due: () => [{ name: "v", from: 4096, to: 2 ** 21 }] });
+    expect([limit(pod), pending?.reason]).toEqual(["4096", "Deferred"]);
+  });
+
+  test("is in events from 1.38 on", () => {
+    const volumes = '"volumes":[{"name":"v","emptyDir":{"medium":"Memory","sizeLimit":"2Mi"}}]';
+    expect(resizeMessage("started", sized("2Mi"), undefined, new FeatureGates({}, "1.38"))).toContain(volumes);
+    expect(resizeMessage("started", sized("2Mi"))).not.toContain("volumes");
+  });
 });

@@ -2,12 +2,15 @@
 // later keeps what it has until the node can give it that (KEP-1287; upstream's
 // pkg/kubelet/allocation). Pure.
 import { deepEqual } from "../../api/equal.ts";
+import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { evaluationOf } from "../../api/rules/deferred-resize.ts";
+import { memoryVolumesOf, resizesMemoryVolume } from "../../api/rules/memory-volumes.ts";
 import { lasting } from "../../api/rules/pods.ts";
 import { podQos } from "../../api/rules/qos.ts";
 import { amount, podRequests } from "../../api/rules/resources.ts";
 import { isStaticPod } from "../model/labels.ts";
+import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
 import { type Place, refusal, SHORTAGE } from "./admission.ts";
 
 /** By the container's name, and under POD_LEVEL what the pod has as a whole. */
@@ -45,6 +48,21 @@ export function withGiven(pod: coreV1.Pod, given: Given): coreV1.Pod {
   return { ...pod, spec };
 }
 
+/** By the name of a memory-backed volume. */
+type SizeLimits = ReadonlyMap<string, string | undefined>;
+
+const sizeLimitsOf = ({ spec }: coreV1.Pod): SizeLimits => new Map(memoryVolumesOf(spec).map((v) => [v.name, v.emptyDir.sizeLimit]));
+
+/** The pod as if its volumes had these limits; itself where they have. */
+function withSizeLimits(pod: coreV1.Pod, limits: SizeLimits): coreV1.Pod {
+  if (limits.size === 0) return pod;
+  const volumes = pod.spec.volumes?.map((v) =>
+    v.emptyDir && limits.has(v.name) ? { ...v, emptyDir: { ...v.emptyDir, sizeLimit: limits.get(v.name) } } : v,
+  );
+  const spec = { ...pod.spec, volumes };
+  return resizesMemoryVolume(spec, pod.spec) ? { ...pod, spec } : pod;
+}
+
 /** Whether a container would need another limit of swap as it runs, which follows from the memory that it requests. */
 function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: Place): boolean {
   const before = lasting(held.spec);
@@ -60,7 +78,9 @@ function changesSwap(pod: coreV1.Pod, held: coreV1.Pod, { swaps }: Place): boole
 
 function resizeRefusal(pod: coreV1.Pod, held: coreV1.Pod, others: readonly coreV1.Pod[], place: Place): PendingResize | undefined {
   if (isStaticPod(pod)) return { reason: "Infeasible", message: "In-place resize of static-pods is not supported" };
-  if (place.pinnedBy && podQos(pod) === "Guaranteed")
+  if (place.noVolumeResize && resizesMemoryVolume(held.spec, pod.spec))
+    return { reason: "Infeasible", message: `Memory-backed emptyDir volume resize ${place.noVolumeResize}` };
+  if (place.pinnedBy && podQos(pod) === "Guaranteed" && withGiven(pod, givenTo(held)) !== pod)
     return { reason: "Infeasible", message: `Resize is infeasible for Guaranteed Pods alongside ${place.pinnedBy}` };
   if (changesSwap(pod, held, place)) return { reason: "Infeasible", message: "In-place resize of containers with swap is not supported." };
   const wants = podRequests(pod.spec);
@@ -85,16 +105,20 @@ export class Allocations {
   readonly #given = new Map<string, Given>();
   /** For each pod, the shortage about which the scheduler was last asked again. */
   readonly #disputed = new Map<string, string>();
+  readonly #sizeLimits = new Map<string, SizeLimits>();
 
-  /** Takes up a pod as it comes. One that waited for a resize when the kubelet ended has what its status tells. */
-  take(pod: coreV1.Pod): Settled {
+  /** Takes up a pod as it comes. One that waited for a resize when the kubelet ended has what its status and its mounts tell. */
+  take(pod: coreV1.Pod, volumes?: Pick<MemoryVolumes, "due">): Settled {
     const condition = pod.status?.conditions?.find((c) => c.type === PENDING);
     const statuses = [...(pod.status?.containerStatuses ?? []), ...(pod.status?.initContainerStatuses ?? [])];
     const given = new Map(givenTo(pod));
     if (condition) for (const { name, resources } of statuses) if (resources && given.has(name)) given.set(name, resources);
     if (condition && pod.spec.resources && pod.status?.resources) given.set(POD_LEVEL, pod.status.resources);
     this.#given.set(pod.metadata.uid!, given);
-    const held = withGiven(pod, given);
+    const limits = new Map(sizeLimitsOf(pod));
+    if (condition) for (const { name, from } of volumes?.due(withGiven(pod, given)) ?? []) limits.set(name, String(from));
+    this.#sizeLimits.set(pod.metadata.uid!, limits);
+    const held = this.#held(pod);
     if (held === pod || !condition) return { pod };
     return {
       pod: held,
@@ -109,6 +133,7 @@ export class Allocations {
     const pending = resizeRefusal(pod, held, others, place);
     if (pending) return { pod: held, pending };
     this.#given.set(pod.metadata.uid!, givenTo(pod));
+    this.#sizeLimits.set(pod.metadata.uid!, sizeLimitsOf(pod));
     return { pod, resized: true };
   }
 
@@ -146,27 +171,31 @@ export class Allocations {
   }
 
   #held(pod: coreV1.Pod): coreV1.Pod {
-    return withGiven(pod, this.#given.get(pod.metadata.uid!) ?? new Map());
+    const uid = pod.metadata.uid!;
+    return withSizeLimits(withGiven(pod, this.#given.get(uid) ?? new Map()), this.#sizeLimits.get(uid) ?? new Map());
   }
 
   forget(uid: string): void {
     this.#given.delete(uid);
     this.#disputed.delete(uid);
+    this.#sizeLimits.delete(uid);
   }
 }
 
 /** What an event about a resize says, as upstream's: the resources that the pod asks for. */
-export function resizeMessage(what: string, { metadata, spec }: coreV1.Pod, error?: string): string {
+export function resizeMessage(what: string, { metadata, spec }: coreV1.Pod, error?: string, gates: FeatureGates = defaultGates): string {
   const sorted = (list: Record<string, string> | undefined) =>
     list && Object.keys(list).length > 0 ? Object.fromEntries(Object.entries(list).sort(([a], [b]) => (a < b ? -1 : 1))) : undefined;
   const summary = (c: coreV1.Container) => ({
     name: c.name,
     resources: { limits: sorted(c.resources?.limits), requests: sorted(c.resources?.requests) },
   });
+  const volumes = gates.atLeast("1.38") ? memoryVolumesOf(spec) : [];
   const text = JSON.stringify({
     initContainers: spec.initContainers?.length ? spec.initContainers.map(summary) : undefined,
     containers: spec.containers.map(summary),
     resources: spec.resources && summary({ name: POD_LEVEL, resources: spec.resources }).resources,
+    volumes: volumes.length > 0 ? volumes : undefined,
     generation: metadata.generation,
     error,
   });

@@ -18,6 +18,7 @@ import type { Devices } from "../plugins/devices.ts";
 import type { ProbeManager } from "../probes/manager.ts";
 import type { TopologyManager } from "../topology/manager.ts";
 import type { VolumeManager } from "../volumes/manager.ts";
+import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
 import type { PodCgroups } from "./cgroup.ts";
 import type { NodeFacts } from "./config.ts";
 import type { DnsSettings } from "./dns.ts";
@@ -28,6 +29,8 @@ export interface PodContext {
   pleg: Pleg;
   images: ImageManager;
   volumes: VolumeManager;
+  /** Only with the feature gate InPlacePodVerticalScalingMemoryBackedVolumes. */
+  memoryVolumes?: MemoryVolumes | undefined;
   objects: ObjectCache;
   probes: ProbeManager;
   cgroups: PodCgroups;

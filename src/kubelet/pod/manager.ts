@@ -98,7 +98,7 @@ export class PodManager {
       this.#settle(worker, pod);
       return this.#retryResizes(uid);
     }
-    const taken = this.#allocations.take(pod);
+    const taken = this.#allocations.take(pod, this.#o.context.memoryVolumes);
     const made = new PodWorker(
       this.#o.context,
       taken.pod,
@@ -128,11 +128,15 @@ export class PodManager {
     if (pending) {
       const known = this.#unsettled.get(worker.uid)?.metadata.generation;
       if (before?.reason !== pending.reason || known !== pod.metadata.generation)
-        recorder(context, pod)("Warning", `Resize${pending.reason}`, resizeMessage(pending.reason, pod, pending.message));
+        recorder(context, pod)(
+          "Warning",
+          `Resize${pending.reason}`,
+          resizeMessage(pending.reason, pod, pending.message, context.node.gates),
+        );
       this.#unsettled.set(worker.uid, pod);
       if (this.#schedulerPreempts && this.#allocations.disputes(pod, pending)) worker.disputesEvaluation = true;
     } else this.#unsettled.delete(worker.uid);
-    if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod));
+    if (resized) recorder(context, pod)("Normal", "ResizeStarted", resizeMessage("started", pod, undefined, context.node.gates));
     worker.update(settled);
   }
 

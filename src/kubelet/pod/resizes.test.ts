@@ -98,3 +98,29 @@ test("a pod-level limit is applied to the containers that have none of their own
   expect(done).toEqual(["pod more", "id-init 30000", "id-a 200000", "pod all"]);
   expect(resizes.isInProgress(limited("2", "300m"), rt)).toBe(false);
 });
+
+test("volumes shrink before the cgroups change and grow after, and one that cannot shrink stops the resize", async () => {
+  const { done, ctx } = node();
+  let due = [
+    { name: "up", from: 1, to: 2 },
+    { name: "down", from: 2, to: 1 },
+  ];
+  let isFull = true;
+  const resizes = new Resizes({
+    due: () => due,
+    resize(_, { name }) {
+      if (isFull) throw new Error("too full");
+      done.push(name);
+      due = due.filter((v) => v.name !== name);
+    },
+  });
+  const [wanted, rt] = [pod({ name: "a", resources: cpu("200m") }), runtime(running("a", cpu("100m")))];
+  await resizes.carryOut(ctx, wanted, rt);
+  expect([resizes.failure, done]).toEqual(["too full", []]);
+  isFull = false;
+  await resizes.carryOut(ctx, wanted, rt);
+  expect(done).toEqual(["down", "pod more", "id-a 20000", "pod all", "up"]);
+  expect(resizes.isInProgress(wanted, rt)).toBe(false);
+  due = [{ name: "up", from: 2, to: 3 }];
+  expect(resizes.isInProgress(wanted, rt)).toBe(true);
+});

@@ -1,5 +1,5 @@
 // Running containers that are to have other resources than they were given
-// (KEP-1287): most take them as they run, some ask to be started anew.
+// (KEP-1287): most take them as they run, some ask to be started anew. Memory-backed volumes follow.
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -9,6 +9,7 @@ import { rpcMessage } from "../cri/client.ts";
 import { podCgroup } from "../model/cgroup-names.ts";
 import { podTotals } from "../model/resources.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
+import type { MemoryVolumes } from "../volumes/memory-volumes.ts";
 import type { PodActions } from "./actions.ts";
 import { resizeMessage } from "./allocations.ts";
 import { linuxResources } from "./config.ts";
@@ -58,6 +59,13 @@ export class Resizes {
   /** By name, the last container that was stopped for a resize. */
   readonly #restarting = new Map<string, string>();
 
+  readonly #volumes: Pick<MemoryVolumes, "due" | "resize"> | undefined;
+
+  /** Without `volumes`, memory-backed volumes keep their size. */
+  constructor(volumes?: Pick<MemoryVolumes, "due" | "resize">) {
+    this.#volumes = volumes;
+  }
+
   /** What a running container has now, as its status shows it; undefined for one that has not been looked at. */
   has({ id, resources, podLimits, state }: RuntimeContainer): Resources | undefined {
     if (state !== "running") return undefined;
@@ -103,8 +111,9 @@ export class Resizes {
     }
   }
 
-  /** Whether a container does not yet have the resources that the pod was granted. */
+  /** Whether a container or a volume does not yet have the resources that the pod was granted. */
   isInProgress(pod: coreV1.Pod, rt: RuntimePod): boolean {
+    if (this.#volumes?.due(pod).length) return true;
     const awaitsSuccessor = this.#restarting.entries().some(([name, id]) => findContainer(rt, name)?.id === id);
     return (
       this.#isApplying || awaitsSuccessor || this.#due(pod, rt).length > 0 || (this.#isPodDue(pod) && pod.spec.resources !== undefined)
@@ -126,7 +135,7 @@ export class Resizes {
       return any || before !== undefined;
     } catch (error) {
       this.failure = rpcMessage(error);
-      if (this.failure !== before) recorder(ctx, pod)("Warning", "ResizeError", resizeMessage("error", pod, this.failure));
+      if (this.failure !== before) recorder(ctx, pod)("Warning", "ResizeError", resizeMessage("error", pod, this.failure, ctx.node.gates));
       return true;
     } finally {
       this.#isApplying = false;
@@ -156,9 +165,13 @@ export class Resizes {
     const due = this.#due(pod, rt);
     this.ofPod ??= pod.spec;
     const isPodLevel = !deepEqual(this.ofPod.resources, pod.spec.resources);
-    if (due.length === 0 && !isPodLevel && !this.#isPodDue(pod)) return false;
+    const volumes = this.#volumes?.due(pod) ?? [];
+    const isResize = due.length > 0 || isPodLevel || volumes.length > 0;
+    if (!isResize && !this.#isPodDue(pod)) return false;
     this.#isApplying = due.length > 0;
     await this.#checkMemory(ctx, pod, due);
+    // So that no volume can at any time hold more than the pod may use.
+    for (const volume of volumes) if (volume.to < volume.from) this.#volumes!.resize(pod, volume);
     await ctx.cgroups.resize(pod, "more");
     for (const { container, spec } of due) {
       const linux = linuxResources(pod, spec, ctx.node);
@@ -167,8 +180,9 @@ export class Resizes {
     }
     await ctx.cgroups.resize(pod, "all");
     this.ofPod = pod.spec;
-    if (due.length === 0 && !isPodLevel) return true;
-    recorder(ctx, pod)("Normal", "ResizeCompleted", resizeMessage("completed", pod));
+    for (const volume of volumes) if (volume.to > volume.from) this.#volumes!.resize(pod, volume);
+    if (!isResize) return true;
+    recorder(ctx, pod)("Normal", "ResizeCompleted", resizeMessage("completed", pod, undefined, ctx.node.gates));
     return true;
   }
 }

@@ -47,7 +47,7 @@ export class PodWorker {
   readonly uid: string;
   readonly #ctx: PodContext;
   readonly #attempts = new Attempts();
-  readonly #resizes = new Resizes();
+  readonly #resizes: Resizes;
   readonly #volumes: PodVolumes;
   readonly #starts: Starts;
   readonly #done: (uid: string) => void;
@@ -94,6 +94,7 @@ export class PodWorker {
     this.uid = pod.metadata.uid!;
     this.#done = done;
     this.#published = published;
+    this.#resizes = new Resizes(ctx.memoryVolumes);
     this.#volumes = new PodVolumes(ctx);
     this.#starts = new Starts({
       ctx,

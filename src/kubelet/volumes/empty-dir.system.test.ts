@@ -1,11 +1,12 @@
 import { afterAll, expect, test } from "bun:test";
-import { chmodSync, chownSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
+import { chmodSync, chownSync, mkdtempSync, rmSync, statfsSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { lacks } from "../../testing/needs.ts";
 import { makePod } from "../testing/pods.ts";
 import { emptyDir, hugePageSize, memorySize } from "./empty-dir.ts";
+import { MemoryVolumes } from "./memory-volumes.ts";
 import type { VolumeHost } from "./plugin.ts";
 
 const root = process.getuid?.() === 0;
@@ -57,4 +58,28 @@ test("a volume of huge pages has the size of page that it names, or the only one
   expect(() => size("HugePages")).toThrow("there is no resource request for huge pages");
   expect(() => size("HugePages", "2Mi", "1Gi")).toThrow("multiple huge page sizes");
   expect(() => size("HugePages-1Gi", "2Mi")).toThrow("no container of the pod requests huge pages of that size");
+});
+
+test.skipIf(lacks("root"))("a mounted volume follows its limits, but not below what it holds", async () => {
+  const { metadata } = makePod({});
+  const sized = (sizeLimit: string, memory?: string) => ({
+    metadata,
+    spec: { containers: [container(memory)], volumes: [{ name: "v", emptyDir: { medium: "Memory", sizeLimit } }] },
+  });
+  const path = join(dir, "pods", metadata.uid!, "volumes/kubernetes.io~empty-dir/v");
+  const volumes = new MemoryVolumes(dir, "1Gi");
+  const first = sized("1M");
+  expect(volumes.due(first)).toEqual([]);
+  const host = { allocatable: () => ({ memory: "1Gi" }) } as VolumeHost;
+  await emptyDir.setUp(first.spec.volumes[0]!.emptyDir, { pod: first, name: "v", path, host });
+  expect(volumes.due(first)).toEqual([]);
+  const resize = (pod: typeof first) => {
+    for (const due of volumes.due(pod)) volumes.resize(pod, due);
+    const { blocks, bsize } = statfsSync(path);
+    return (blocks * bsize) / 2 ** 20;
+  };
+  expect([resize(sized("8Mi")), resize(sized("8Mi", "4Mi"))]).toEqual([8, 4]);
+  writeFileSync(join(path, "file"), Buffer.alloc(2 ** 21));
+  expect(() => resize(sized("1Mi"))).toThrow("failed to resize volume v: ");
+  expect(statSync(path).mode & 0o7777).toBe(0o1777);
 });

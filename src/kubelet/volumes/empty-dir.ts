@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes } from "../../api/quantity.ts";
 import { Errno, SystemError } from "../../platform/ffi.ts";
-import { mount } from "../../platform/linux/mount.ts";
+import { MountFlag, mount } from "../../platform/linux/mount.ts";
 import { hugePagesOf, pageSize } from "../model/huge-pages.ts";
 import { podTotals } from "../model/resources.ts";
 import { type MountPlugin, VolumeError } from "./plugin.ts";
@@ -33,14 +33,20 @@ export interface TmpfsOptions {
 export async function ensureTmpfs(path: string, { mode, group = 0, size }: TmpfsOptions): Promise<void> {
   await mkdir(path, { recursive: true });
   if (await isMount(path)) return;
-  const options = `mode=${mode.toString(8)},gid=${group},size=${size}`;
+  mountTmpfs(path, 0, `mode=${mode.toString(8)},gid=${group},size=${size}`);
+}
+
+/** Throws a SystemError with EINVAL where it holds more than `size` bytes. */
+export const resizeTmpfs = (path: string, size: number): void => mountTmpfs(path, MountFlag.REMOUNT, `size=${size}`);
+
+function mountTmpfs(path: string, flags: number, options: string): void {
   try {
     // Swap would bring Secrets to a disk.
-    mount("tmpfs", path, "tmpfs", 0, `${options},noswap`);
+    mount("tmpfs", path, "tmpfs", flags, `${options},noswap`);
   } catch (error) {
-    // Linux knows the option since 6.4, and only outside of user namespaces.
+    // Linux knows the option since 6.4, and only outside of user namespaces. A remount can neither add nor drop it.
     if (!(error instanceof SystemError && error.errno === Errno.EINVAL)) throw error;
-    mount("tmpfs", path, "tmpfs", 0, options);
+    mount("tmpfs", path, "tmpfs", flags, options);
   }
 }
 

@@ -30,6 +30,8 @@ function resizedSpec(next: core.PodSpec | undefined, old: core.PodSpec, gates: F
     containers: resized(old.containers, next?.containers),
     ...(old.initContainers || next?.initContainers ? { initContainers: resized(old.initContainers, next?.initContainers) } : {}),
   };
+  // Validation refuses every change of them but a sizeLimit.
+  if (gates.enabled("InPlacePodVerticalScalingMemoryBackedVolumes") && (old.volumes || next?.volumes)) spec.volumes = next?.volumes ?? [];
   if (!gates.enabled("InPlacePodLevelResourcesVerticalScaling")) return spec;
   const isFixed = gates.enabled("PodLevelResourcesFixDefaulting");
   // A client that knows of no pod-level resources leaves them as they are.

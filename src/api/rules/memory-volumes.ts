@@ -1,0 +1,19 @@
+// The emptyDir volumes of a pod that are a tmpfs, whose sizeLimit a resize may change.
+import type * as core from "../gen/core/v1.ts";
+import { toBytes } from "../quantity.ts";
+
+export type MemoryVolume = core.Volume & { emptyDir: core.EmptyDirVolumeSource };
+
+export const memoryVolumesOf = ({ volumes = [] }: core.PodSpec): MemoryVolume[] =>
+  volumes.filter((v): v is MemoryVolume => v.emptyDir?.medium === "Memory");
+
+/** 0 stands for no limit. */
+export const sizeLimitBytes = ({ sizeLimit }: core.EmptyDirVolumeSource): number => toBytes(sizeLimit ?? "0");
+
+/** Whether a memory-backed volume of both specs has another limit in each. */
+export function resizesMemoryVolume(old: core.PodSpec, spec: core.PodSpec): boolean {
+  const before = memoryVolumesOf(old);
+  return memoryVolumesOf(spec).some(({ name, emptyDir }) =>
+    before.some((v) => v.name === name && sizeLimitBytes(v.emptyDir) !== sizeLimitBytes(emptyDir)),
+  );
+}

@@ -1,0 +1,53 @@
+// Resizes the memory-backed emptyDir volumes of running pods. The kernel knows the size of
+// each, so nothing is recorded for a restart of the kubelet.
+import { statfsSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { memoryVolumesOf } from "../../api/rules/memory-volumes.ts";
+import { emptyDir, memorySize, resizeTmpfs } from "./empty-dir.ts";
+import { podDir } from "./manager.ts";
+import { VolumeError } from "./plugin.ts";
+
+/** Sizes are in bytes. */
+export interface VolumeResize {
+  name: string;
+  from: number;
+  to: number;
+}
+
+export class MemoryVolumes {
+  readonly #rootDir: string;
+  readonly #allocatable: string;
+
+  /** @param allocatable the node's memory for pods */
+  constructor(rootDir: string, allocatable: string) {
+    this.#rootDir = rootDir;
+    this.#allocatable = allocatable;
+  }
+
+  /** The mounted volumes whose size is not what follows from their sizeLimit and the pod's memory limit. */
+  due(pod: coreV1.Pod): VolumeResize[] {
+    return memoryVolumesOf(pod.spec).flatMap(({ name, emptyDir: source }) => {
+      const path = this.#path(pod, name);
+      const own = statSync(path, { throwIfNoEntry: false });
+      if (!own || own.dev === statSync(dirname(path)).dev) return [];
+      const { blocks, bsize } = statfsSync(path);
+      const to = memorySize(pod, source, this.#allocatable);
+      // The kernel rounds up to whole pages.
+      return Math.ceil(to / bsize) === blocks ? [] : [{ name, from: blocks * bsize, to }];
+    });
+  }
+
+  /** Throws a VolumeError where the kernel refuses, as it does for a volume that holds more. */
+  resize(pod: coreV1.Pod, { name, to }: VolumeResize): void {
+    try {
+      resizeTmpfs(this.#path(pod, name), to);
+    } catch (error) {
+      throw new VolumeError(`failed to resize volume ${name}: ${(error as Error).message}`, { cause: error });
+    }
+  }
+
+  #path(pod: coreV1.Pod, name: string): string {
+    return join(podDir(this.#rootDir, pod.metadata.uid!), "volumes", `kubernetes.io~${emptyDir.folder}`, name);
+  }
+}
