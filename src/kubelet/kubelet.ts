@@ -388,7 +388,8 @@ export class Kubelet implements Component {
 
   /** Waits for the runtime's socket: it may be starting beside us. */
   async #connect() {
-    const cri = await dial(this.#options.containerRuntimeEndpoint);
+    const streamsLists = gatesOf(this.#options).enabled("CRIListStreaming");
+    const cri = await dial(this.#options.containerRuntimeEndpoint, { streamsLists });
     const deadline = Date.now() + DIAL_TIMEOUT;
     for (;;) {
       try {

@@ -450,6 +450,7 @@ export const askedBy = {
   proxy: ["AllowServiceExternalIPs", ...componentBase],
   kubelet: [
     ...componentBase,
+    "CRIListStreaming",
     "ClusterTrustBundleProjection",
     "ContainerStopSignals",
     "DRAOptionalNodeOperations",

@@ -8,6 +8,7 @@ import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/t
 import { containerInfo, OWNER_ANNOTATION, POD_NAME_LABEL, POD_NAMESPACE_LABEL, POD_UID_LABEL } from "../model/labels.ts";
 import { metrics } from "../model/metrics.ts";
 import type { RuntimeContainer, RuntimeContainerState, RuntimePod, RuntimeSandbox } from "../model/runtime-pod.ts";
+import { streamingImages, streamingRuntime } from "./list-streaming.ts";
 
 export interface Cri {
   runtime: Client<typeof RuntimeService>;
@@ -66,11 +67,15 @@ function timed<C extends object>(client: C): C {
 }
 
 /** Opens a channel to a runtime's socket. */
-export async function dial(endpoint: string): Promise<Cri> {
+export async function dial(endpoint: string, { streamsLists = false } = {}): Promise<Cri> {
   const { connect, createClient } = await import("../../rpc/client.ts");
   const channel = await connect({ unix: socketPath(endpoint) });
-  const [runtime, image] = [timed(createClient(RuntimeService, channel)), timed(createClient(ImageService, channel))];
-  return { runtime, image, close: () => channel.close() };
+  const [runtime, image] = [createClient(RuntimeService, channel), createClient(ImageService, channel)];
+  return {
+    runtime: timed(streamsLists ? streamingRuntime(runtime) : runtime),
+    image: timed(streamsLists ? streamingImages(image) : image),
+    close: () => channel.close(),
+  };
 }
 
 export const isUnimplemented = (error: unknown): boolean => error instanceof RpcError && error.code === Code.Unimplemented;

@@ -23,6 +23,7 @@ export const metrics = {
     "Latency in seconds of calls to the container runtime, by operation.",
     exponentialBounds(0.005, 2.5, 14),
   ),
+  listStreams: set.counter("kubelet_cri_list_streaming_total", "Streaming list calls to the container runtime, by operation and result."),
   storage: set.histogram(
     "storage_operation_duration_seconds",
     "Seconds to mount or unmount a volume, by plugin and status.",

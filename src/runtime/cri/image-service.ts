@@ -1,12 +1,13 @@
 // The CRI's ImageService over the image store.
 import { type DiskUsage, diskUsage } from "../../platform/linux/disk-usage.ts";
-import { ImageService } from "../../rpc/gen/cri/runtime_pb.ts";
+import { type ImageFilter, ImageService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { Containers } from "../container/containers.ts";
 import { wrapPullError } from "../images/errors.ts";
 import type { Puller } from "../images/registry.ts";
 import type { ImageStore } from "../images/store.ts";
 import * as layout from "../model/layout.ts";
+import { inBatches } from "./batches.ts";
 import { imageItem, info } from "./convert.ts";
 
 export interface ImageServiceOptions extends layout.RuntimePaths {
@@ -41,12 +42,15 @@ export function imageService(o: ImageServiceOptions): Service {
     };
   };
 
+  const list = (filter?: ImageFilter) => {
+    const wanted = filter?.image?.image ?? "";
+    const found = wanted === "" ? images.list() : [images.find(wanted)].filter((i) => i !== undefined);
+    return found.map((i) => imageItem(i, images.config(i)));
+  };
+
   return service(ImageService, {
-    listImages: ({ filter }) => {
-      const wanted = filter?.image?.image ?? "";
-      const found = wanted === "" ? images.list() : [images.find(wanted)].filter((i) => i !== undefined);
-      return { images: found.map((i) => imageItem(i, images.config(i))) };
-    },
+    listImages: ({ filter }) => ({ images: list(filter) }),
+    streamImages: ({ filter }) => inBatches(list(filter), (batch) => ({ images: batch })),
 
     imageStatus: ({ image, verbose }) => {
       const found = images.find(image?.image ?? "");

@@ -1,4 +1,5 @@
 // The CRI's RuntimeService over sandboxes and containers.
+import type * as pb from "../../rpc/gen/cri/runtime_pb.ts";
 import { CgroupDriver, RuntimeService } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
 import type { ServiceImpl } from "../../rpc/model/service-impl.ts";
@@ -14,6 +15,7 @@ import type { OciRuntime } from "../oci/runtime.ts";
 import { handlers, type Sandboxes } from "../sandbox/sandboxes.ts";
 import { canHaveUsers } from "../sandbox/users.ts";
 import type { StreamingServer } from "../streaming/server.ts";
+import { inBatches } from "./batches.ts";
 import { checkContainer, checkSandbox, shareProcesses } from "./checks.ts";
 import { containerItem, containerStatus, hasStateOf, info, isMeantBy, matchesSandbox, sandboxItem, sandboxStatus } from "./convert.ts";
 import { metricDescriptors, podMetrics } from "./metrics.ts";
@@ -75,6 +77,38 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
     );
   };
 
+  const listSandboxes = (filter?: pb.PodSandboxFilter) =>
+    sandboxes
+      .list()
+      .filter((s) => matchesSandbox(s, filter))
+      .map(sandboxItem);
+
+  const listContainers = (filter?: pb.ContainerFilter) => containers.list(isMeantBy(filter)).filter(hasStateOf(filter)).map(containerItem);
+
+  const listContainerStats = (filter?: pb.ContainerStatsFilter) =>
+    Promise.all(
+      containers
+        .list(isMeantBy(filter))
+        .filter((c) => c.exit === undefined && c.startedAt !== undefined)
+        .map((c) => o.stats.container(c, containers.dir(c))),
+    );
+
+  const listSandboxStats = (filter?: pb.PodSandboxStatsFilter) =>
+    Promise.all(
+      sandboxes
+        .list()
+        .filter((s) => s.ready && matchesSandbox(s, filter as Parameters<typeof matchesSandbox>[1]))
+        .map((s) => sandboxStats(s.id)),
+    );
+
+  const listSandboxMetrics = () =>
+    Promise.all(
+      sandboxes
+        .list()
+        .filter((s) => s.ready)
+        .map(async (s) => podMetrics(s.id, await sandboxStats(s.id))),
+    );
+
   const impl: ServiceImpl<typeof RuntimeService> = {
     version: () => ({ version: "0.1.0", runtimeName: "kubun", runtimeVersion: o.version, runtimeApiVersion: "v1" }),
 
@@ -127,12 +161,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       };
     },
 
-    listPodSandbox: ({ filter }) => ({
-      items: sandboxes
-        .list()
-        .filter((s) => matchesSandbox(s, filter))
-        .map(sandboxItem),
-    }),
+    listPodSandbox: ({ filter }) => ({ items: listSandboxes(filter) }),
+    streamPodSandboxes: ({ filter }) => inBatches(listSandboxes(filter), (podSandboxes) => ({ podSandboxes })),
 
     async createContainer({ podSandboxId, config, sandboxConfig }) {
       if (config === undefined) throw new RpcError(Code.InvalidArgument, "container config is missing");
@@ -158,9 +188,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       return {};
     },
 
-    listContainers: ({ filter }) => ({
-      containers: containers.list(isMeantBy(filter)).filter(hasStateOf(filter)).map(containerItem),
-    }),
+    listContainers: ({ filter }) => ({ containers: listContainers(filter) }),
+    streamContainers: ({ filter }) => inBatches(listContainers(filter), (batch) => ({ containers: batch })),
 
     containerStatus: ({ containerId, verbose }) => {
       const record = containers.get(containerId);
@@ -207,25 +236,13 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       return { stats: await o.stats.container(record, containers.dir(record)) };
     },
 
-    listContainerStats: async ({ filter }) => ({
-      stats: await Promise.all(
-        containers
-          .list(isMeantBy(filter))
-          .filter((c) => c.exit === undefined && c.startedAt !== undefined)
-          .map((c) => o.stats.container(c, containers.dir(c))),
-      ),
-    }),
+    listContainerStats: async ({ filter }) => ({ stats: await listContainerStats(filter) }),
+    streamContainerStats: ({ filter }) => inBatches(listContainerStats(filter), (containerStats) => ({ containerStats })),
 
     podSandboxStats: async ({ podSandboxId }) => ({ stats: await sandboxStats(podSandboxId) }),
 
-    listPodSandboxStats: async ({ filter }) => ({
-      stats: await Promise.all(
-        sandboxes
-          .list()
-          .filter((s) => s.ready && matchesSandbox(s, filter as Parameters<typeof matchesSandbox>[1]))
-          .map((s) => sandboxStats(s.id)),
-      ),
-    }),
+    listPodSandboxStats: async ({ filter }) => ({ stats: await listSandboxStats(filter) }),
+    streamPodSandboxStats: ({ filter }) => inBatches(listSandboxStats(filter), (podSandboxStats) => ({ podSandboxStats })),
 
     async *getContainerEvents(_, context) {
       for await (const event of o.events.subscribe(context.signal)) {
@@ -244,14 +261,8 @@ export function runtimeService(o: RuntimeServiceOptions): Service {
       throw unimplemented("CheckpointContainer");
     },
     listMetricDescriptors: () => ({ descriptors: metricDescriptors }),
-    listPodSandboxMetrics: async () => ({
-      podMetrics: await Promise.all(
-        sandboxes
-          .list()
-          .filter((s) => s.ready)
-          .map(async (s) => podMetrics(s.id, await sandboxStats(s.id))),
-      ),
-    }),
+    listPodSandboxMetrics: async () => ({ podMetrics: await listSandboxMetrics() }),
+    streamPodSandboxMetrics: () => inBatches(listSandboxMetrics(), (podSandboxMetrics) => ({ podSandboxMetrics })),
     updatePodSandboxResources: () => ({}),
   };
   return service(RuntimeService, impl);
