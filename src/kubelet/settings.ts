@@ -1,5 +1,6 @@
 // What a kubelet can be told, by upstream's names and with its defaults.
 import { parseDuration } from "../api/codec/time.ts";
+import { FeatureGates } from "../api/features/gates.ts";
 import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { bool, choice, duration, integer, list, type Option, optionalText, text } from "../api/options/option.ts";
@@ -53,7 +54,8 @@ const sysctls: Option<readonly string[]> = {
   ...list("NAME,…", [], "unsafe sysctls that pods may set; a trailing * matches any suffix"),
   parse: (s) => {
     const names = s.split(",").filter((x) => x !== "");
-    new SysctlAllowlist(names);
+    // The version is not known yet. The kubelet checks them against its own when it starts.
+    new SysctlAllowlist(names, new FeatureGates({}, "1.38"));
     return names;
   },
 };
@@ -61,7 +63,7 @@ const sysctls: Option<readonly string[]> = {
 const defaultSysctls: Option<Readonly<Record<string, string>>> = {
   placeholder: "NAME=VALUE,…",
   fallback: {},
-  help: "network and IPC sysctls for pods that do not set them; from Kubernetes 1.38",
+  help: "namespaced sysctls for pods that do not set them; from Kubernetes 1.38",
   parse: parseDefaultSysctls,
   merge: (before, next) => ({ ...before, ...next }),
 };

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { makePod } from "../testing/pods.ts";
 import { parseDefaultSysctls, podSysctls, SysctlAllowlist } from "./sysctls.ts";
@@ -51,3 +52,20 @@ test("a pod gets the node's defaults in its own namespaces, unless it sets them"
 test.each(["vm.swappiness=1", "net/../vm/swappiness=1", "net.core.somaxconn", "net.a=1,net/a=2"])("%s is refused as a default", (text) =>
   expect(() => parseDefaultSysctls(text)).toThrow("sysctl"),
 );
+
+test("a default domain name is for pods with their own network, and user.* for those with their own users", () => {
+  const defaults = parseDefaultSysctls("kernel/domainname=example.com,user.max_user_namespaces=5");
+  const names = (spec: Partial<coreV1.PodSpec>) => Object.keys(podSysctls(makePod(spec).spec, defaults));
+  expect(names({})).toEqual(["kernel.domainname"]);
+  expect(names({ hostUsers: false })).toEqual(["kernel.domainname", "user.max_user_namespaces"]);
+  expect(names({ hostNetwork: true })).toEqual([]);
+});
+
+test("from 1.38 on a node may allow pods to set these themselves", () => {
+  const patterns = ["kernel.domainname", "user.*"];
+  expect(() => new SysctlAllowlist(patterns)).toThrow("not known to be namespaced");
+  const allowlist = new SysctlAllowlist(patterns, new FeatureGates({}, "1.38"));
+  const securityContext = { sysctls: ["kernel.domainname", "user.max_user_namespaces"].map((name) => ({ name, value: "1" })) };
+  expect(allowlist.refusal(makePod({ securityContext, hostUsers: false }).spec)).toBeUndefined();
+  expect(allowlist.refusal(makePod({ securityContext }).spec)).toContain('"user.max_user_namespaces" not allowed with host user enabled');
+});

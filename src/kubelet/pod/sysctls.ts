@@ -2,7 +2,7 @@
 // "Using sysctls in a Kubernetes Cluster"; upstream's pkg/kubelet/sysctl).
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { sysctlNamespace } from "../../api/rules/sysctls.ts";
+import { sysctlNamespace as ipcOrNet } from "../../api/rules/sysctls.ts";
 import { dottedSysctl } from "../../platform/linux/sysctl.ts";
 
 /** Those that belong to a namespace of the pod's and touch no other pod. */
@@ -21,9 +21,18 @@ const namePattern = new RegExp(`^(${SEGMENT}[./])*${SEGMENT}$`);
 const PATTERN_FORMAT = `^(${SEGMENT}[\\./])*([a-z0-9][-_a-z0-9]*)?[a-z0-9*]$`;
 const allowedPattern = new RegExp(PATTERN_FORMAT);
 
-type Namespace = "ipc" | "net";
+type Namespace = "ipc" | "net" | "uts" | "user";
 
-const hostNamespaces = (spec: coreV1.PodSpec): Record<Namespace, boolean | undefined> => ({ net: spec.hostNetwork, ipc: spec.hostIPC });
+/** @param name with dots */
+const sysctlNamespace = (name: string): Namespace | undefined =>
+  name === "kernel.domainname" ? "uts" : name.startsWith("user.") ? "user" : ipcOrNet(name);
+
+const hostNamespaces = (spec: coreV1.PodSpec): Record<Namespace, boolean | undefined> => ({
+  net: spec.hostNetwork,
+  ipc: spec.hostIPC,
+  uts: spec.hostNetwork,
+  user: spec.hostUsers ?? true,
+});
 
 export class SysctlAllowlist {
   readonly #names = new Set<string>();
@@ -31,12 +40,13 @@ export class SysctlAllowlist {
 
   /** `patterns` are what is allowed besides the safe ones; one that ends in "*" is a beginning. Throws an Error, in upstream's words. */
   constructor(patterns: readonly string[] = [], gates: FeatureGates = defaultGates) {
+    const namespaceOf = gates.enabled("DefaultPodSysctls") ? sysctlNamespace : ipcOrNet;
     for (const given of [...safe, ...(gates.atLeast("1.37") ? safeSince137 : []), ...patterns]) {
       if (given.length > MAX_LENGTH || !allowedPattern.test(given))
         throw new Error(`sysctl ${JSON.stringify(given)} must have at most ${MAX_LENGTH} characters and match regex ${PATTERN_FORMAT}`);
       const pattern = dottedSysctl(given);
       const name = pattern.replace(/\*$/, "");
-      if (sysctlNamespace(name) === undefined) {
+      if (namespaceOf(name) === undefined) {
         const what = name === pattern ? "the sysctl" : "the sysctls";
         throw new Error(`${what} ${JSON.stringify(given)} are not known to be namespaced`);
       }
@@ -53,7 +63,9 @@ export class SysctlAllowlist {
       const allowed = namePattern.test(given) && (this.#names.has(name) || this.#prefixes.some((prefix) => name.startsWith(prefix)));
       if (!allowed) return `forbidden sysctl: ${JSON.stringify(given)} not allowlisted`;
       const namespace = sysctlNamespace(name)!;
-      if (host[namespace]) return `forbidden sysctl: ${JSON.stringify(given)} not allowed with host ${namespace} enabled`;
+      // As upstream, it is left to the runtime to refuse the UTS namespace of the host.
+      if (host[namespace] && namespace !== "uts")
+        return `forbidden sysctl: ${JSON.stringify(given)} not allowed with host ${namespace} enabled`;
     }
     return undefined;
   }
@@ -67,7 +79,7 @@ export function parseDefaultSysctls(text: string): Record<string, string> {
     const [, given = "", value = ""] = /^([^=]*)=(.*)$/.exec(pair) ?? [];
     if (given.length > MAX_LENGTH || !namePattern.test(given)) throw new Error(`${JSON.stringify(pair)} is not a sysctl name with a value`);
     const name = dottedSysctl(given);
-    if (!sysctlNamespace(name)) throw new Error(`${JSON.stringify(given)} is not a sysctl of the network or IPC namespace`);
+    if (!sysctlNamespace(name)) throw new Error(`${JSON.stringify(given)} is not a sysctl that is known to be namespaced`);
     if (name in values) throw new Error(`duplicate sysctl ${JSON.stringify(name)}`);
     values[name] = value;
   }

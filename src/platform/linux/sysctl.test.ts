@@ -19,7 +19,7 @@ test("a parameter belongs to a namespace or to the whole machine", () => {
   const of = (names: string) => names.split(" ").map(sysctlNamespace);
   expect(of("net.core.somaxconn net/ipv4/ip_forward")).toEqual(["net", "net"]);
   expect(of("kernel.shmmax kernel/sem fs.mqueue.msg_max")).toEqual(["ipc", "ipc", "ipc"]);
-  expect(of("kernel.domainname")).toEqual(["uts"]);
+  expect(of("kernel.domainname user.max_user_namespaces")).toEqual(["uts", "user"]);
   expect(of("vm.swappiness kernel.msgmaxima kernel.hostname fs.file-max network.x net")).toEqual(Array(6).fill(undefined));
 });
 

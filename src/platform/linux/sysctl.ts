@@ -27,9 +27,10 @@ export function sysctlFile(name: string): string {
 }
 
 /** The namespace that a parameter belongs to; undefined where it is the whole machine's. */
-export function sysctlNamespace(name: string): "net" | "ipc" | "uts" | undefined {
+export function sysctlNamespace(name: string): "net" | "ipc" | "uts" | "user" | undefined {
   const dotted = dottedSysctl(name);
   if (dotted.startsWith("net.")) return "net";
+  if (dotted.startsWith("user.")) return "user";
   if (ipc.has(dotted) || dotted.startsWith("fs.mqueue.")) return "ipc";
   return dotted === "kernel.domainname" ? "uts" : undefined;
 }

@@ -6,6 +6,7 @@ import { check, cstring, libc, ptr } from "../ffi.ts";
 import { spawnPiped } from "../runtime/spawn.ts";
 import { bindMount } from "./mount.ts";
 import { type NamespaceKind, removeNamespace } from "./netns.ts";
+import { checkSysctls, sysctlFile } from "./sysctl.ts";
 
 /** The machine's ids that a namespace has as 0 and up. */
 export interface IdRange {
@@ -41,6 +42,14 @@ export async function createUserNamespace({ hostId, length }: IdRange, pins: Pin
     child.kill("SIGKILL");
     await child.exited;
   }
+}
+
+/** Sets a `user.*` parameter of a pinned namespace. The kernel takes the writer's, which a process with threads can't change. */
+export async function setUserSysctl(userNamespace: string, name: string, value: string): Promise<void> {
+  checkSysctls([name], new Set(["user"]));
+  const child = spawnPiped(["nsenter", `--user=${userNamespace}`, "sh", "-c", 'printf %s "$1" > "$2"', "sh", value, sysctlFile(name)]);
+  const why = (await new Response(child.stderr).text()).trim();
+  if ((await child.exited) !== 0) throw new Error(`can't set sysctl ${JSON.stringify(name)} to ${JSON.stringify(value)}: ${why}`);
 }
 
 async function firstLine(stream: ReadableStream<Uint8Array>): Promise<string> {

@@ -17,8 +17,8 @@ import {
   setSysctls,
 } from "../../platform/linux/netns.ts";
 import { isInUserNamespace } from "../../platform/linux/own-user-namespace.ts";
-import { checkSysctls } from "../../platform/linux/sysctl.ts";
-import { createUserNamespace } from "../../platform/linux/user-namespace.ts";
+import { checkSysctls, sysctlNamespace } from "../../platform/linux/sysctl.ts";
+import { createUserNamespace, setUserSysctl } from "../../platform/linux/user-namespace.ts";
 import type { Logger } from "../../platform/log.ts";
 import { bootId } from "../../platform/process.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
@@ -151,8 +151,7 @@ export class Sandboxes {
       ips: [],
     };
     try {
-      const own = Object.keys(record.namespaces).filter((kind) => kind !== "user");
-      checkSysctls(Object.keys(config.linux?.sysctls ?? {}), new Set(own as NamespaceKind[]));
+      checkSysctls(Object.keys(config.linux?.sysctls ?? {}), new Set(Object.keys(record.namespaces)));
     } catch (error) {
       throw new RpcError(Code.InvalidArgument, message(error), { cause: error });
     }
@@ -177,7 +176,7 @@ export class Sandboxes {
         await joined;
       }
       // After the network is set up, because a parameter may name eth0.
-      this.#setSysctls(record);
+      await this.#setSysctls(record);
       record.ready = true;
       this.#save(record);
     } catch (error) {
@@ -248,14 +247,18 @@ export class Sandboxes {
     inNamespaces(others, prepare);
   }
 
-  #setSysctls({ namespaces, config }: SandboxRecord): void {
-    const { user: _, ...others } = namespaces;
+  async #setSysctls({ namespaces, config }: SandboxRecord): Promise<void> {
+    const { user, ...others } = namespaces;
     const sysctls = sandboxSysctls(config.linux?.sysctls ?? {}, {
       hasOwnNetwork: others.net !== undefined,
       users: usersOf(config.linux?.securityContext?.namespaceOptions),
       isNested: isInUserNamespace(),
     });
-    inNamespaces(others, () => setSysctls(sysctls, new Set(Object.keys(others) as NamespaceKind[])));
+    const { ofUsers = [], rest = [] } = Object.groupBy(Object.entries(sysctls), ([name]) =>
+      sysctlNamespace(name) === "user" ? "ofUsers" : "rest",
+    );
+    for (const [name, value] of ofUsers) await setUserSysctl(user!, name, value);
+    inNamespaces(others, () => setSysctls(Object.fromEntries(rest), new Set(Object.keys(others) as NamespaceKind[])));
   }
 
   #target(record: SandboxRecord, netns: string): CniTarget {
