@@ -1,5 +1,6 @@
 // `kubun proxy`: kube-proxy in its nftables mode, with upstream's flags.
 
+import { gatesOf } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
 import { formatNetwork, parseNetwork } from "../api/rules/ip.ts";
 import { nodeNameOf } from "../api/rules/node-name.ts";
@@ -10,6 +11,7 @@ import { hostAndPort, proxyFlags } from "../cluster/components/proxy.ts";
 import { proxyConfig, unusedProxyFlags } from "../cluster/components/upstream/proxy.ts";
 import { restoreMachineOf, setSysctlFor } from "../cluster/machine/machine.ts";
 import { setVerbosity } from "../platform/log.ts";
+import { checkNodePortAddresses } from "../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../proxy/settings.ts";
 import { componentCommand } from "./component-command.ts";
 import { serveHealth } from "./health-server.ts";
@@ -42,6 +44,8 @@ export default componentCommand({
   config: proxyConfig,
   async run(o, _args, _given, flags) {
     setVerbosity(o.v);
+    const settings = settingsOf(proxyOptions, o);
+    checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
     if (process.getuid?.() !== 0) throw needsRoot("kube-proxy needs root to change the kernel's tables");
     const { answerHealth, answerStatus, cleanup, Proxy: KubeProxy } = await import("../proxy/mod.ts");
     if (o.cleanup) {
@@ -58,12 +62,12 @@ export default componentCommand({
     });
     const config = await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {});
     const proxy = new KubeProxy({
-      transport: new HttpTransport(config, { userAgent: userAgentOf("kube-proxy", settingsOf(proxyOptions, o).kubernetesVersion) }),
+      transport: new HttpTransport(config, { userAgent: userAgentOf("kube-proxy", settings.kubernetesVersion) }),
       nodeName: o["hostname-override"] || nodeNameOf(),
       tableName: o["nftables-table"],
       podCidrs,
       flags,
-      ...settingsOf(proxyOptions, o),
+      ...settings,
       ...(o["localhost-nodeports"] ? { setSysctl: (key, value) => setSysctlFor(o["nftables-table"], key, value) } : {}),
     });
     const notReady = () => proxy.notReady();

@@ -10,7 +10,7 @@ import { servicePiece } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
 import type { LoadBalancing } from "./settings.ts";
 import type { SharedPorts } from "./shared-ports.ts";
-import { networksPiece, proxyBase, type ServiceNetworks, type TableOptions } from "./table.ts";
+import { networksPiece, nodePortsPiece, proxyBase, type ServiceNetworks, type TableOptions } from "./table.ts";
 import type { Place } from "./topology.ts";
 
 /** With more Services than this their elements are not looked at: nft works for seconds on a hundred thousand. */
@@ -20,6 +20,7 @@ const MAX_LISTED_ELEMENTS = 30_000;
 
 /** Who owns what is no Service's: no key of an object is like that. */
 const NETWORKS = ":networks";
+const NODE_PORTS = ":nodeports";
 
 export interface FamilyTableOptions extends Omit<TableOptions, "family"> {
   name: string;
@@ -83,6 +84,16 @@ export class FamilyTable {
     const piece = networksPiece(this.family, networks);
     if (piece.elements!.size > 0) this.#needed = true;
     this.#table.set(NETWORKS, piece);
+  }
+
+  /** Which addresses serve NodePorts, with `limitsNodePorts`. */
+  setNodePortNetworks(networks: readonly string[]): void {
+    this.#table.set(NODE_PORTS, nodePortsPiece(this.family, networks));
+  }
+
+  /** Those of all Services. */
+  get ports(): ServicePort[] {
+    return [...this.#ports.values()].flat();
   }
 
   /** The rules of a Service, as it is now, on a node at this place. */

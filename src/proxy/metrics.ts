@@ -1,6 +1,7 @@
 // The proxy's metrics, under upstream's names.
 import { componentMetrics, nativeHistograms } from "../api/features/component-metrics.ts";
 import type { FeatureGates } from "../api/features/gates.ts";
+import type { Family } from "../api/rules/ip.ts";
 import { RequestMeter } from "../client/request-metrics.ts";
 import { exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
 
@@ -44,6 +45,14 @@ export class Metrics {
     "Number of times the nftables table was recreated because it differed from what had been applied",
   );
   readonly #conntrack = this.#set.counter("kubeproxy_conntrack_reconciler_deleted_entries_total", "Cumulative conntrack flows deleted");
+  readonly #listeners = this.#set.gauge(
+    "kubeproxy_nftables_localhost_nodeport_listeners",
+    "NodePorts that kube-proxy itself listens on at localhost",
+  );
+  readonly #listenFailures = this.#set.counter(
+    "kubeproxy_nftables_localhost_nodeport_listener_creation_failures_total",
+    "Failed attempts to listen on a NodePort at localhost",
+  );
 
   constructor(gates: FeatureGates) {
     this.#gates = gates;
@@ -73,6 +82,12 @@ export class Metrics {
   }
   conntrackDeleted(n: number): void {
     this.#conntrack.inc(n);
+  }
+  listening(family: Family, count: number): void {
+    this.#listeners.set(count, { ip_family: family });
+  }
+  listenFailed(family: Family): void {
+    this.#listenFailures.inc(1, { ip_family: family });
   }
   text(): string {
     return this.#set.text() + this.requests.text() + componentMetrics(this.#gates);

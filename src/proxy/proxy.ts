@@ -30,7 +30,9 @@ import { FamilyTable } from "./family-table.ts";
 import { udpFrontends } from "./frontends.ts";
 import { HealthChecks, healthCheckOf } from "./health-checks.ts";
 import { annotationProblem } from "./load-balancing.ts";
+import { LocalhostListeners } from "./localhost-listeners.ts";
 import { Metrics } from "./metrics.ts";
+import { namesLocalhost, nodePortNetworks } from "./node-port-addresses.ts";
 import { proxyOptions } from "./settings.ts";
 import { SharedPorts } from "./shared-ports.ts";
 import { isLeaving, type Status, type StatusAddresses, serveStatus } from "./status.ts";
@@ -97,6 +99,7 @@ export class KubeProxy implements Component, Status {
   readonly #nft: Nft;
   readonly #conntrack: Conntrack;
   readonly #tables: readonly FamilyTable[];
+  readonly #listeners = new Map<FamilyTable, LocalhostListeners>();
   readonly #events: EventRecorder;
   readonly #healthChecks: HealthChecks;
   readonly #sharedPorts: SharedPorts | undefined;
@@ -153,11 +156,17 @@ export class KubeProxy implements Component, Status {
       hostCidrs,
       ...(outgoing ? { outgoing } : {}),
       localhostNodePorts: setSysctl !== undefined,
+      limitsNodePorts: this.#options.nodeportAddresses.length > 0,
       maglev: new Maglev(),
       loadBalancing: this.#options.serviceLoadBalancing,
       sharedPorts: this.#sharedPorts,
     };
     this.#tables = [new FamilyTable("IPv4", common), new FamilyTable("IPv6", common)];
+    for (const table of this.#tables) {
+      const isInKernel = common.localhostNodePorts && table.family === "IPv4";
+      if (!isInKernel && namesLocalhost(this.#options.nodeportAddresses, table.family))
+        this.#listeners.set(table, new LocalhostListeners(table.family, { clock: this.#clock, log: this.#log, metrics: this.metrics }));
+    }
   }
 
   async start(): Promise<void> {
@@ -224,6 +233,7 @@ export class KubeProxy implements Component, Status {
     for (const undo of this.#undo) undo();
     if (this.#options.informers === undefined) await this.#informers.stop();
     await this.#busy;
+    for (const listeners of this.#listeners.values()) await listeners.sync([]);
     await Promise.all([this.#healthChecks.stop(), this.#events.stop(), ...this.#status.map((server) => server.stop())]);
   }
 
@@ -235,6 +245,7 @@ export class KubeProxy implements Component, Status {
     const place = { node: this.#options.nodeName, zone: metadata.labels?.[ZONE_LABEL], addresses };
     if (JSON.stringify(place) === JSON.stringify(this.#place)) return;
     this.#place = place;
+    if (this.#options.nodeportAddresses.includes("primary")) this.#networksChanged();
     for (const service of this.#informers.for(services).lister.list()) this.#mark(keyOf(service));
   }
 
@@ -242,6 +253,9 @@ export class KubeProxy implements Component, Status {
     const added = this.#informers.for(serviceCidrs).lister.list();
     const all = [...(this.#options.serviceCidrs ?? []), ...added.flatMap((c) => c.spec?.cidrs ?? [])];
     for (const table of this.#tables) table.setNetworks({ serviceCidrs: all, routed: this.#routed });
+    const { nodeportAddresses: listed } = this.#options;
+    if (listed.length > 0)
+      for (const table of this.#tables) table.setNodePortNetworks(nodePortNetworks(listed, table.family, this.#place.addresses));
     this.#networksDirty = true;
     if (this.#started) this.#schedule();
   }
@@ -320,6 +334,7 @@ export class KubeProxy implements Component, Status {
     let changes = 0;
     // Each on its own: a kernel that refuses IPv6 still has what IPv4 needs.
     for (const table of this.#tables) changes += await table.apply(this.#nft);
+    await this.#syncListeners();
     if (changes > 0) this.#noteListingLater();
     const now = this.#clock.now();
     this.metrics.synced(now - began, now, changed);
@@ -329,6 +344,10 @@ export class KubeProxy implements Component, Status {
       if (udp.length === 0) continue;
       this.metrics.conntrackDeleted(await cleanStale(this.#conntrack, table.family, udpFrontends(udp), localAddress()));
     }
+  }
+
+  async #syncListeners(): Promise<void> {
+    for (const [table, listeners] of this.#listeners) if (!this.#stopped) await listeners.sync(table.ports);
   }
 
   /** The rules of what is dirty. */
@@ -406,6 +425,7 @@ export class KubeProxy implements Component, Status {
   /** Compares what the kernel has with what it had after the last sync, and makes the table anew where they differ. The first time it only takes note. */
   async resync(): Promise<void> {
     this.#healthChecks.retry();
+    if (this.#listeners.size > 0) await this.#syncListeners();
     await this.#busy;
     const before = this.#syncs;
     // Tables of another network namespace have another number.

@@ -1,6 +1,7 @@
 // What kube-proxy can be told, by upstream's names and with its defaults.
 import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
-import { choice, duration } from "../api/options/option.ts";
+import { choice, duration, list } from "../api/options/option.ts";
+import { parseNodePortAddresses } from "./node-port-addresses.ts";
 
 export const LOAD_BALANCING_ANNOTATION = "kubun.dev/load-balancing";
 export const loadBalancingModes = ["auto", "random", "flow-hash", "client-hash"] as const;
@@ -18,4 +19,8 @@ export const proxyOptions = {
   nftablesSyncPeriod: duration(30_000, "interval between checks for changes to the nftables table by other programs"),
   nftablesMinSyncPeriod: duration(100, "minimum interval between updates of the nftables table"),
   serviceLoadBalancing,
+  nodeportAddresses: {
+    ...list("CIDR,…", [], "addresses that serve NodePorts: CIDRs, primary, localhost or all (default: all); from Kubernetes 1.38"),
+    parse: parseNodePortAddresses,
+  },
 };

@@ -15,6 +15,8 @@ export interface TableOptions {
   hostCidrs?: readonly string[];
   /** Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. IPv6 has no such setting, and does without. */
   localhostNodePorts: boolean;
+  /** Serve NodePorts only on the addresses of a nodePortsPiece. */
+  limitsNodePorts?: boolean;
   /** Gives each Service a chain instead of elements of the shared endpoints map: see needsChainPerService. */
   chainPerService?: boolean;
 }
@@ -54,6 +56,11 @@ export function networksPiece(family: Family, { serviceCidrs, routed }: ServiceN
   return { elements };
 }
 
+/** The networks whose addresses serve NodePorts, in a table that limits them. */
+export const nodePortsPiece = (family: Family, networks: readonly string[]): NftPiece => ({
+  elements: new Map(outermost(family, networks).map((network) => [`nodeport-networks ${network}`, ""])),
+});
+
 /** The chains that all Services with a Maglev table share. The tables themselves are elements of the endpoint maps. */
 function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
   return hashes.flatMap((hash) =>
@@ -70,7 +77,8 @@ function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
   );
 }
 
-export function proxyBase({ family, podCidrs, outgoing = podCidrs, localhostNodePorts, chainPerService }: TableOptions): NftBase {
+export function proxyBase(options: TableOptions): NftBase {
+  const { family, podCidrs, outgoing = podCidrs, localhostNodePorts, limitsNodePorts, chainPerService } = options;
   const { ip, address, loopback, direct, unreachable } = words[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
   const pods = outermost(family, podCidrs);
@@ -80,13 +88,15 @@ export function proxyBase({ family, podCidrs, outgoing = podCidrs, localhostNode
     endpoints: `{ typeof ${endpointKey} 2 : ${ip} daddr . th dport; }`,
     "nodeport-endpoints": `{ typeof meta l4proto . th dport . numgen random mod 2 : ${ip} daddr . th dport; }`,
   };
-  const nodePorts = `fib daddr type local ${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
+  const limited = limitsNodePorts ? `${ip} daddr @nodeport-networks ` : "";
+  const nodePorts = `fib daddr type local ${limited}${onLoopback ? "" : `${ip} daddr != ${loopback} `}meta l4proto . th dport vmap`;
   return {
     sets: {
       "cluster-ips": `{ type ${address}; }`,
       // Each endpoint with itself, as which a pod comes that reaches itself through a Service.
       hairpins: `{ type ${address} . ${address}; }`,
       ...(pods.length > 0 ? { "pod-networks": `{ type ${address}; flags interval; elements = { ${pods.join(", ")} }; }` } : {}),
+      ...(limitsNodePorts ? { "nodeport-networks": `{ type ${address}; flags interval; }` } : {}),
       "load-balancer-ips": `{ type ${address}; }`,
       "service-networks": `{ type ${address}; flags interval; }`,
       "routed-networks": `{ type ${address}; flags interval; }`,

@@ -447,7 +447,7 @@ export const askedBy = {
     "PodCertificateRequest",
     "StorageVersionMigrator",
   ],
-  proxy: ["AllowServiceExternalIPs", ...componentBase],
+  proxy: ["AllowServiceExternalIPs", "KubeProxyNFTablesLocalhostNodePorts", ...componentBase],
   kubelet: [
     ...componentBase,
     "CRIListStreaming",

@@ -1,7 +1,8 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
-import type { Features } from "../../api/features/gates.ts";
+import { type Features, gatesOf } from "../../api/features/gates.ts";
 import { bool, choice, type Option, text } from "../../api/options/option.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
+import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
 import { type ComponentFlags, managed, naming, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
 import { each } from "./model/unused-flags.ts";
@@ -51,6 +52,7 @@ export type ProxyOverrides = (base: ProxyOptions) => ProxyOptions;
 export function configureProxy(args: readonly string[], cluster: Features, warn: Warn): Promise<ProxyOverrides> {
   return naming(proxyFlags, async () => {
     const { values, given, settings } = await resolveArguments(proxyFlags, args, cluster, warn);
+    checkNodePortAddresses(settings.nodeportAddresses, gatesOf(settings));
     const addresses = (flag: "metrics-bind-address" | "healthz-bind-address") =>
       given.has(flag) ? (values[flag] ? [hostAndPort(values[flag])] : []) : undefined;
     return (base) => ({

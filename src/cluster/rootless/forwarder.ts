@@ -4,16 +4,8 @@ import { rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import { readJson, writeAtomic } from "../../platform/files.ts";
-import {
-  dialerSocket,
-  type Forward,
-  type ForwardRequest,
-  forwarderSocket,
-  line,
-  type Refusals,
-  readLine,
-  splice,
-} from "./port-protocol.ts";
+import { splice } from "../../platform/splice.ts";
+import { dialerSocket, type Forward, type ForwardRequest, forwarderSocket, line, type Refusals, readLine } from "./port-protocol.ts";
 
 const keyOf = ({ from, to }: Forward): string => `${from.host} ${from.port} ${to.host} ${to.port}`;
 

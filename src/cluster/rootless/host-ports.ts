@@ -8,7 +8,8 @@ import { pods, services } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { hostPortsOf } from "../../gateway/model/host-ports.ts";
 import type { Component } from "../../platform/component.ts";
-import { type Address, dialerSocket, type Forward, forwarderSocket, line, type Refusals, readLine, splice } from "./port-protocol.ts";
+import { splice } from "../../platform/splice.ts";
+import { type Address, dialerSocket, type Forward, forwarderSocket, line, type Refusals, readLine } from "./port-protocol.ts";
 
 /** Milliseconds between attempts to open a port that is taken. */
 const RETRY_INTERVAL = 5000;

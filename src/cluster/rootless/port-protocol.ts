@@ -51,16 +51,3 @@ export function readLine<T>(socket: Socket): Promise<T> {
   socket.once("end", () => reject(new Error("the connection ended")));
   return promise.then((bytes) => JSON.parse(bytes.toString()) as T);
 }
-
-/** Copies in both directions, each until it ends. An error on one socket closes the other. */
-export function splice(a: Socket, b: Socket): void {
-  for (const [from, to] of [
-    [a, b],
-    [b, a],
-  ] as const) {
-    from.on("error", () => to.destroy());
-    // What is still to be written goes first.
-    from.once("close", () => to.destroySoon());
-    from.pipe(to);
-  }
-}

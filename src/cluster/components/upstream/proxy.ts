@@ -29,7 +29,6 @@ export const unusedProxyFlags: UnusedFlags = {
   ),
   "ipvs-strict-arp": toggles(NFTABLES, "true", "false"),
   "masquerade-all": toggles("masquerading is decided by --cluster-cidr", "false"),
-  "nodeport-addresses": refuses("NodePorts are served on every address of the node"),
   "oom-score-adj": tunes("set it where the process is started"),
 };
 

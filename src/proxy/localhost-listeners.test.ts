@@ -1,0 +1,43 @@
+import { expect, test } from "bun:test";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
+import { text } from "node:stream/consumers";
+import { realClock } from "../client/clock.ts";
+import type { Logger } from "../platform/log.ts";
+import { LocalhostListeners } from "./localhost-listeners.ts";
+import type { ServicePort } from "./service-ports.ts";
+
+/** Answers with its name. */
+async function backend(name: string) {
+  const server = createServer((socket) => socket.end(name)).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const close = () => new Promise((resolve) => server.close(resolve));
+  return { ip: "127.0.0.1", port: (server.address() as AddressInfo).port, local: true, close };
+}
+
+test("a TCP NodePort is forwarded while it has endpoints, as soon as its port is free", async () => {
+  const [a, b, holder] = await Promise.all([backend("a"), backend("b"), backend("holder")]);
+  let failures = 0;
+  const metrics = { listening() {}, listenFailed: () => void failures++ };
+  const listeners = new LocalhostListeners("IPv4", { clock: realClock, log: { error() {} } as unknown as Logger, metrics });
+  const sync = (more: Partial<ServicePort>) =>
+    listeners.sync([{ nodePort: holder.port, protocol: "tcp", cluster: [a], local: [b], ...more } as ServicePort]);
+  const ask = () => text(connect(holder.port, "127.0.0.1")).catch((error: NodeJS.ErrnoException) => error.code);
+  try {
+    await sync({});
+    expect([await ask(), failures]).toEqual(["holder", 1]);
+    await holder.close();
+    await sync({});
+    expect(await ask()).toBe("a");
+    await sync({ externalLocal: true });
+    expect(await ask()).toBe("b");
+    await sync({ cluster: [a, b], affinity: 600 });
+    expect(new Set(await Promise.all(Array.from({ length: 12 }, ask))).size).toBe(1);
+    for (const unserved of [{ cluster: [] }, { protocol: "udp" as const }]) {
+      await sync(unserved);
+      expect(await ask()).toBe("ECONNREFUSED");
+    }
+  } finally {
+    await Promise.all([listeners.sync([]), a.close(), b.close(), holder.close()]);
+  }
+});

@@ -1,0 +1,101 @@
+// Serves TCP NodePorts on localhost from this process, where the kernel cannot forward from there: on ::1,
+// and on 127.0.0.1 without route_localnet (upstream's pkg/proxy/localnodeportproxy).
+import { connect, createServer, type Server, type Socket } from "node:net";
+import type { Family } from "../api/rules/ip.ts";
+import type { Clock } from "../client/clock.ts";
+import type { Logger } from "../platform/log.ts";
+import { splice } from "../platform/splice.ts";
+import type { Metrics } from "./metrics.ts";
+import { localhost } from "./node-port-addresses.ts";
+import type { Endpoint, ServicePort } from "./service-ports.ts";
+
+/** Milliseconds. */
+const CONNECT_TIMEOUT = 5000;
+
+export interface ListenerOptions {
+  clock: Clock;
+  log: Logger;
+  metrics: Pick<Metrics, "listening" | "listenFailed">;
+}
+
+interface Listener {
+  readonly server: Server;
+  readonly sockets: Set<Socket>;
+  port: ServicePort;
+  /** The endpoint of the last connection. All clients have one address, so affinity holds for them together. */
+  last?: { endpoint: Endpoint; at: number };
+}
+
+const endpointsOf = (port: ServicePort): Endpoint[] => (port.externalLocal ? port.local : port.cluster);
+
+export class LocalhostListeners {
+  readonly #family: Family;
+  readonly #o: ListenerOptions;
+  /** By node port. */
+  readonly #listeners = new Map<number, Listener>();
+
+  constructor(family: Family, options: ListenerOptions) {
+    this.#family = family;
+    this.#o = options;
+  }
+
+  /** Listens on the node ports of those that have endpoints, and on no others. A port that is taken is tried again at the next call. */
+  async sync(ports: readonly ServicePort[]): Promise<void> {
+    const wanted = new Map(
+      ports.filter((p) => p.nodePort && p.protocol === "tcp" && endpointsOf(p).length > 0).map((p) => [p.nodePort, p]),
+    );
+    for (const [nodePort, { server, sockets }] of this.#listeners) {
+      if (wanted.has(nodePort)) continue;
+      this.#listeners.delete(nodePort);
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    }
+    const opening: Promise<void>[] = [];
+    for (const [nodePort, port] of wanted) {
+      const known = this.#listeners.get(nodePort);
+      if (known) known.port = port;
+      else opening.push(this.#listen(port));
+    }
+    await Promise.all(opening);
+    this.#o.metrics.listening(this.#family, this.#listeners.size);
+  }
+
+  #listen(port: ServicePort): Promise<void> {
+    const server = createServer({ allowHalfOpen: true, noDelay: true }, (client) => this.#forward(listener, client));
+    const listener: Listener = { server, sockets: new Set(), port };
+    const { nodePort } = port;
+    this.#listeners.set(nodePort, listener);
+    return new Promise((resolve) => {
+      server.on("error", (error) => {
+        this.#o.log.error("Failed to serve a NodePort on localhost", error, { service: `${port.namespace}/${port.service}`, nodePort });
+        if (server.listening) return;
+        if (this.#listeners.get(nodePort) === listener) this.#listeners.delete(nodePort);
+        this.#o.metrics.listenFailed(this.#family);
+        resolve();
+      });
+      server.once("close", resolve);
+      server.listen(nodePort, localhost[this.#family], resolve);
+    });
+  }
+
+  #pick(listener: Listener): Endpoint {
+    const { port, last } = listener;
+    const [endpoints, at] = [endpointsOf(port), this.#o.clock.elapsed()];
+    const isPinned = last && port.affinity !== undefined && at - last.at <= port.affinity * 1000;
+    const pinned = isPinned ? endpoints.find((e) => e.ip === last.endpoint.ip && e.port === last.endpoint.port) : undefined;
+    listener.last = { endpoint: pinned ?? endpoints[Math.floor(Math.random() * endpoints.length)]!, at };
+    return listener.last.endpoint;
+  }
+
+  #forward(listener: Listener, client: Socket): void {
+    const { ip, port } = this.#pick(listener);
+    const backend = connect({ host: ip, port, allowHalfOpen: true, noDelay: true });
+    const timer = this.#o.clock.after(CONNECT_TIMEOUT, () => backend.destroy(new Error("timed out")));
+    for (const event of ["connect", "close"]) backend.once(event, () => timer.cancel());
+    for (const socket of [client, backend]) {
+      listener.sockets.add(socket);
+      socket.once("close", () => listener.sockets.delete(socket));
+    }
+    splice(client, backend);
+  }
+}

@@ -1,0 +1,51 @@
+// What --nodeport-addresses says: on which addresses of the node NodePorts are served. A core.
+import type { FeatureGates } from "../api/features/gates.ts";
+import { UsageError } from "../api/options/usage-error.ts";
+import { contains, type Family, parseAddress, parseNetwork, widthOf } from "../api/rules/ip.ts";
+import { addressesOf, networksOf, words } from "./family.ts";
+
+const keywords = ["primary", "localhost", "all"];
+const everything: Record<Family, string> = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
+export const localhost: Record<Family, string> = { IPv4: "127.0.0.1", IPv6: "::1" };
+
+/** Throws an Error for what is neither a CIDR nor a keyword. */
+export function parseNodePortAddresses(text: string): string[] {
+  const list = text.split(",").filter(Boolean);
+  for (const entry of list.filter((e) => !keywords.includes(e))) {
+    try {
+      parseNetwork(entry);
+    } catch (cause) {
+      throw new Error(`${JSON.stringify(entry)} must be a valid CIDR or one of the keywords ${keywords.join(", ")}`, { cause });
+    }
+  }
+  return list;
+}
+
+/** Throws a UsageError where the list needs a feature gate that is off. */
+export function checkNodePortAddresses(list: readonly string[] | undefined, gates: FeatureGates): void {
+  if (list?.length && !gates.enabled("KubeProxyNFTablesLocalhostNodePorts"))
+    throw new UsageError("--nodeport-addresses needs Kubernetes 1.38, or the feature gate KubeProxyNFTablesLocalhostNodePorts in 1.37");
+}
+
+/**
+ * The networks of one family. As upstream, a family that the list says nothing of has every address.
+ * @param nodeIPs the node's, the primary one of each family first
+ */
+export function nodePortNetworks(list: readonly string[], family: Family, nodeIPs: readonly string[] = []): string[] {
+  const named = list.filter((entry) => keywords.includes(entry) || networksOf(family, [entry]).length > 0);
+  if (named.length === 0) return [everything[family]];
+  return named.flatMap((entry) => {
+    if (entry === "all") return [everything[family]];
+    if (entry === "localhost") return [family === "IPv4" ? words.IPv4.loopback : "::1/128"];
+    if (entry !== "primary") return [entry];
+    return addressesOf(family, nodeIPs)
+      .slice(0, 1)
+      .map((ip) => `${ip}/${widthOf(family)}`);
+  });
+}
+
+/** Whether the list asks for localhost itself, and not only as a part of every address. */
+export const namesLocalhost = (list: readonly string[], family: Family): boolean =>
+  nodePortNetworks(list, family)
+    .map(parseNetwork)
+    .some((network) => network.prefix > 0 && contains(network, parseAddress(localhost[family])!));
