@@ -1,10 +1,11 @@
 // The kubelet's flags that work both in its own command and inside a cluster.
-import type { Features } from "../../api/features/gates.ts";
+import { type Features, gatesOf } from "../../api/features/gates.ts";
 import { integer, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { readProviders } from "../../kubelet/images/provider-config.ts";
 import { CredentialProviders } from "../../kubelet/images/providers.ts";
+import { SysctlAllowlist } from "../../kubelet/pod/sysctls.ts";
 import { kubeletOptions } from "../../kubelet/settings.ts";
 import { checkNodeLabel } from "../model/node-flags.ts";
 import { type ComponentFlags, managed, naming, resolveArguments, verbosityIsShared, type Warn } from "./model/arguments.ts";
@@ -65,6 +66,11 @@ export function configureKubelet(args: readonly string[], cluster: Features, war
       for (const label of Object.entries(settings.nodeLabels ?? {})) checkNodeLabel(label.join("="));
     } catch (error) {
       throw new UsageError(`--node-labels: ${(error as Error).message}`);
+    }
+    try {
+      new SysctlAllowlist(settings.allowedUnsafeSysctls, gatesOf(settings));
+    } catch (error) {
+      throw new UsageError(`--allowed-unsafe-sysctls: ${(error as Error).message}`);
     }
     const podLogs = given.has("pod-logs-dir") ? { podLogsDir: values["pod-logs-dir"] } : {};
     return { options: { ...settings, ...podLogs, credentialProviders: credentialProvidersOf(values) }, port: values.port };
