@@ -80,16 +80,17 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
   const tokens = new TokenManager(o.transport);
   const statuses = new StatusManager(o.transport, log);
   const resources = { cpu: room.cpu!, memory: room.memory!, "ephemeral-storage": room["ephemeral-storage"]! };
+  const gates = gatesOf(o);
   const probes = new ProbeManager({
     run: (probe, target) =>
       runProbe(probe, { cri, version: o.kubernetesVersion, allowsH2c: gates.enabled("H2CContainerProbe"), ...target }),
     changed: parts.probed,
+    nativeHistograms: gates.enabled("NativeHistograms"),
     warn: (pod, container, reason, message) => recorder(context, pod, container)("Warning", reason, message),
   });
   const inherited = hostDns(o.resolvConf, log);
   const { memory, hugePages, info } = machine;
   const layout = { cgroupRoot: o.cgroupRoot, cgroupDriver: parts.cgroupDriver };
-  const gates = gatesOf(o);
   // Only v1 of the certificate kinds is served.
   const servesCertificates = gates.atLeast("1.37");
   const certificates = new PodCertificates({

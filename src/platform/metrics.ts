@@ -134,12 +134,12 @@ export class Histogram implements Metric {
       this.observe((performance.now() - began) / 1000, labels);
     }
   }
-  /** Adds observations that were counted elsewhere, in the same buckets. The series then has no native ones. */
-  add(labels: Labels, { counts, sum }: { counts: ArrayLike<number>; sum: number }): void {
+  /** Adds observations that were counted elsewhere, in the same buckets. Only a series that was empty gets their native ones. */
+  add(labels: Labels, { counts, sum, native }: { counts: ArrayLike<number>; sum: number; native?: NativeBuckets | undefined }): void {
     const series = this.series(labels);
+    series.native = series.counts.every((count) => count === 0) ? native : undefined;
     for (let i = 0; i < counts.length; i++) series.counts[i]! += counts[i]!;
     series.sum += sum;
-    series.native = undefined;
   }
   lines(): string[] {
     return [...this.#series].flatMap(([labels, { counts, sum }]) => {

@@ -4,6 +4,7 @@
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
 import { defaultBounds, Series } from "../../platform/metrics.ts";
+import { NativeBuckets } from "../../platform/native-buckets.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { Verdicts } from "../model/verdicts.ts";
 import type { ProbeTarget } from "./actions.ts";
@@ -18,6 +19,8 @@ export interface ProbeManagerOptions {
   changed(podUid: string): void;
   /** Writes a warning about a container. */
   warn(pod: coreV1.Pod, container: coreV1.Container, reason: "Unhealthy" | "ProbeWarning", message: string): void;
+  /** Counts durations in native buckets too. */
+  nativeHistograms?: boolean;
 }
 
 /**
@@ -71,6 +74,7 @@ class Worker {
     this.#subject = subject;
     this.#manager = manager;
     this.#mayRun = mayRun;
+    if (manager.nativeHistograms) this.duration.native = new NativeBuckets();
     this.counter = new ProbeCounter({ success: probe.successThreshold || 1, failure: probe.failureThreshold || 3 }, initial);
     const age = Math.max(0, Date.now() - subject.runtime.startedAt);
     this.#next = performance.now() - age + (probe.initialDelaySeconds ?? 0) * 1000;

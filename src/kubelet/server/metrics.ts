@@ -1,6 +1,7 @@
 // GET /metrics, /metrics/resource and /metrics/probes, in the names that upstream gives.
 import { componentMetrics } from "../../api/features/component-metrics.ts";
 import { defaultBounds, family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
+import type { MetricSource } from "../../rpc/prometheus/scrape.ts";
 import { recordedMetrics } from "../model/metrics.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
@@ -137,14 +138,17 @@ export async function resourceMetrics(context: PodContext, pods: PodManager): Pr
   ].join("");
 }
 
-export function probeMetrics({ probes }: PodContext): string {
+export function probeMetrics({ probes, node }: PodContext): MetricSource {
   const set = new MetricSet();
   const durations = set.histogram("prober_probe_duration_seconds", "Seconds that a container probe took.", defaultBounds);
-  const samples = probes.all.flatMap(({ type, results, duration, subject: { pod, container } }) => {
-    const { namespace = "", name = "", uid = "" } = pod.metadata;
-    durations.add({ container: container.name, namespace, pod: name, probe_type: type }, duration);
-    const labels = { container: container.name, namespace, pod: name, pod_uid: uid, probe_type: type };
-    return Object.entries(results).flatMap(([result, n]): Sample[] => (n > 0 ? [[{ ...labels, result }, n]] : []));
-  });
-  return family("prober_probe_total", "Cumulative number of container probes by result.", "counter", samples) + set.text();
+  // The native buckets are the probes' own, so the classic ones are read no earlier than they are.
+  const read = () =>
+    probes.all.flatMap(({ type, results, duration, subject: { pod, container } }) => {
+      const { namespace = "", name = "", uid = "" } = pod.metadata;
+      durations.add({ container: container.name, namespace, pod: name, probe_type: type }, duration);
+      const labels = { container: container.name, namespace, pod: name, pod_uid: uid, probe_type: type };
+      return Object.entries(results).flatMap(([result, n]): Sample[] => (n > 0 ? [[{ ...labels, result }, n]] : []));
+    });
+  const text = () => family("prober_probe_total", "Cumulative number of container probes by result.", "counter", read()) + set.text();
+  return { text, native: node.gates.enabled("NativeHistograms") ? set.histograms : undefined };
 }

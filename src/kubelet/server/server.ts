@@ -82,7 +82,10 @@ const routes: Record<string, Handler> = {
     if (parts[0] === "resource") return reply.text(200, await resourceMetrics(s.options.context, s.options.pods), METRICS_CONTENT_TYPE);
     if (parts[0] === "cadvisor")
       return reply.text(200, await cadvisorMetrics(s.options.context, s.options.pods.pods), METRICS_CONTENT_TYPE);
-    if (parts[0] === "probes") return reply.text(200, probeMetrics(s.options.context), METRICS_CONTENT_TYPE);
+    if (parts[0] === "probes") {
+      const { type, body } = await scrape(probeMetrics(s.options.context), headers.accept);
+      return reply.text(200, body, type);
+    }
     if (parts[0] === "slis") {
       s.checkHealth();
       return reply.text(200, s.health.text(), METRICS_CONTENT_TYPE);

@@ -90,3 +90,13 @@ test("counters and gauges keep their labels and timestamps, and an empty family 
     { name: "c", type: MetricType.GAUGE, metric: [{ label: [], gauge: { value: -0.5 } }] },
   ]);
 });
+
+test("observations that are added bring their native buckets, but only to an empty series", async () => {
+  const [source, counted] = [component(), component().histogram.series()];
+  counted.observe(1);
+  const schema = async () => (await families(source)).get("h")!.metric[0]!.histogram!.schema;
+  source.histogram.add({}, counted);
+  expect(await schema()).toBe(3);
+  source.histogram.add({}, counted);
+  expect(source.histogram.series().native).toBeUndefined();
+});
