@@ -199,7 +199,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Service (status 200\/422|additional cause) metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Service watch \.types; ours: "(?<events>[A-Z,]+),DELETED"; upstream: "\k<events>"; .*\/status[^;]*load-balancer-source-ranges|^Pod (status 200\/422|additional cause) spec\.nodeName.*\/binding[^;]*target.*; /,
+      /^Service (status 200\/422|additional cause) metadata\.annotations.*\/status[^;]*load-balancer-source-ranges.*; |^Pod (status 200\/422|additional cause) spec\.nodeName.*\/binding[^;]*target.*; /,
     difference:
       "A Service that got an invalid annotation through its status, or a pod that was bound to an invalid node name, can still be updated.",
     reason: "kubun rejects only errors that the stored object does not have.",

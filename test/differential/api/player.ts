@@ -49,7 +49,9 @@ class Run {
     const path = this.#path;
     const { text } = await this.#client.send({ method: "DELETE", path: `${path}?gracePeriodSeconds=0&propagationPolicy=Background` });
     if (!text.includes('"finalizers"')) return;
-    await this.#client.send({ method: "PATCH", path, type: types.merge, body: { metadata: { finalizers: null } } });
+    // Upstream refuses every update of a Service that keeps an invalid annotation from a write to its status.
+    const metadata = { finalizers: null, ...(this.#script.kind === "v1/Service" && { annotations: null }) };
+    await this.#client.send({ method: "PATCH", path, type: types.merge, body: { metadata } });
     if (this.#script.kind === "v1/Namespace")
       await this.#client.send({
         method: "PUT",
