@@ -1,4 +1,5 @@
 // A scenario is data: the steps that a user takes in one namespace, on nodes of its own.
+import type * as coreV1 from "../../../src/api/gen/core/v1.ts";
 import type { Kinds } from "../../../src/api/gen/kinds.ts";
 
 /** Stands for the scenario's namespace, which is also the prefix of its cluster-scoped objects. */
@@ -75,7 +76,7 @@ export function randomTaints(dice: Dice): object[] {
 }
 
 /** A time limit is either over at once, or not within the test. */
-export function randomTolerations(dice: Dice): object[] {
+export function randomTolerations(dice: Dice): coreV1.Toleration[] {
   return Array.from({ length: dice.int(0, 3) }, () => ({
     ...dice.pick<object>({ key: dice.pick("a", "b"), operator: "Exists" }, { key: dice.pick("a", "b"), value: dice.pick("x", "y") }),
     ...dice.pick<object>({}, { effect: "NoSchedule" }, { effect: "NoExecute", tolerationSeconds: dice.pick(undefined, 0, -1, 86_400) }),

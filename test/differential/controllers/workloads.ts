@@ -122,17 +122,18 @@ const statefulSet: Workload = {
 const daemonSet: Workload = {
   kind: "apps/v1/DaemonSet",
   podEvents: ["deletePod", "evictPod", "unreadyPod", "relabelPod"],
-  spec: (dice) => ({
-    selector,
-    revisionHistoryLimit: dice.pick(0, 1, 10),
+  spec(dice) {
+    const revisionHistoryLimit = dice.pick(0, 1, 10);
     // Upstream picks the nodes of a partial rollout at random, so every node is updated at once.
-    updateStrategy: dice.pick<object>(
-      { type: "OnDelete" },
-      { rollingUpdate: { maxUnavailable: dice.pick<number | string>(NODES, "100%") } },
-      { rollingUpdate: { maxUnavailable: 0, maxSurge: dice.pick<number | string>(NODES, "100%") } },
-    ),
-    template: template(dice, firstImage(dice), { nodeSelector: { pool: SCOPE, daemon: "yes" } }),
-  }),
+    const inPlace = { rollingUpdate: { maxUnavailable: dice.pick<number | string>(NODES, "100%") } };
+    const surging = { rollingUpdate: { maxUnavailable: 0, maxSurge: dice.pick<number | string>(NODES, "100%") } };
+    const updateStrategy = dice.pick<object>({ type: "OnDelete" }, inPlace, surging);
+    const image = firstImage(dice);
+    // A surging DaemonSet replaces a terminating pod at once, so pods whose toleration is over would be evicted without end.
+    const tolerations = randomTolerations(dice).filter(({ tolerationSeconds = 1 }) => updateStrategy !== surging || tolerationSeconds > 0);
+    const spec = { containers: [container(image)], tolerations, nodeSelector: { pool: SCOPE, daemon: "yes" } };
+    return { selector, revisionHistoryLimit, updateStrategy, template: { metadata: { labels }, spec } };
+  },
   change(dice) {
     const node = dice.int(0, NODES - 1);
     const relabel = { metadata: { labels: { daemon: dice.pick("yes", null) } } };
