@@ -64,6 +64,12 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream says so if the map is absent, and not if it is empty.",
   },
   {
+    matches:
+      /^Pod additional cause metadata\.[^;]*; ours: "(?!Pod \S+ is invalid: \[?metadata).*may not be added or removed on resize.*\/resize[^;]* metadata\.[^;]*$/,
+    difference: "A resize that adds or removes containers is not told of errors in its metadata.",
+    reason: "A resize ignores metadata. Upstream validates it only in this case, in which the request fails anyway.",
+  },
+  {
     matches: /^LimitRange object \.metadata\.managedFields.*steps: .*; [^;]*"1000m"[^;]*$/,
     difference:
       "A write that only spells a LimitRange's quantity differently, such as `1000m` for `1`, changes no owner in `managedFields`.",
@@ -130,7 +136,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden; ours: "(?![^;]*\]\.\k<list>: Forbidden).*\k<list>"?[=:]\[\]|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$/,
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden; ours: "(?![^;]*\]\.\k<list>: Forbidden).*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
