@@ -3,6 +3,9 @@ import net from "node:net";
 import { connectLoopback } from "../../platform/linux/netns.ts";
 import type { acceptPortForward, ByteStream, Upgrade } from "../../rpc/remotecommand/mod.ts";
 
+/** How long a silent client keeps its half of a connection that the pod has ended; containerd allows the same. */
+const HALF_CLOSED_MS = 1000;
+
 export interface PortForwardRequest {
   /** The pod's pinned network namespace; the host's if absent. */
   netns?: string;
@@ -47,9 +50,11 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
   const ended = Promise.withResolvers<void>();
   socket.on("close", () => ended.resolve());
   socket.on("error", () => stream.reset());
+  let halfClosed: Timer | undefined;
   const inbound = (async () => {
     try {
       for await (const chunk of stream.readable) {
+        halfClosed?.refresh();
         if (!socket.write(chunk)) {
           await Promise.race([new Promise<void>((resolve) => socket.once("drain", () => resolve())), ended.promise]);
         }
@@ -66,7 +71,12 @@ async function forward(netns: string | undefined, port: number, stream: ByteStre
     socket.pause();
     void wait.then(() => socket.resume());
   });
-  socket.on("end", () => stream.end());
+  socket.on("end", () => {
+    stream.end();
+    // A client may wait for the error stream, which ends with this function, before it ends its own half.
+    halfClosed = setTimeout(() => (socket.writableNeedDrain ? halfClosed?.refresh() : socket.end()), HALF_CLOSED_MS);
+  });
   await ended.promise;
+  clearTimeout(halfClosed);
   await Promise.race([inbound, Promise.resolve()]);
 }

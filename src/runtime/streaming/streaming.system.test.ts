@@ -190,6 +190,10 @@ describe.skipIf(lacks(...containers))("streaming", () => {
     expect(await all(connection.readable)).toBe("echo hello");
     connection.end();
     expect(await connection.error).toBe("");
+    const leftOpen = await forward.connect(7070);
+    leftOpen.write(utf8.encode("again"));
+    expect(await all(leftOpen.readable)).toBe("echo again");
+    expect(await leftOpen.error).toBe("");
     const closed = await forward.connect(7071);
     expect(await closed.error).toContain("failed to connect to localhost:7071");
     forward.close();
