@@ -102,6 +102,7 @@ describe("cells are upstream's", () => {
   const rows: [kind: Parameters<typeof kindNamed>[0], column: string, object: object, cell: string | number][] = [
     ["v1/Event", "Object", { involvedObject: { kind: "Pod" } }, "pod"],
     ["v1/Event", "Count", {}, 1],
+    ["v1/Event", "Last Seen", { firstTimestamp: "2020-01-01T00:00:00Z", series: { count: 2 } }, "<unknown>"],
     ["v1/Endpoints", "Endpoints", { subsets: [{ addresses: [{ ip: "fd::1" }], ports: [{ port: 80 }] }] }, "[fd::1]:80"],
     ["v1/Endpoints", "Endpoints", { subsets: [{ notReadyAddresses: [{ ip: "9.1.1.1" }] }] }, ""],
     ["v1/Service", "External-IP", { spec: { type: "LoadBalancer" }, status: { loadBalancer: { ingress } } }, "9.1.1.1,a.b"],

@@ -77,7 +77,7 @@ export const event: Rules<core.Event> = {
     ],
     cells(e) {
       const first = e.firstTimestamp || e.eventTime || undefined;
-      const last = e.series?.lastObservedTime || e.lastTimestamp || first;
+      const last = e.series ? e.series.lastObservedTime : e.lastTimestamp || first;
       return [
         since(last),
         e.type ?? "",
