@@ -27,3 +27,13 @@ test("in 1.38, a deletion, a binding and an eviction answer with the resourceVer
   expect([bound > pod, await versionOf("GET", "pods/a")]).toEqual([true, bound]);
   expect(await versionOf("POST", "pods/a/eviction", { apiVersion: "policy/v1", kind: "Eviction", metadata })).toBeGreaterThan(bound);
 });
+
+test("the first deletion of a Namespace without finalizers only marks it", async () => {
+  await using s = await startApiServer();
+  const path = "/api/v1/namespaces/n";
+  await s.call("POST", "/api/v1/namespaces", { metadata: { name: "n" } });
+  await s.call("PUT", `${path}/finalize`, { metadata: { name: "n" }, spec: {} });
+  expect((await s.call("DELETE", path)).body).toMatchObject({ kind: "Namespace", status: { phase: "Terminating" } });
+  await s.call("DELETE", path);
+  expect((await s.call("GET", path)).code).toBe(404);
+});

@@ -14,7 +14,8 @@ export const namespace: Strategy<core.Namespace> = {
     next.spec = { ...next.spec, finalizers: old.spec?.finalizers };
     next.metadata.labels = withName(next.metadata);
   },
-  heldBack: (ns) => (ns.spec?.finalizers?.length ?? 0) > 0,
+  // The first deletion only marks a Namespace, even one without finalizers.
+  heldBack: (ns) => !ns.metadata.deletionTimestamp || (ns.spec?.finalizers?.length ?? 0) > 0,
   markDeleted(ns) {
     delete ns.metadata.deletionGracePeriodSeconds;
     ns.status = { ...ns.status, phase: "Terminating" };
