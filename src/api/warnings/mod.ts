@@ -12,7 +12,7 @@ function templateField(object: KubeObject): string {
   return places.find(has) ?? "";
 }
 
-/** What to warn of when an object is created, or changed through its own door. */
+/** What to warn of when an object is created, updated or scaled. */
 export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined, gates: FeatureGates = defaultGates): string[] {
   const own = kind.warnings?.(object, old, gates) ?? [];
   // What was said when a template came is not said again with each change beside it.

@@ -40,7 +40,8 @@ export function check(checker: Checker, checked: Checked): Promise<void> | void 
         info.definition ? errors : declarative(info.kind, errors, gates),
       );
     if (subresource === "status" && context.warn) for (const text of info.statusWarnings?.(object) ?? []) context.warn(text);
-    if (!subresource && context.warn) for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(text);
+    if ((!subresource || subresource === "scale") && context.warn)
+      for (const text of warningsOf(info.storedAs ?? info, object, old, gates)) context.warn(text);
   };
   let found: ReturnType<typeof problems> | readonly FieldError[];
   try {

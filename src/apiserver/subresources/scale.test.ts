@@ -48,3 +48,13 @@ test("scaling takes the replicas from their manager, and scaling to zero leaves 
   await scale(0);
   expect(await deploy()).toMatchObject({ spec: { replicas: 2 } });
 });
+
+test("scaling repeats the warnings of an update", async () => {
+  await using s = await startApiServer();
+  const path = "/apis/apps/v1/namespaces/default/statefulsets";
+  const template = { metadata: { labels: { a: "b" } }, spec: { containers: [{ name: "c", image: "c" }] } };
+  const spec = { revisionHistoryLimit: -1, selector: { matchLabels: { a: "b" } }, template };
+  await s.call("POST", path, { metadata: { name: "web" }, spec });
+  const { headers } = await s.call("PUT", `${path}/web/scale`, { metadata: { name: "web" }, spec: { replicas: 2 } });
+  expect(headers.get("warning")).toContain("spec.revisionHistoryLimit: a negative value retains all historical revisions");
+});
