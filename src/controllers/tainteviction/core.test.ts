@@ -48,10 +48,21 @@ describe("a look at a pod", () => {
     spec: { containers: [], nodeName: "n", tolerations: [{ key: "a", operator: "Exists", tolerationSeconds: seconds }] },
   });
   const due = (at: number): Eviction => ({ uid: "u", at });
+  const terminating = (reason: string): coreV1.Pod => ({
+    ...pod({ deletionTimestamp: "t" }),
+    status: { conditions: [{ type: "DisruptionTarget", status: "True", reason }] },
+  });
 
   test.each<[what: string, before: Eviction | undefined, pod: coreV1.Pod | undefined, on: coreV1.Node | undefined, next: object]>([
     ["is gone", due(9), undefined, node, { due: undefined, writes: [] }],
-    ["is being deleted", due(9), pod({ deletionTimestamp: "t" }), node, { due: undefined, writes: [] }],
+    ["has been evicted", due(9), terminating("DeletionByTaintManager"), node, { due: undefined, writes: [] }],
+    [
+      "terminates for another reason",
+      due(9),
+      terminating("EvictionByEvictionAPI"),
+      node,
+      { writes: [{ op: "event" }, { op: "patch", subresource: "status" }, { op: "delete" }] },
+    ],
     ["is on a node that nobody knows", due(9), pod(), undefined, { due: undefined, writes: [] }],
     ["has time left", undefined, pod(), node, { due: due(301_000), writes: [], requeueAfter: 300_000 }],
     ["keeps the time that it had", due(5000), pod(), node, { due: due(5000), writes: [], requeueAfter: 4000 }],

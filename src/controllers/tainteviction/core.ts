@@ -50,14 +50,20 @@ export interface Seen {
   readonly now: number;
 }
 
+const REASON = "DeletionByTaintManager";
+
+/** A pod that terminates for another reason still gets the condition, which a Job's `podFailurePolicy` may match. */
+const isEvicted = ({ metadata, status }: coreV1.Pod): boolean =>
+  !!metadata.deletionTimestamp && !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.reason === REASON);
+
 /** One look at a pod: what is remembered of it from now on, and what to do. `due` is what the last look remembered. */
 export function step(due: Eviction | undefined, { pod, node, elapsed, now }: Seen): Plan & { due: Eviction | undefined } {
-  if (!pod || !node || pod.metadata.deletionTimestamp) return { due: undefined, writes: [] };
+  if (!pod || !node || isEvicted(pod)) return { due: undefined, writes: [] };
   const tell = (message: string) => event(pods, pod, "Normal", "TaintManagerEviction", `${message} Pod ${keyOf(pod)}`);
   const eviction = nextEviction(due, pod, node.spec?.taints ?? [], elapsed);
   if (!eviction) return { due: undefined, writes: due ? [tell("Cancelling deletion of")] : [] };
   if (eviction.at > elapsed) return { due: eviction, writes: [], requeueAfter: eviction.at - elapsed };
-  const condition = disruptionTarget(pod, "DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint", now);
+  const condition = disruptionTarget(pod, REASON, "Taint manager: deleting due to NoExecute taint", now);
   const body = { metadata: { uid: pod.metadata.uid }, status: { conditions: [condition] } };
   return { due: undefined, writes: [tell("Marking for deletion"), patch(pods, pod, "strategic", body, "status"), remove(pods, pod)] };
 }
