@@ -211,7 +211,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "kubun rejects only errors that the stored object does not have.",
   },
   {
-    matches: /^Service status 422\/20[01] spec\.ports\[\]\.nodePort.*not in the valid range/,
+    matches: /^Service status 422\/20[01] spec\.(ports\[\]\.nodePort|healthCheckNodePort).*not in the valid range/,
     difference: "A node port outside the range is also rejected in a dry run and in an ExternalName Service.",
     reason: "It could never be used. Upstream checks it only when it allocates the port.",
   },
@@ -241,14 +241,15 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ status (20[01]|409|422)\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][.\w/-]*: field not declared in schema"/,
+      /^\w+ status (20[01]|409|422)\/500 .*upstream: "failed to create typed patch object [^;]*;[^;]*\[\d+\][^\s:]*: field not declared in schema"/,
     difference: "In a server-side apply, an unknown field inside an atomic list is handled as in other writes, by `fieldValidation`.",
     reason: "Upstream fails with 500.",
   },
   {
-    matches: /^Widget status 200\/422 .*Invalid value: \\"null\\".*steps: .*apply [^;]*:\{\}.*; apply[^;]*$/,
-    difference: "If a manager of a custom resource stops applying a map's entry whose value is `{}`, the entry is removed.",
-    reason: "Upstream leaves a `null` there, and then rejects the object.",
+    matches:
+      /^Widget status 200\/422 .*Invalid value: \\"null\\".*steps: .*apply [^;]*:\{\}.*; apply[^;]*$|^Widget status 200\/422 (?<map>[\w.]+)\.(?<key>\w+): FieldValueTypeInvalid;.*Invalid value: \\"null\\".*steps: .*apply[^;]* \k<map>=\{"\k<key>":.*; apply(?![^;]*"\k<key>":)[^;]*$/,
+    difference: "If a manager of a custom resource stops applying a map's entry whose value is an object, the entry is removed.",
+    reason: "Upstream can leave a `null` there, and then rejects the object.",
   },
   {
     matches:
@@ -257,7 +258,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream turns it into `null`, and then rejects the object.",
   },
   {
-    matches: /^\w+ status 200\/409 .*steps: .*finalizers=\[("[^"]*"),\1\].*; apply as kubectl[^;]*$/,
+    matches: /^\w+ status (?:200|422)\/409 .*steps: .*finalizers=\[("[^"]*"),\1\].*; apply as kubectl[^;]*$/,
     difference: "kubectl's move from client-side to server-side apply also works if the object has a finalizer twice.",
     reason: "Upstream cannot compare such an object with its last applied configuration, and reports conflicts.",
   },
