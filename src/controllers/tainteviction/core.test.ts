@@ -34,7 +34,9 @@ describe("a NoExecute taint", () => {
     // Looks in between do not put it off, nor does another taint in its place.
     expect(seconds(first, pod("p", for300), [old], 200)).toBe(300);
     expect(seconds(first, pod("p", for300, { ...for300, key: "b" }), [taint("b")], 200)).toBe(300);
-    expect(seconds(first, pod("p", for300, { ...for300, key: "b", tolerationSeconds: 10 }), [old, taint("b")], 200)).toBe(210);
+    expect(seconds(first, pod("p", for300, { ...for300, key: "b", tolerationSeconds: 10 }), [old, taint("b")], 200)).toBe(300);
+    // Only a taint that is not tolerated brings it forward.
+    expect(seconds(first, pod("p", for300), [old, taint("b")], 200)).toBe(200);
     // A pod made anew under the same name begins again.
     expect(seconds(first, pod("q", for300), [old], 200)).toBe(500);
   });

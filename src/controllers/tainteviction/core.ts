@@ -35,8 +35,8 @@ export function nextEviction(
     if (limit !== undefined) seconds = Math.min(seconds ?? Number.POSITIVE_INFINITY, Math.max(0, limit));
   }
   if (seconds === undefined) return undefined;
-  const at = now + seconds * 1000;
-  return before?.uid === uid && before.at <= at ? before : { uid, at };
+  // As upstream, a scheduled eviction keeps its time while the pod tolerates every taint, however briefly.
+  return before?.uid === uid ? before : { uid, at: now + seconds * 1000 };
 }
 
 /** What there is to decide by. */
