@@ -132,7 +132,8 @@ export function requestOf(script: Script, step: Step, name: string, current: Jso
 export function* smallerScripts(script: Script): Generator<Script> {
   const { steps } = script;
   // Most differences need only the last step, on a plain object.
-  if (steps.length > 2) yield { ...script, steps: [{ verb: "create", edits: [] }, steps.at(-1)!] };
+  if (steps.length > 1 && targetOf(script.kind).isCreateOnly) yield { ...script, steps: steps.slice(-1) };
+  else if (steps.length > 2) yield { ...script, steps: [{ verb: "create", edits: [] }, steps.at(-1)!] };
   if (steps.length > 3) yield { ...script, steps: [...steps.slice(0, 2), steps.at(-1)!] };
   for (const i of [...steps.keys()].slice(0, script.watch ? undefined : -1).reverse()) yield { ...script, steps: steps.toSpliced(i, 1) };
   for (const [i, step] of steps.entries()) {
