@@ -102,6 +102,15 @@ describe("cells are upstream's", () => {
   const rows: [kind: Parameters<typeof kindNamed>[0], column: string, object: object, cell: string | number][] = [
     ["v1/Event", "Object", { involvedObject: { kind: "Pod" } }, "pod"],
     ["v1/Event", "Count", {}, 1],
+    ["v1/Node", "External-IP", { spec: {}, status: { addresses: [{ type: "ExternalIP", address: "" }] } }, ""],
+    [
+      "admissionregistration.k8s.io/v1/ValidatingAdmissionPolicyBinding",
+      "ParamRef",
+      {
+        spec: { paramRef: { selector: { matchLabels: { a: "b" }, matchExpressions: [{ key: "k", operator: "In", values: ["x", "y"] }] } } },
+      },
+      "&LabelSelector{MatchLabels:map[string]string{a: b,},MatchExpressions:[]LabelSelectorRequirement{LabelSelectorRequirement{Key:k,Operator:In,Values:[x y],},},}",
+    ],
     ["v1/Event", "Last Seen", { firstTimestamp: "2020-01-01T00:00:00Z", series: { count: 2 } }, "<unknown>"],
     ["v1/Endpoints", "Endpoints", { subsets: [{ addresses: [{ ip: "fd::1" }], ports: [{ port: 80 }] }] }, "[fd::1]:80"],
     ["v1/Endpoints", "Endpoints", { subsets: [{ notReadyAddresses: [{ ip: "9.1.1.1" }] }] }, ""],

@@ -24,7 +24,7 @@ function nodeRoles(n: core.Node): string {
   return joined(roles.filter(Boolean).sort());
 }
 
-const address = (n: core.Node, type: string) => n.status?.addresses?.find((a) => a.type === type)?.address || "<none>";
+const address = (n: core.Node, type: string) => n.status?.addresses?.find((a) => a.type === type)?.address ?? "<none>";
 
 const orUnknown = (s: string | undefined) => s || "<unknown>";
 
