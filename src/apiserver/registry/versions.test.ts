@@ -106,5 +106,6 @@ test("a claim says in both fields what it is filled from, whichever was given", 
   const other = { apiGroup: "example.com", kind: "Dump", name: "a" };
   expect(await make("older", { dataSource: claim })).toEqual([claim, claim]);
   expect(await make("newer", { dataSourceRef: other })).toEqual([other, other]);
+  expect(await make("dropped", { dataSource: claim, dataSourceRef: { ...other, namespace: "b" } })).toEqual([claim, claim]);
   expect(await make("unknown", { dataSource: other })).toEqual([undefined, undefined]);
 });

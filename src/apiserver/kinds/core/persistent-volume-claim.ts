@@ -1,15 +1,21 @@
+import { dropDisabled } from "../../../api/features/fields.ts";
+import type { FeatureGates } from "../../../api/features/gates.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
+import { kindNamed } from "../../../api/kinds/mod.ts";
 import type { Strategy } from "../../registry/registry.ts";
 
 /** What the older of the two fields for a claim's content can name. */
 const sources = new Set(["/PersistentVolumeClaim", "snapshot.storage.k8s.io/VolumeSnapshot"]);
 
 /** Both fields say the same; what the older one can't name counts as not there, as ever (KEP-1495). */
-function sameSource(spec: core.PersistentVolumeClaimSpec | undefined, old?: core.PersistentVolumeClaimSpec): void {
+function sameSource(claim: core.PersistentVolumeClaim, gates: FeatureGates, old?: core.PersistentVolumeClaim): void {
+  // A reference that will not be stored must not decide what becomes of the other field.
+  dropDisabled(kindNamed("v1/PersistentVolumeClaim").schema, gates, claim, old);
+  const { spec } = claim;
   const { dataSource: older, dataSourceRef: newer } = spec ?? {};
   if (!spec || (!older && !newer)) return;
   if (!newer) {
-    if (!old?.dataSource && !sources.has(`${older!.apiGroup ?? ""}/${older!.kind}`)) delete spec.dataSource;
+    if (!old?.spec.dataSource && !sources.has(`${older!.apiGroup ?? ""}/${older!.kind}`)) delete spec.dataSource;
     else spec.dataSourceRef = { ...older! };
   } else if (!older && !newer.namespace) {
     const { namespace: _, ...rest } = newer;
@@ -18,9 +24,9 @@ function sameSource(spec: core.PersistentVolumeClaimSpec | undefined, old?: core
 }
 
 export const persistentVolumeClaim: Strategy<core.PersistentVolumeClaim> = {
-  prepareCreate(claim) {
+  prepareCreate(claim, _context, gates) {
     claim.status = { phase: "Pending" };
-    sameSource(claim.spec);
+    sameSource(claim, gates);
   },
-  prepareUpdate: (next, old) => sameSource(next.spec, old.spec),
+  prepareUpdate: (next, old, _context, gates) => sameSource(next, gates, old),
 };
