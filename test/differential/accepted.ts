@@ -258,11 +258,6 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream turns it into `null`, and then rejects the object.",
   },
   {
-    matches: /^\w+ status (?:200|422)\/409 .*steps: .*finalizers=\[("[^"]*"),\1\].*; apply as kubectl[^;]*$/,
-    difference: "kubectl's move from client-side to server-side apply also works if the object has a finalizer twice.",
-    reason: "Upstream cannot compare such an object with its last applied configuration, and reports conflicts.",
-  },
-  {
     matches: /^\w+ object \.metadata\.managedFields\[\]\.fieldsV1\.[^;]*\b[kv]:[^;]*a(\\u003c|<)b/,
     difference: "In 1.38 too, `<`, `>` and `&` in the keys of `managedFields` are written as `\\u003c` and so on.",
     reason: "Both spellings are the same JSON value, and stored objects have this one. Upstream stops escaping them in 1.38.",

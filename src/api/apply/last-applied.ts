@@ -23,6 +23,8 @@ export function lastAppliedPaths(type: MergeType, live: Json, apiVersion: string
   try {
     const applied = parseJsonStrict(text, parseExact).value as Json | null;
     if (applied?.apiVersion !== apiVersion) return emptySet;
+    // Throws if a list of the object has a key twice. Upstream then allows no takeover either.
+    fieldSetOf(type, live, true);
     const paths = fieldSetOf(type, applied, true);
     const { added, modified, removed } = compare(type, applied, live);
     return difference(paths, union(added, union(modified, removed)));

@@ -40,16 +40,17 @@ test("a Binding cannot give a pod annotations or labels that it could not have",
   expect(await bind({ annotations: { a: "b" } })).toBe(201);
 });
 
-test("kubectl takes over what it applied client-side only if that configuration is valid", async () => {
+test("kubectl takes over what it applied client-side only if that configuration and the object are valid", async () => {
   const maps = "/api/v1/namespaces/default/configmaps";
-  const switchOver = async (name: string, more: object): Promise<number> => {
+  const switchOver = async (name: string, more: object, finalizers: string[] = []): Promise<number> => {
     const config = { apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: { a: "1" } };
     const annotations = { "kubectl.kubernetes.io/last-applied-configuration": JSON.stringify({ ...config, ...more }) };
-    await create(maps, { ...config, metadata: { name, annotations } });
+    await create(maps, { ...config, metadata: { name, annotations, finalizers } });
     const changed = { ...config, data: { a: "2" } };
     return (await s.call("PATCH", `${maps}/${name}?fieldManager=kubectl`, changed, "application/apply-patch+yaml")).code;
   };
   expect([await switchOver("valid", {}), await switchOver("invalid", { unknown: 1 })]).toEqual([200, 409]);
+  expect(await switchOver("repeated", {}, ["example.com/a", "example.com/a"])).toBe(409);
 });
 
 test("the first apply gives the fields of an object without managers to before-first-apply, even if it changes nothing", async () => {
@@ -90,4 +91,12 @@ test("an apply that only reorders a list records its time", async () => {
   const { metadata } = (await s.call("PATCH", `${maps}/reordered?fieldManager=m`, config, types.apply)).body;
   expect(metadata.finalizers).toEqual(finalizers);
   expect(metadata.managedFields[0]).toMatchObject({ manager: "m", time: expect.any(String) });
+});
+
+test("a manager takes over a ServiceAccount's Secret by a field that is not stored", async () => {
+  const accounts = "/api/v1/namespaces/default/serviceaccounts";
+  expect((await create(accounts, { secrets: [{ name: "s", uid: "1" }] })).body.secrets).toEqual([{ name: "s" }]);
+  const { body } = await s.call("PATCH", `${accounts}/a?fieldManager=other`, { secrets: [{ name: "s", uid: "2" }] }, types.merge);
+  expect(body.secrets).toEqual([{ name: "s" }]);
+  expect(body.metadata.managedFields).toContainEqual(expect.objectContaining({ manager: "other" }));
 });

@@ -7,10 +7,6 @@ const MOUNTABLE = "kubernetes.io/enforce-mountable-secrets";
 
 export const serviceAccount: Rules<core.ServiceAccount> = {
   returnsDeleted: true,
-  defaults(s) {
-    // A name is all that is kept of them, though the field is a reference to any object.
-    if (s.secrets) s.secrets = s.secrets.map(({ name }) => (name === undefined ? {} : { name }));
-  },
   warnings: ({ metadata }, old) =>
     metadata.annotations?.[MOUNTABLE] !== undefined && old?.metadata.annotations?.[MOUNTABLE] === undefined
       ? [`metadata.annotations[${MOUNTABLE}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets`]

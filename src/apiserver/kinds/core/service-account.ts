@@ -2,4 +2,13 @@ import type * as core from "../../../api/gen/core/v1.ts";
 import type { Strategy } from "../../registry/registry.ts";
 import { token } from "../../subresources/token.ts";
 
-export const serviceAccount: Strategy<core.ServiceAccount> = { subresources: { token } };
+/** Only the names of Secrets are stored, although the field is a reference to any object. */
+function keepSecretNames(account: core.ServiceAccount): void {
+  account.secrets &&= account.secrets.map(({ name }) => (name === undefined ? {} : { name }));
+}
+
+export const serviceAccount: Strategy<core.ServiceAccount> = {
+  prepareCreate: keepSecretNames,
+  prepareUpdate: keepSecretNames,
+  subresources: { token },
+};
