@@ -15,7 +15,8 @@ function templateField(object: KubeObject): string {
 /** What to warn of when an object is created, updated or scaled. */
 export function warningsOf(kind: Kind, object: KubeObject, old: KubeObject | undefined, gates: FeatureGates = defaultGates): string[] {
   const own = kind.warnings?.(object, old, gates) ?? [];
+  const generationOf = kind.templateGeneration ?? (({ metadata }: KubeObject) => metadata.generation);
   // What was said when a template came is not said again with each change beside it.
-  const template = !old || object.metadata.generation !== old.metadata.generation ? kind.podTemplate?.(object) : undefined;
+  const template = !old || generationOf(object) !== generationOf(old) ? kind.podTemplate?.(object) : undefined;
   return template ? [...own, ...podWarnings(template.spec, template.metadata, `${templateField(object)}.`)] : [...own];
 }

@@ -100,3 +100,12 @@ test("a manager takes over a ServiceAccount's Secret by a field that is not stor
   expect(body.secrets).toEqual([{ name: "s" }]);
   expect(body.metadata.managedFields).toContainEqual(expect.objectContaining({ manager: "other" }));
 });
+
+test("a DaemonSet is warned of its template only when that changes", async () => {
+  const sets = "/apis/apps/v1/namespaces/default/daemonsets";
+  const spec = { nodeSelector: { "beta.kubernetes.io/os": "linux" }, containers: [{ name: "c", image: "i" }] };
+  await create(sets, { spec: { selector: { matchLabels: { a: "b" } }, template: { metadata: { labels: { a: "b" } }, spec } } });
+  const warns = async (change: object): Promise<boolean> =>
+    (await s.call("PATCH", `${sets}/a`, { spec: change }, types.merge)).headers.has("warning");
+  expect([await warns({ minReadySeconds: 1 }), await warns({ template: { spec: { hostname: "h" } } })]).toEqual([false, true]);
+});

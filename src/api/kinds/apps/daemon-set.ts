@@ -14,6 +14,7 @@ export const TEMPLATE_GENERATION = "deprecated.daemonset.template.generation";
 export const daemonSet: Rules<apps.DaemonSet> = {
   generation: ["spec"],
   podTemplate: (s) => s.spec?.template,
+  templateGeneration: (d) => d.metadata.annotations?.[TEMPLATE_GENERATION],
   defaults(d) {
     // Upstream's conversion always writes it, before the field manager compares. The strategy sets the real value.
     d.metadata.annotations = { [TEMPLATE_GENERATION]: "0", ...d.metadata.annotations };

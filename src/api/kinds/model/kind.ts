@@ -118,6 +118,8 @@ export interface Rules<T> extends Partial<Traits> {
   readonly indexes?: readonly string[];
   /** What its pods are made from. */
   podTemplate?(object: T): core.PodTemplateSpec | undefined;
+  /** For a kind that counts the changes of its template apart from its generation. */
+  templateGeneration?(object: T): string | undefined;
   /** Fills in what a client left out, in place, as upstream's defaulting functions do. */
   defaults?(object: T, gates: FeatureGates): void;
   /** Finds what is wrong with a defaulted object besides what is checked for all. */
@@ -146,6 +148,7 @@ export interface Kind extends KindInfo, Traits {
   readonly fields: Readonly<Record<string, (object: KubeObject) => string | undefined>>;
   readonly indexes: readonly string[];
   podTemplate?(object: KubeObject): core.PodTemplateSpec | undefined;
+  templateGeneration?(object: KubeObject): string | undefined;
   defaults?(object: object, gates: FeatureGates): void;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
   warnings?(object: KubeObject, old: KubeObject | undefined, gates: FeatureGates): readonly string[];
