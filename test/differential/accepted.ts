@@ -81,11 +81,6 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Clients retry a 500.",
   },
   {
-    matches: /^Widget status 422\/200 ; ours: "[^;]*remove for path: '\/spec\/replicas'.*; jsonPatch \/scale[^;]*$/,
-    difference: "If a custom resource has no replicas, a JSON patch that removes them from its `/scale` fails.",
-    reason: "There is nothing to remove. Upstream patches a Scale with the placeholder -2147483648, and then stores 0.",
-  },
-  {
     matches: /^(Pod|Node) additional cause (status\.(pod|host)IPs|spec\.podCIDRs): InternalError;/,
     difference: "An invalid address in a list of two has no further cause of the type `InternalError`.",
     reason: "Upstream adds one when it fails to parse the address a second time.",

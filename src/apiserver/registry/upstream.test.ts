@@ -1,6 +1,7 @@
 // Behavior in which the differential test found kubun to differ from kube-apiserver.
 import { afterAll, expect, test } from "bun:test";
 import { startApiServer } from "../../testing/api-server.ts";
+import { until } from "../../testing/until.ts";
 import { send, types } from "../testing/raw-requests.ts";
 
 const s = await startApiServer({ kubernetesVersion: "1.37", disabledAdmission: ["ServiceAccount"] });
@@ -108,4 +109,21 @@ test("a DaemonSet is warned of its template only when that changes", async () =>
   const warns = async (change: object): Promise<boolean> =>
     (await s.call("PATCH", `${sets}/a`, { spec: change }, types.merge)).headers.has("warning");
   expect([await warns({ minReadySeconds: 1 }), await warns({ template: { spec: { hostname: "h" } } })]).toEqual([false, true]);
+});
+
+function defineWidgets(group: string, root: object = {}) {
+  const openAPIV3Schema = { type: "object", "x-kubernetes-preserve-unknown-fields": true, ...root };
+  const subresources = { status: {}, scale: { specReplicasPath: ".spec.replicas", statusReplicasPath: ".status.replicas" } };
+  const versions = [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema }, subresources }];
+  const spec = { group, scope: "Cluster", names: { plural: "widgets", kind: "Widget" }, versions };
+  return create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", { metadata: { name: `widgets.${group}` }, spec });
+}
+
+test("a custom resource without replicas can be scaled to zero, but not by a patch that leaves them out", async () => {
+  await defineWidgets("example.com");
+  const widgets = "/apis/example.com/v1/widgets";
+  await until("widgets are served", async () => (await create(widgets, { apiVersion: "example.com/v1", kind: "Widget" })).code === 201);
+  const scale = async (spec: object): Promise<number> => (await s.call("PATCH", `${widgets}/a/scale`, { spec }, types.merge)).code;
+  expect([await scale({}), await scale({ replicas: 0 })]).toEqual([400, 200]);
+  expect((await s.call("GET", `${widgets}/a`)).body.spec).toEqual({ replicas: 0 });
 });

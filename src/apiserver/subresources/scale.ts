@@ -34,7 +34,7 @@ export interface Replicas {
   readonly path: readonly string[];
   read(object: KubeObject): { wanted?: number; present?: number; selector?: string };
   /** Changes a copy of the object. */
-  write(object: KubeObject, wanted: number | undefined): void;
+  write(object: KubeObject, wanted: number): void;
 }
 
 /** A Scale's labels and annotations are not stored, but must be valid. */
@@ -78,8 +78,7 @@ export function scaleBy(replicas: Replicas): Required<Pick<Subresource<autoscali
         const { resourceVersion } = wanted.metadata;
         if (resourceVersion && resourceVersion !== object.metadata.resourceVersion)
           throw conflict(named(resource), target.name, MODIFIED_TEXT);
-        // In a whole Scale, an absent number is zero.
-        replicas.write(object, wanted.spec?.replicas ?? (patchType ? undefined : 0));
+        replicas.write(object, wanted.spec?.replicas ?? 0);
         return object;
       };
       const options = { subresource: "scale", prepare: () => {}, tracked: true };
@@ -103,7 +102,7 @@ export const scale = scaleBy({
     const selector = kind === "ReplicationController" ? { matchLabels: spec.selector } : spec.selector;
     return { wanted: spec.replicas, present: status?.replicas, selector: spec.selector && labelSelectorAsSelector(selector).toString() };
   },
-  write(object: Scalable, replicas = 0) {
+  write(object: Scalable, replicas) {
     object.spec = { ...object.spec, replicas };
   },
 });

@@ -6,6 +6,9 @@ import type { Subresource } from "../../registry/registry.ts";
 import { scaleBy } from "../../subresources/scale.ts";
 import { integerAt, namesOf, setAt, textAt } from "./paths.ts";
 
+/** The replicas that a patch or a webhook sees if the object has none, as upstream. A Scale cannot tell zero from none. */
+const UNSET = -(2 ** 31);
+
 export function scaleOf({
   specReplicasPath: path,
   statusReplicasPath,
@@ -18,12 +21,11 @@ export function scaleOf({
       const selector = labelSelectorPath ? textAt(object, labelSelectorPath) : { value: "" };
       const error = wanted.error ?? present.error ?? selector.error;
       if (error) throw internalError(error);
-      return { wanted: wanted.value, present: present.value, selector: selector.value };
+      return { wanted: wanted.missing ? UNSET : wanted.value, present: present.value, selector: selector.value };
     },
     write(object, wanted) {
-      if (wanted === undefined && integerAt(object, path).missing)
-        throw badRequest(`the spec replicas field ${JSON.stringify(path)} cannot be empty`);
-      setAt(object, path, wanted ?? 0);
+      if (wanted === UNSET) throw badRequest(`the spec replicas field ${JSON.stringify(path)} cannot be empty`);
+      setAt(object, path, wanted);
     },
   });
   return {
