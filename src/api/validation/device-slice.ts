@@ -33,6 +33,10 @@ function entry(field: string, key: string, most = LONGEST_DOMAIN + 1 + LONGEST_N
   return `${field}[${key.length > most ? `${key.slice(0, Math.ceil(kept))}...${key.slice(-Math.floor(kept))}` : key}]`;
 }
 
+/** Where an invalid key of a map is reported. */
+const keyPath = (field: string, key: string, errors: Errors, most?: number): string =>
+  errors.gates.atLeast("1.36") ? field : entry(field, key, most);
+
 const quoted = (names: readonly string[]) => names.map((name) => `\`${name}\``).join(", ");
 
 export function driverName(name: string, field: string, errors: Errors): void {
@@ -70,7 +74,7 @@ export function property(name: string, field: string, errors: Errors): void {
 
 /** The names of the capacity that a request asks for, or that its allocation consumes. */
 export function capacityNames(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
-  if (errors.gates.atLeast("1.38")) for (const name of Object.keys(amounts ?? {})) property(name, entry(field, name), errors);
+  if (errors.gates.atLeast("1.38")) for (const name of Object.keys(amounts ?? {})) property(name, field, errors);
 }
 
 function version(value: string, field: string, errors: Errors): void {
@@ -102,7 +106,7 @@ function counters(map: Record<string, resource.Counter> | undefined, field: stri
   const names = Object.keys(map ?? {});
   if (names.length === 0) return errors.required(field);
   if (names.length > MOST_COUNTERS) return errors.tooMany(field, names.length, MOST_COUNTERS);
-  for (const name of names) errors.names(errors.gates.atLeast("1.38") ? field : entry(field, name, 63), name, dns1123Label(name));
+  for (const name of names) errors.names(keyPath(field, name, errors, 63), name, dns1123Label(name));
 }
 
 /** Each has a name that no other has. */
@@ -197,11 +201,11 @@ function device(d: resource.Device, field: string, errors: Errors, placedAlone: 
   if (errors.gates.enabled("DRAListTypeAttributes") && values > MAX_ATTRIBUTE_VALUES)
     errors.invalid(field, values, `the total number of attribute values must not exceed ${MAX_ATTRIBUTE_VALUES}`);
   for (const [name, value] of Object.entries(attributes)) {
-    property(name, entry(`${field}.attributes`, name), errors);
+    property(name, keyPath(`${field}.attributes`, name, errors), errors);
     attribute(value, entry(`${field}.attributes`, name), errors);
   }
   for (const [name, { value = "0", requestPolicy: policy }] of Object.entries(capacity)) {
-    property(name, entry(`${field}.capacity`, name), errors);
+    property(name, keyPath(`${field}.capacity`, name, errors), errors);
     const at = `${entry(`${field}.capacity`, name)}.requestPolicy`;
     if (policy && !d.allowMultipleAllocations) errors.forbidden(at, "allowMultipleAllocations must be true");
     else if (policy) requestPolicy(policy, value, at, errors);

@@ -127,8 +127,10 @@ function limited(l: flowcontrol.LimitedPriorityLevelConfiguration, errors: Error
   const queues = `${at}.limitResponse.queuing`;
   if (response?.type === "Reject") {
     if (response.queuing) errors.forbidden(queues, "must be nil if limited.limitResponse.type is not Limited");
-  } else if (response?.type !== "Queue") unknownType(response?.type, `${at}.limitResponse.type`, ["Queue", "Reject"], errors);
-  else if (response.queuing) queuing(response.queuing, queues, errors);
+  } else if (response?.type !== "Queue") {
+    unknownType(response?.type, `${at}.limitResponse.type`, ["Queue", "Reject"], errors);
+    unselected(response?.queuing, queues, errors);
+  } else if (response.queuing) queuing(response.queuing, queues, errors);
   else errors.required(queues, "must not be empty if limited.limitResponse.type is Limited");
   part(l.lendablePercent, `${at}.lendablePercent`, errors);
   if (borrowing < 0) errors.invalid(`${at}.borrowingLimitPercent`, borrowing, "if specified, must be a non-negative integer");
@@ -149,8 +151,7 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
     else errors.required("spec.limited", "must not be empty when type is Limited");
   } else {
     unknownType(type, "spec.type", ["Exempt", "Limited"], errors);
-    for (const key of ["exempt", "limited"] as const)
-      if (spec?.[key] && errors.gates.atLeast("1.38")) errors.forbidden(`spec.${key}`, "must be nil unless the type selects it");
+    for (const key of ["exempt", "limited"] as const) unselected(spec?.[key], `spec.${key}`, errors);
   }
   const fixed = fixedLevels.get(metadata.name ?? "");
   if (fixed && !deepEqual(fixed.exempt ? { ...spec, exempt: fixed.exempt } : spec, fixed))
@@ -164,6 +165,11 @@ export function priorityLevelRules({ metadata, spec }: flowcontrol.PriorityLevel
 function unknownType(type: string | undefined, field: string, supported: readonly string[], errors: Errors): void {
   if (!type && errors.gates.atLeast("1.36")) errors.required(field);
   else errors.notSupported(field, type ?? "", supported);
+}
+
+/** A member of a union whose type is unknown. */
+function unselected(member: object | undefined, field: string, errors: Errors): void {
+  if (member && errors.gates.atLeast("1.37")) errors.forbidden(field, "must be nil unless the type selects it");
 }
 
 /** The status of either kind. */

@@ -1,4 +1,4 @@
-// Rules that 1.38 adds without a feature gate.
+// Rules that later versions add without a feature gate.
 import { expect, test } from "bun:test";
 import { copy } from "../equal.ts";
 import { dropDisabled } from "../features/fields.ts";
@@ -31,12 +31,12 @@ const claim = (more: object = {}) => ({ spec: { devices: { requests: [{ name: "r
 test("capacity has valid names, and requests for it are not negative", () => {
   const asking = claim({ capacity: { requests: { "a/b/c": "1", size: "-1", "example.com/size": "0" } } });
   const at = "spec.devices.requests[0].exactly.capacity.requests";
-  expect(causes("ResourceClaim", asking)).toEqual([`${at}[a/b/c] Invalid`, `${at}[size] Invalid`]);
+  expect(causes("ResourceClaim", asking)).toEqual([`${at} Invalid`, `${at}[size] Invalid`]);
   expect(causes("ResourceClaim", asking, { gates: older })).toEqual([]);
   const results = [{ request: "r", driver: "d", pool: "p", device: "a", consumedCapacity: { "a-b": "1" } }];
   expect(
     causes("ResourceClaim", { ...claim(), status: { allocation: { devices: { results } } } }, { old: claim(), door: "status" }),
-  ).toEqual(["status.allocation.devices.results[0].consumedCapacity[a-b] Invalid"]);
+  ).toEqual(["status.allocation.devices.results[0].consumedCapacity Invalid"]);
 });
 
 test("the numbers of a version have at most 18 digits", () => {
@@ -104,7 +104,8 @@ test("some causes have another field or reason", () => {
 });
 
 test("some objects that were refused already get other causes", () => {
-  const both = (kind: string, body: object, old?: object) => [older, newer].map((gates) => causes(kind, body, { old, gates }));
+  const both = (kind: string, body: object, old?: object) =>
+    [new FeatureGates({}, "1.36"), older].map((gates) => causes(kind, body, { old, gates }));
   const attachment = (attacher: string) => ({ spec: { attacher, nodeName: "n", source: { persistentVolumeName: "v" } } });
   expect(both("VolumeAttachment", attachment("a/b"), attachment("a"))).toEqual([
     ["spec Invalid"],
@@ -114,6 +115,18 @@ test("some objects that were refused already get other causes", () => {
     ["spec.type Required"],
     ["spec.type Required", "spec.exempt Forbidden"],
   ]);
+  expect(both("PriorityLevelConfiguration", { spec: { type: "Limited", limited: { limitResponse: { queuing: {} } } } })).toEqual([
+    ["spec.limited.limitResponse.type Required"],
+    ["spec.limited.limitResponse.type Required", "spec.limited.limitResponse.queuing Forbidden"],
+  ]);
   expect(causes("EndpointSlice", { addressType: "b" }, { old: { addressType: "IPv4" } })).toEqual(["addressType Invalid"]);
   expect(causes("PriorityClass", { value: 2 ** 30 }, { old: { value: 1 } })).toEqual(["value Invalid"]);
+});
+
+test("from 1.36 on, the cause of an invalid key names the map", () => {
+  const invalid = slice({ attributes: { "a-b": { int: 1 } }, capacity: { "a-b": { value: "1" } } });
+  const at = "spec.devices[0]";
+  const found = (version: "1.35" | "1.36") => causes("ResourceSlice", invalid, { gates: new FeatureGates({}, version) });
+  expect(found("1.35")).toEqual([`${at}.attributes[a-b] Invalid`, `${at}.capacity[a-b] Invalid`]);
+  expect(found("1.36")).toEqual([`${at}.attributes Invalid`, `${at}.capacity Invalid`]);
 });

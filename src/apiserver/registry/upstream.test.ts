@@ -127,3 +127,8 @@ test("a custom resource without replicas can be scaled to zero, but not by a pat
   expect([await scale({}), await scale({ replicas: 0 })]).toEqual([400, 200]);
   expect((await s.call("GET", `${widgets}/a`)).body.spec).toEqual({ replicas: 0 });
 });
+
+test("an empty map type counts as a field at the root of a CRD's schema", async () => {
+  const { body } = await defineWidgets("example.org", { "x-kubernetes-map-type": "" });
+  expect(body.details.causes).toContainEqual(expect.objectContaining({ field: "spec.validation.openAPIV3Schema" }));
+});

@@ -79,10 +79,12 @@ const atRoot: ReadonlySet<string> = new Set(
   ),
 );
 const beforeType: ReadonlySet<string> = new Set(["id", "$schema", "$ref"]);
+/** Fields that are pointers in Go, so that "" and false count as set. */
+const setWhenEmpty = /^(additional\w+|default|\$ref|x-kubernetes-(list|map)-type)$/;
 
 function checkRoot(schema: JSONSchemaProps, errors: Errors, at: string): void {
   const said = Object.entries(schema).filter(
-    ([name, value]) => value !== undefined && value !== "" && (value !== false || name.startsWith("additional")),
+    ([name, value]) => value !== undefined && ((value !== "" && value !== false) || setWhenEmpty.test(name)),
   );
   const strange = said.map(([name]) => name).filter((name) => !atRoot.has(name));
   const { type = "" } = schema;
