@@ -189,7 +189,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "So it is for other kinds. Upstream 1.35 stores it.",
   },
   {
-    matches: /^Node status 200\/422 status\.declaredFeatures.*\/status[^;]*$/,
+    matches: /^Node (status 200\/422|additional cause) status\.declaredFeatures.*\/status[^;]*$/,
     difference: "While `NodeDeclaredFeatures` is off, a write to a Node's status loses `declaredFeatures`.",
     reason: "Upstream drops the field only in writes to the Node itself.",
   },
@@ -256,6 +256,30 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     matches: /^\w+ object \.metadata\.managedFields\[\]\.fieldsV1\.[^;]*\b[kv]:[^;]*a(\\u003c|<)b/,
     difference: "In 1.38 too, `<`, `>` and `&` in the keys of `managedFields` are written as `\\u003c` and so on.",
     reason: "Both spellings are the same JSON value, and stored objects have this one. Upstream stops escaping them in 1.38.",
+  },
+  {
+    matches:
+      /^Service additional cause spec\.healthCheckNodePort: FieldValueInvalid;.*healthCheckNodePort: Invalid value: \d+: must be between.*dry run(?![^;]*healthCheckNodePort)[^;]*nodePort[^;]*$/,
+    difference: "A dry run of a Service with too high a `nodePort` has no error for a `healthCheckNodePort` that it did not ask for.",
+    reason: "In a dry run, upstream makes one up by counting on from the highest node port.",
+  },
+  {
+    matches:
+      /^PriorityLevelConfiguration additional cause spec\.limited\.[^;]*; ours: "[^;]*spec\.limited: Forbidden|^ResourceClaim(Template)? additional cause \S*requests\[\]\.(exactly|firstAvailable)[^;]*; ours: ".*but multiple fields are set.*; upstream: /,
+    difference:
+      "A field that must not be set gets no further errors for its contents: `limited` in another type of PriorityLevelConfiguration, or `exactly` beside `firstAvailable` in a device request.",
+    reason: "So it is upstream until 1.36. From 1.37 on, it adds the errors of those rules that have moved to declarative validation.",
+  },
+  {
+    matches:
+      /^Widget additional cause <nil>: FieldValueInvalid; ours: "[^;]*metadata\.\S+: (Required value|Too long).*; upstream: .*rules were not checked/,
+    difference: "A custom resource's CEL rules are evaluated even if its metadata lacks a required field.",
+    reason: "Rules can read only the name in the metadata. Upstream skips them, and says so in a further cause.",
+  },
+  {
+    matches: /^CSINode object \.metadata\.managedFields.*; ours: [^;]*"before-first-apply"[^;]*"f:status":\{\}.*apply \/status[^;]*$/,
+    difference: "The first apply to the status of a CSINode without managers gives its empty `status` to `before-first-apply`.",
+    reason: "The field is optional in kubun, because it is absent before 1.37. Owning it causes no conflict.",
   },
   {
     difference: "Descriptions of table columns are worded differently.",
