@@ -430,6 +430,10 @@ const kubelet: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "A new cgroup has them already.",
   },
   {
+    difference: "Resizing a container that is not running also resizes the pod's cgroup, as `status.resources` shows.",
+    reason: "A container that starts later must fit in it. Upstream resizes it only for running containers and pod-level resources.",
+  },
+  {
     difference: "A pod that has ended shows its allocated resources in `status.resources`.",
     reason: "Upstream shows these or those of its cgroup, depending on timing.",
   },

@@ -30,6 +30,14 @@ function isBusy(pod: core.Pod): boolean {
   return [...(blocking ? [blocking] : containerStatuses), ...ephemeralContainerStatuses].some(isCreating);
 }
 
+/** See the accepted differences. */
+const resizesStoppedContainer = (before: core.Pod, after: core.Pod): boolean =>
+  before.spec.containers.some(
+    ({ name, resources }, i) =>
+      !Bun.deepEquals(resources, after.spec.containers[i]!.resources) &&
+      !before.status?.containerStatuses?.find((status) => status.name === name)?.state?.running,
+  );
+
 export class Comparison implements AsyncDisposable {
   readonly #api: ApiTransport;
   readonly #sides: readonly [ours: Side, upstream: Side];
@@ -71,11 +79,14 @@ export class Comparison implements AsyncDisposable {
     // See the accepted differences for pods that were rejected.
     if (found.length > 0 || !this.#pod(this.#sides[0], name)!.status?.containerStatuses) return found;
     if (change) {
+      const before = this.#pod(this.#sides[0], name)!;
       await this.#onBoth(async (side) => {
         if (change.type === "exit") side.runtime.exit(this.#pod(side, name)!.metadata.uid!, change.container, change.code);
         else await this.#api.patch({ ...targetOf(side, name), subresource: change.subresource }, "strategic", change.patch);
       });
       found = await this.#compare(name, "change");
+      if (resizesStoppedContainer(before, this.#pod(this.#sides[0], name)!))
+        found = found.filter(({ path }) => !path.startsWith("change: status.resources."));
       if (found.length > 0) return found;
     }
     await this.#onBoth((side) => this.#api.delete(targetOf(side, name)));
