@@ -145,6 +145,8 @@ function drop(object: Json, { whole, off, into }: Plan, before: () => Before, ol
   whole?.(object, before().whole);
   for (const { field, parent } of off) {
     if (object[field.json] === undefined || before().fields.has(field)) continue;
+    // An empty namespace is the object's own, so the reference does not use the feature.
+    if (parent === "always" && object[field.json] === "") continue;
     delete object[field.json];
     goes ||= parent === "always" || (parent === "empty" && Object.keys(object).length === 0);
   }

@@ -107,5 +107,6 @@ test("a claim says in both fields what it is filled from, whichever was given", 
   expect(await make("older", { dataSource: claim })).toEqual([claim, claim]);
   expect(await make("newer", { dataSourceRef: other })).toEqual([other, other]);
   expect(await make("dropped", { dataSource: claim, dataSourceRef: { ...other, namespace: "b" } })).toEqual([claim, claim]);
+  expect(await make("own", { dataSourceRef: { ...claim, namespace: "" } })).toEqual([claim, { ...claim, namespace: "" }]);
   expect(await make("unknown", { dataSource: other })).toEqual([undefined, undefined]);
 });
