@@ -20,6 +20,7 @@ export function deviceDefaults(claim: resource.DeviceClaim | undefined): void {
   for (const request of requestsOf(claim)) {
     request.allocationMode ||= "ExactCount";
     if (request.allocationMode === "ExactCount") request.count ||= 1;
+    for (const toleration of request.tolerations ?? []) toleration.operator ||= "Equal";
   }
 }
 

@@ -1,7 +1,7 @@
 // What an object has to fulfil before it is stored, with the errors that
 // upstream's validation gives.
 
-import { deepEqual } from "../equal.ts";
+import { copy, deepEqual } from "../equal.ts";
 import type { FeatureGates } from "../features/gates.ts";
 import { fieldAt, type KubeObject } from "../object.ts";
 import type { MessageSchema } from "../schema.ts";
@@ -14,13 +14,18 @@ import { type NamingRules, objectMeta, objectMetaUpdate } from "./meta.ts";
 interface Checked extends NamingRules {
   readonly schema: MessageSchema;
   readonly immutable: readonly string[];
+  defaults?(object: object, gates: FeatureGates): void;
   validate?(...args: Parameters<Validator<KubeObject>>): void;
 }
 
-function immutable(fields: readonly string[], object: KubeObject, old: KubeObject, errors: Errors): void {
-  for (const field of fields) {
+function immutable(kind: Checked, object: KubeObject, old: KubeObject, errors: Errors): void {
+  for (const field of kind.immutable) {
     const value = fieldAt(object, field);
-    if (!deepEqual(value, fieldAt(old, field))) errors.invalid(field, value, IMMUTABLE);
+    if (deepEqual(value, fieldAt(old, field))) continue;
+    // An earlier release may have stored the object without a default that every update now gets.
+    const defaulted = copy(old);
+    kind.defaults?.(defaulted, errors.gates);
+    if (!deepEqual(value, fieldAt(defaulted, field))) errors.invalid(field, value, IMMUTABLE);
   }
 }
 
@@ -32,7 +37,7 @@ function check(kind: Checked, object: KubeObject, old: KubeObject | undefined, d
   const errors = new Errors(gates);
   if (old) {
     objectMetaUpdate(object.metadata, old.metadata, errors);
-    immutable(kind.immutable, object, old, errors);
+    immutable(kind, object, old, errors);
   }
   objectMeta(kind, object.metadata, errors);
   const first = errors.list.length;

@@ -130,3 +130,16 @@ test("from 1.36 on, the cause of an invalid key names the map", () => {
   expect(found("1.35")).toEqual([`${at}.attributes[a-b] Invalid`, `${at}.capacity[a-b] Invalid`]);
   expect(found("1.36")).toEqual([`${at}.attributes Invalid`, `${at}.capacity Invalid`]);
 });
+
+test("a device toleration defaults to Equal, and a claim that was stored without that can be updated", () => {
+  const info = infoOf("ResourceClaim");
+  const tolerating = (toleration: object): KubeObject => ({
+    metadata: { name: "a", namespace: "default" },
+    ...claim({ allocationMode: "ExactCount", count: 1, tolerations: [toleration] }),
+  });
+  const [stored, next] = [tolerating({ key: "a" }), tolerating({ key: "a" })];
+  info.defaults!(next, older);
+  expect(next).toEqual(tolerating({ key: "a", operator: "Equal" }));
+  expect(validate(info, next, stored, "", older)).toEqual([]);
+  expect(validate(info, tolerating({ key: "a", operator: "Exists" }), stored, "", older)).toMatchObject([{ field: "spec" }]);
+});
