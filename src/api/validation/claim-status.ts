@@ -6,7 +6,7 @@ import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label } from "../names.ts";
 import { interfaceAddress } from "./addresses.ts";
 import { conditions as checkConditions } from "./conditions.ts";
-import { bindingConditions, capacityNames, driverName, poolName, skippedOperations } from "./device-slice.ts";
+import { bindingConditions, capacityAmounts, driverName, poolName, skippedOperations } from "./device-slice.ts";
 import { configuration, rawObject, requestNames, requestReference, requestReferences } from "./devices.ts";
 import { type Errors, IMMUTABLE } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
@@ -65,7 +65,7 @@ function allocation({ devices, nodeSelector: selector }: resource.AllocationResu
     requestReference(result.request, names, `${field}.request`, errors);
     device(result, field, errors);
     bindingConditions(result, field, errors);
-    capacityNames(result.consumedCapacity, `${field}.consumedCapacity`, errors);
+    capacityAmounts(result.consumedCapacity, `${field}.consumedCapacity`, errors);
     skippedOperations(result.skipNodeOperations, `${field}.skipNodeOperations`, errors);
   });
   if (config.length > MOST_CONFIGURATIONS) errors.tooMany(`${at}.config`, config.length, MOST_CONFIGURATIONS);

@@ -1,6 +1,7 @@
 // The devices that a driver tells of (pkg/apis/resource/validation, validateResourceSliceSpec).
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
+import { compareQuantity } from "../quantity.ts";
 import { requestPolicy } from "./capacity-policy.ts";
 import type { Errors } from "./errors.ts";
 import { nodeSelector } from "./node-selector.ts";
@@ -72,9 +73,17 @@ export function property(name: string, field: string, errors: Errors): void {
     );
 }
 
-/** The names of the capacity that a request asks for, or that its allocation consumes. */
-export function capacityNames(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
-  if (errors.gates.atLeast("1.38")) for (const name of Object.keys(amounts ?? {})) property(name, field, errors);
+function nonNegative(amount: string, field: string, errors: Errors): void {
+  if (compareQuantity(amount, "0") < 0) errors.invalid(field, amount, "must be greater than or equal to 0");
+}
+
+/** The capacity that a request asks for, or that its allocation consumes. */
+export function capacityAmounts(amounts: Readonly<Record<string, string>> | undefined, field: string, errors: Errors): void {
+  if (!errors.gates.atLeast("1.38")) return;
+  for (const [name, amount] of Object.entries(amounts ?? {})) {
+    property(name, field, errors);
+    nonNegative(amount, `${field}[${name}]`, errors);
+  }
 }
 
 function version(value: string, field: string, errors: Errors): void {
@@ -107,6 +116,7 @@ function counters(map: Record<string, resource.Counter> | undefined, field: stri
   if (names.length === 0) return errors.required(field);
   if (names.length > MOST_COUNTERS) return errors.tooMany(field, names.length, MOST_COUNTERS);
   for (const name of names) errors.names(keyPath(field, name, errors, 63), name, dns1123Label(name));
+  if (errors.gates.atLeast("1.38")) for (const name of names) nonNegative(map![name]!.value ?? "0", `${field}[${name}].value`, errors);
 }
 
 /** Each has a name that no other has. */

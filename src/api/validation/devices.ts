@@ -2,8 +2,7 @@
 // whoever allocates devices to compile.
 import type * as resource from "../gen/resource/v1.ts";
 import { dns1123Label, dns1123Subdomain, labelValue, qualifiedName } from "../names.ts";
-import { compareQuantity } from "../quantity.ts";
-import { capacityNames, driverName, property } from "./device-slice.ts";
+import { capacityAmounts, driverName, property } from "./device-slice.ts";
 import type { Errors } from "./errors.ts";
 
 const MOST = 32;
@@ -65,11 +64,9 @@ function request(r: Request, field: string, errors: Errors): void {
 }
 
 function capacityRequests(requests: Readonly<Record<string, string>>, field: string, errors: Errors): void {
-  capacityNames(requests, field, errors);
-  const amounts = Object.entries(requests);
-  if (amounts.length > MOST) return errors.tooMany(field, amounts.length, MOST);
-  for (const [name, amount] of amounts)
-    if (compareQuantity(amount, "0") < 0) errors.invalid(`${field}[${name}]`, amount, "must be greater than or equal to 0");
+  capacityAmounts(requests, field, errors);
+  const count = Object.keys(requests).length;
+  if (count > MOST) errors.tooMany(field, count, MOST);
 }
 
 function toleration({ key, operator = "Equal", value = "", effect }: resource.DeviceToleration, field: string, errors: Errors): void {

@@ -33,10 +33,13 @@ test("capacity has valid names, and requests for it are not negative", () => {
   const at = "spec.devices.requests[0].exactly.capacity.requests";
   expect(causes("ResourceClaim", asking)).toEqual([`${at} Invalid`, `${at}[size] Invalid`]);
   expect(causes("ResourceClaim", asking, { gates: older })).toEqual([]);
-  const results = [{ request: "r", driver: "d", pool: "p", device: "a", consumedCapacity: { "a-b": "1" } }];
+  const results = [{ request: "r", driver: "d", pool: "p", device: "a", consumedCapacity: { "a-b": "1", size: "-1" } }];
   expect(
     causes("ResourceClaim", { ...claim(), status: { allocation: { devices: { results } } } }, { old: claim(), door: "status" }),
-  ).toEqual(["status.allocation.devices.results[0].consumedCapacity Invalid"]);
+  ).toEqual([
+    "status.allocation.devices.results[0].consumedCapacity Invalid",
+    "status.allocation.devices.results[0].consumedCapacity[size] Invalid",
+  ]);
 });
 
 test("the numbers of a version have at most 18 digits", () => {
@@ -96,6 +99,7 @@ test("an ephemeral container cannot take a name that still has a status", () => 
 test("some causes have another field or reason", () => {
   const both = (kind: string, body: object, old?: object) => [older, newer].flatMap((gates) => causes(kind, body, { old, gates }));
   expect(both("PriorityClass", { value: 1 }, { value: 2 })).toEqual(["value Forbidden", "value Invalid"]);
+  expect(both("Node", { spec: {} }, { spec: { podCIDR: "10.0.0.0/24" } })).toEqual(["spec.podCIDRs Forbidden", "spec.podCIDRs Invalid"]);
   expect(both("CSIStorageCapacity", {})).toEqual(["storageClassName Invalid", "storageClassName Required"]);
   expect(both("CSIDriver", { spec: { attachRequired: false } }, { spec: {} })).toEqual([
     "spec.attachedRequired Invalid",
@@ -104,13 +108,11 @@ test("some causes have another field or reason", () => {
 });
 
 test("some objects that were refused already get other causes", () => {
-  const both = (kind: string, body: object, old?: object) =>
-    [new FeatureGates({}, "1.36"), older].map((gates) => causes(kind, body, { old, gates }));
+  const both = (kind: string, body: object) => [new FeatureGates({}, "1.36"), older].map((gates) => causes(kind, body, { gates }));
   const attachment = (attacher: string) => ({ spec: { attacher, nodeName: "n", source: { persistentVolumeName: "v" } } });
-  expect(both("VolumeAttachment", attachment("a/b"), attachment("a"))).toEqual([
-    ["spec Invalid"],
-    ["spec Invalid", "spec.attacher Invalid"],
-  ]);
+  const changed = (version: "1.35" | "1.36") =>
+    causes("VolumeAttachment", attachment("a/b"), { old: attachment("a"), gates: new FeatureGates({}, version) });
+  expect([changed("1.35"), changed("1.36")]).toEqual([["spec Invalid"], ["spec Invalid", "spec.attacher Invalid"]]);
   expect(both("PriorityLevelConfiguration", { spec: { exempt: {} } })).toEqual([
     ["spec.type Required"],
     ["spec.type Required", "spec.exempt Forbidden"],
@@ -142,4 +144,10 @@ test("a device toleration defaults to Equal, and a claim that was stored without
   expect(next).toEqual(tolerating({ key: "a", operator: "Equal" }));
   expect(validate(info, next, stored, "", older)).toEqual([]);
   expect(validate(info, tolerating({ key: "a", operator: "Exists" }), stored, "", older)).toMatchObject([{ field: "spec" }]);
+});
+
+test("a counter is not negative", () => {
+  const consuming = slice({ consumesCounters: [{ counterSet: "s", counters: { a: { value: "-1" } } }] });
+  expect(causes("ResourceSlice", consuming)).toEqual(["spec.devices[0].consumesCounters[0].counters[a].value Invalid"]);
+  expect(causes("ResourceSlice", consuming, { gates: older })).toEqual([]);
 });
