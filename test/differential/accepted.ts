@@ -30,7 +30,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /managedFields.*ours: .*"i:\d+"|upstream: "failed to create (manager|typed live).*omits all key fields|managedFields; .*upstream: undefined; steps: .*status\.conditions=\[(.*,)?\{(?![^}]*"type")/,
+      /managedFields.*ours: .*"i:\d+"|upstream: "failed to create (manager|typed live).*omits all key fields|managedFields; .*upstream: undefined; steps: .*status\.conditions=\[(.*,)?\{(?![^}]*"type")|managedFields[^;]*; .*steps: .*status\.conditions=\[([^;]*,)?\{(?![^}]*"type")[^;]*$/,
     difference:
       "If an element of a keyed list has no key, such as a ServiceAccount's `secrets: [{}]`, `managedFields` records it by its index.",
     reason: "Upstream logs an error and discards the `managedFields` of all managers.",
@@ -131,7 +131,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden; ours: "(?![^;]*\]\.\k<list>: Forbidden).*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$/,
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden;.*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -212,7 +212,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Service object \.spec\.internalTrafficPolicy; ours: undefined; .*\/status[^;]*$|^Service object \.metadata\.managedFields[^;]*f:internalTrafficPolicy; ours: \{\}; upstream: undefined/,
+      /^Service object \.spec\.internalTrafficPolicy; ours: undefined; .*\/status[^;]*$|^Service object \.metadata\.managedFields[^;]*f:(internalTrafficPolicy; ours: \{\}|spec; ours: \{"f:internalTrafficPolicy":\{\}\}); upstream: undefined/,
     difference: "An ExternalName Service never has an `internalTrafficPolicy`.",
     reason: "Upstream stores it, and hides it in every response but that of `/status`.",
   },
@@ -248,9 +248,10 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Widget status 200\/422 (?<map>[\w.]+): FieldValueTypeInvalid;.*Invalid value: \\"null\\".*steps: .*apply.*; apply[^;]* \k<map>=\{\}[^;]*$/,
-    difference: "If a manager of a custom resource applies `{}` for a map whose entries it owned, the map becomes empty.",
-    reason: "Upstream turns it into `null`, and then rejects the object.",
+      /^Widget status 200\/422 (?<map>[\w.]+): FieldValueTypeInvalid;.*Invalid value: \\"null\\".*steps: .*apply.*; apply[^;]* \k<map>(=\{\}| removed)[^;]*$/,
+    difference:
+      "If a manager of a custom resource applies `{}` for a map whose entries it owned, or omits the map, only its entries are removed.",
+    reason: "Upstream can turn the map into `null`, and then rejects the object.",
   },
   {
     matches: /^\w+ object \.metadata\.managedFields\[\]\.fieldsV1\.[^;]*\b[kv]:[^;]*a(\\u003c|<)b/,
@@ -280,6 +281,47 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     matches: /^CSINode object \.metadata\.managedFields.*; ours: [^;]*"before-first-apply"[^;]*"f:status":\{\}.*apply \/status[^;]*$/,
     difference: "The first apply to the status of a CSINode without managers gives its empty `status` to `before-first-apply`.",
     reason: "The field is optional in kubun, because it is absent before 1.37. Owning it causes no conflict.",
+  },
+  {
+    matches: /^\w+ object \.metadata\.managedFields\[\]\.time; ours: undefined; upstream: "NOW";.*; apply(?! \/)[^;]* status[.=][^;]*$/,
+    difference:
+      "An apply whose only change is discarded, such as a `status` that is sent to the object itself, records no new time in `managedFields`.",
+    reason: "Nothing changed, so kubun writes nothing.",
+  },
+  {
+    matches: /^\w+ warning \.metadata\.ownerReferences contains duplicate[^:]*\(rejected\); ours: \[\];.*; delete.*; update[^;]*$/,
+    difference: "An update of an object that does not exist gets no warning for a repeated owner.",
+    reason: "kubun responds with 404 first.",
+  },
+  {
+    matches: /^\w+ warning [^;]*; ours: .*will be considered invalid.*; upstream: .*non-standard (IP address|CIDR value) \S+ is invalid/,
+    difference: "The warning for a non-standard IP address or CIDR has the wording of 1.35 in every version.",
+    reason: "From 1.36 on, upstream calls the value invalid, although it has accepted it.",
+  },
+  {
+    matches:
+      /^Pod object \.metadata\.managedFields[^;]*f:nodeAllocatableResourceClaimStatuses\.|^Event object \.metadata\.managedFields[^;]*f:series\./,
+    difference:
+      "In `managedFields`, an Event's `series` is not atomic in 1.38, nor is the alpha field `nodeAllocatableResourceClaimStatuses` of a pod in 1.36.",
+    reason: "A field has one merge type in kubun, that of the other versions.",
+  },
+  {
+    matches: /^Pod object \.metadata\.managedFields[^;]*f:httpGet\.f:protocol; ours: undefined/,
+    difference: "In 1.38, the default `httpGet.protocol` of a new pod has no manager.",
+    reason: "It is set only when the pod is created, so that pods from before an upgrade can still be updated.",
+  },
+  {
+    matches:
+      /^Pod additional cause spec\.volumes(\[\](\.name|\.emptyDir\.sizeLimit)?)?: FieldValueForbidden; ours: "[^;]*on resize.*\/resize[^;]*$/,
+    difference: "In 1.38, a resize that changes volumes is told so even if it has other errors.",
+    reason: "Upstream checks the volumes only if the rest is valid.",
+  },
+  {
+    matches:
+      /^\w+ additional cause .*; ours: ".*NetworkIsolatedPods feature gate is disabled.*; upstream: .*when podNetwork is|^\w+ additional cause \S*seccompProfile\.oci\.ref:/,
+    difference:
+      "A pod that is rejected for `podNetwork: Isolated` or an OCI seccomp profile is not also checked against the rules of those alpha features.",
+    reason: "kubun does not implement them.",
   },
   {
     difference: "Descriptions of table columns are worded differently.",
