@@ -80,11 +80,11 @@ const atRoot: ReadonlySet<string> = new Set(
 );
 const beforeType: ReadonlySet<string> = new Set(["id", "$schema", "$ref"]);
 /** Fields that are pointers in Go, so that "" and false count as set. */
-const setWhenEmpty = /^(additional\w+|default|\$ref|x-kubernetes-(list|map)-type)$/;
+const SET_WHEN_EMPTY = /^(additional\w+|default|\$ref|x-kubernetes-(list|map)-type)$/;
 
 function checkRoot(schema: JSONSchemaProps, errors: Errors, at: string): void {
   const said = Object.entries(schema).filter(
-    ([name, value]) => value !== undefined && ((value !== "" && value !== false) || setWhenEmpty.test(name)),
+    ([name, value]) => value !== undefined && ((value !== "" && value !== false) || SET_WHEN_EMPTY.test(name)),
   );
   const strange = said.map(([name]) => name).filter((name) => !atRoot.has(name));
   const { type = "" } = schema;
