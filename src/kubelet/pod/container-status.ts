@@ -107,8 +107,10 @@ function one(
     status.imageID = current.imageId;
     status.containerID = id(view, current);
     if (current.user) status.user = { linux: current.user };
+    // While a container waits, its last state is the current run, and not the one before.
+    const last = old?.restartCount === current.restartCount ? old.lastState?.terminated : undefined;
     if (previous) status.lastState = { terminated: terminated(view, previous) };
-    else if (old?.lastState?.terminated && old.restartCount === current.restartCount) status.lastState = old.lastState;
+    else if (last && last.containerID !== status.containerID) status.lastState = { terminated: last };
   } else if (old?.containerID && kind !== "ephemeral" && !over && isRestartingAll(pod, rt)) {
     status.state = { waiting: removedForRestart };
     status.lastState = { terminated: { exitCode: 137, ...removedForRestart } };

@@ -175,6 +175,13 @@ describe("container statuses", () => {
     expect(status.ready).toBe(false);
   });
 
+  test("that end with their pod while they wait do not show their only run twice", () => {
+    const rt = runtimePod(up, [exited("a", 1)]);
+    const waiting = podStatus(makePod(), rt, input({ reasons: new Map([["a", { reason: "CrashLoopBackOff", message: "" }]]) }));
+    const { state, lastState } = first({ ...makePod(), status: waiting }, rt, { terminal: true });
+    expect([state?.terminated?.exitCode, lastState]).toEqual([1, {}]);
+  });
+
   test("of an image that can't be pulled say why", () => {
     const reasons = new Map([["a", { reason: "ImagePullBackOff", message: "Back-off pulling image" }]]);
     expect(first(makePod(), runtimePod(up, []), { reasons }).state).toEqual({
