@@ -27,7 +27,9 @@ const checkout = join(scratch, "checkout");
 
 beforeAll(async () => {
   await copyCheckout(checkout);
-  const [packed] = JSON.parse(await ok(["npm", "pack", "--json", "--pack-destination", scratch], { cwd: checkout, env })) as {
+  const [packed] = JSON.parse(
+    await ok(["npm", "pack", "--json", "--pack-destination", scratch], { cwd: checkout, env, timeout: 280_000 }),
+  ) as {
     filename: string;
   }[];
   copyFileSync(join(scratch, packed!.filename), file);
