@@ -394,6 +394,10 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Upstream counts from a cache that may lack the object, and stays too low until its next full recount, 5 minutes by default.",
   },
   {
+    difference: "In 1.38 too, a ResourceQuota counts a pod's CPU and memory limits even if some of its containers have none.",
+    reason: "So it is upstream until 1.37. In 1.38, it charges such a pod no limit at all.",
+  },
+  {
     difference: "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",
     reason:
       "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",

@@ -1,11 +1,12 @@
 // Requests and limits as the kernel's numbers, and what follows from them: the
 // OOM score.
 
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { toBytes, toMilli } from "../../api/quantity.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import { podQos, qosClass } from "../../api/rules/qos.ts";
-import { amount, podLimits, podRequests } from "../../api/rules/resources.ts";
+import { type Amounts, amount, podLimits, podRequests } from "../../api/rules/resources.ts";
 import { SYSTEM_NODE_CRITICAL } from "../../api/rules/well-known.ts";
 
 /** Zero where there is none. */
@@ -83,20 +84,30 @@ export interface PodTotals {
   memoryLimit?: number;
 }
 
-/** What a pod asks for. It is limited where it says so as a whole, or where each of its containers is. */
-export function podTotals(spec: coreV1.PodSpec): PodTotals {
-  const requests = podRequests(spec);
+/** A pod's CPU or memory is limited if it says so as a whole, or if that of each of its containers is. */
+function completeLimits(spec: coreV1.PodSpec): Amounts {
   const limits = podLimits(spec);
   const all = [...(spec.initContainers ?? []), ...spec.containers];
-  const limit = (name: "cpu" | "memory") => {
+  for (const name of ["cpu", "memory"]) {
     const isLimited = ({ resources }: Pick<coreV1.Container, "resources">) => amount(name, resources?.limits?.[name] ?? 0) !== 0;
-    return isLimited(spec) || all.every(isLimited) ? limits.get(name) : undefined;
-  };
+    if (!isLimited(spec) && !all.every(isLimited)) limits.delete(name);
+  }
+  return limits;
+}
+
+/** The limits for a pod's sandbox and status. Before 1.38, they include sums that leave out containers without a limit. */
+export const reportedLimits = (spec: coreV1.PodSpec, gates: FeatureGates): Amounts =>
+  gates.atLeast("1.38") ? completeLimits(spec) : podLimits(spec);
+
+/** What a pod asks for. */
+export function podTotals(spec: coreV1.PodSpec): PodTotals {
+  const requests = podRequests(spec);
+  const limits = completeLimits(spec);
   return {
     // A BestEffort pod has the least weight, whatever its overhead is.
     cpuRequest: qosClass(spec) === "BestEffort" ? 0 : (requests.get("cpu") ?? 0),
-    cpuLimit: limit("cpu"),
+    cpuLimit: limits.get("cpu"),
     memoryRequest: requests.get("memory") ?? 0,
-    memoryLimit: limit("memory"),
+    memoryLimit: limits.get("memory"),
   };
 }

@@ -3,14 +3,14 @@
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { lasting } from "../../api/rules/pods.ts";
-import { type Amounts, podLimits, podRequests } from "../../api/rules/resources.ts";
+import { type Amounts, podRequests } from "../../api/rules/resources.ts";
 import { Protocol, Signal } from "../../rpc/gen/cri/runtime_pb.ts";
 import { type CgroupLayout, podCgroup } from "../model/cgroup-names.ts";
 import { expand, TextBudget } from "../model/expand.ts";
 import { containerAnnotations, containerLabels, sandboxAnnotations, sandboxLabels } from "../model/labels.ts";
 import { memoryControls, type NodeMemory } from "../model/memory.ts";
 import type { NodePaths } from "../model/node-paths.ts";
-import { containerResources, cpuQuota, cpuShares, DEFAULT_CPU_PERIOD } from "../model/resources.ts";
+import { containerResources, cpuQuota, cpuShares, DEFAULT_CPU_PERIOD, reportedLimits } from "../model/resources.ts";
 import type { ContainerConfig, ImageUser, MountConfig, SandboxConfig } from "../model/runtime-config.ts";
 import { unescapedBytes } from "../model/utf8.ts";
 import type { DeviceGrant } from "../plugins/devices.ts";
@@ -77,7 +77,7 @@ export function sandboxConfig(pod: coreV1.Pod, attempt: number, dns: DnsConfig, 
       cgroupParent: podCgroup(node, pod),
       securityContext: sandboxSecurity(pod.spec, node.users.of(pod)),
       sysctls: podSysctls(pod.spec, node.defaultSysctls),
-      resources: sandboxResources(podRequests(spec), podLimits(spec), node.cpuPeriod),
+      resources: sandboxResources(podRequests(spec), reportedLimits(spec, node.gates), node.cpuPeriod),
       overhead: overhead ? sandboxResources(overhead, overhead, node.cpuPeriod) : {},
     },
   };

@@ -1,9 +1,10 @@
 // status.resources and status.allocatedResources of a pod as a whole (KEP-5419).
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { fromMilli, fromValue } from "../../api/quantity.ts";
-import { type Amounts, podLimits, podRequests } from "../../api/rules/resources.ts";
+import { type Amounts, podRequests } from "../../api/rules/resources.ts";
 import { PAGE } from "../model/memory.ts";
-import { podTotals } from "../model/resources.ts";
+import { podTotals, reportedLimits } from "../model/resources.ts";
 
 /** Up to these milli-CPUs the kernel has its minimum, which says nothing of the pod. */
 const MIN_REQUEST = 2;
@@ -14,18 +15,26 @@ const quantity = (name: string, amount: number) => (name === "cpu" ? fromMilli(a
 const listOf = (amounts: Amounts): Record<string, string> =>
   Object.fromEntries(Array.from(amounts, ([name, amount]) => [name, quantity(name, amount)]));
 
-/** What the cgroup of a running pod has. */
-function enforced(spec: coreV1.PodSpec): Required<Pick<coreV1.ResourceRequirements, "requests" | "limits">> {
+type Resources = Required<Pick<coreV1.ResourceRequirements, "requests" | "limits">>;
+
+const totalsOf = (spec: coreV1.PodSpec, gates: FeatureGates): Resources => ({
+  requests: listOf(podRequests(spec)),
+  limits: listOf(reportedLimits(spec, gates)),
+});
+
+/** What the cgroup of a running pod has. From 1.38 on, the pod's totals stand in for all that a cgroup does not record. */
+function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
+  const declared = gates.atLeast("1.38") ? totalsOf(spec, gates) : spec.resources;
   const { cpuRequest, cpuLimit = 0, memoryLimit } = podTotals(spec);
   const memory = podRequests(spec).get("memory");
   return {
     requests: {
       ...(memory === undefined ? {} : { memory: quantity("memory", memory) }),
-      ...spec.resources?.requests,
+      ...declared?.requests,
       ...(cpuRequest > MIN_REQUEST ? { cpu: quantity("cpu", cpuRequest) } : {}),
     },
     limits: {
-      ...spec.resources?.limits,
+      ...declared?.limits,
       ...(cpuLimit > MIN_LIMIT ? { cpu: quantity("cpu", cpuLimit) } : {}),
       ...(memoryLimit ? { memory: quantity("memory", memoryLimit - (memoryLimit % PAGE)) } : {}),
     },
@@ -41,9 +50,10 @@ const isSet = (list: object) => Object.keys(list).length > 0;
 export function podResourcesStatus(
   allocated: coreV1.PodSpec,
   actuated: coreV1.PodSpec | undefined,
+  gates: FeatureGates,
 ): Pick<coreV1.PodStatus, "resources" | "allocatedResources"> {
   const allocatedResources = listOf(podRequests(allocated));
-  const { requests, limits } = actuated ? enforced(actuated) : { requests: allocatedResources, limits: listOf(podLimits(allocated)) };
+  const { requests, limits } = actuated ? enforced(actuated, gates) : totalsOf(allocated, gates);
   return {
     resources: { ...(isSet(limits) && { limits }), ...(isSet(requests) && { requests }) },
     ...(isSet(allocatedResources) && { allocatedResources }),

@@ -248,9 +248,19 @@ test("a waiting container's mount is recursively read-only if the runtime suppor
 });
 
 test("a running pod's resources are its cgroup's: whole pages, and no CPU for a BestEffort pod's overhead", () => {
-  const running = (spec: coreV1.PodSpec) => podResourcesStatus(spec, spec).resources;
+  const running = (spec: coreV1.PodSpec) => podResourcesStatus(spec, spec, defaultGates).resources;
   expect(running({ containers: [{ name: "a", resources: { limits: { memory: "12345678" } } }] })?.limits).toEqual({ memory: "12056Ki" });
   expect(running({ containers: [{ name: "a" }], overhead: { cpu: "4m", memory: "8Mi" } })).toEqual({ requests: { memory: "8Mi" } });
+});
+
+test("from 1.38, a pod's resources have no limit that a container lacks, and have what no cgroup records", () => {
+  const resources = { requests: { "ephemeral-storage": "1Mi" }, limits: { cpu: "1", "ephemeral-storage": "1Gi" } };
+  const spec = { containers: [{ name: "a", resources }, { name: "b" }] };
+  const pendingAndRunning = (gates: FeatureGates) =>
+    [undefined, spec].map((actuated) => podResourcesStatus(spec, actuated, gates).resources);
+  expect(pendingAndRunning(new FeatureGates({}, "1.37"))).toEqual([resources, {}]);
+  const storage = { ...resources, limits: { "ephemeral-storage": "1Gi" } };
+  expect(pendingAndRunning(new FeatureGates({}, "1.38"))).toEqual([storage, storage]);
 });
 
 test("the status of a status is itself, whatever the runtime holds", () => {

@@ -279,7 +279,7 @@ export function podStatus(pod: coreV1.Pod, rt: RuntimePod, input: StatusInput): 
     containerStatuses: regular,
     ...(ephemeral.length > 0 ? { ephemeralContainerStatuses: ephemeral } : {}),
     ...(input.gates.enabled("InPlacePodLevelResourcesVerticalScaling")
-      ? podResourcesStatus(pod.spec, phase === "Running" ? (input.podResources ?? pod.spec) : undefined)
+      ? podResourcesStatus(pod.spec, phase === "Running" ? (input.podResources ?? pod.spec) : undefined, input.gates)
       : {}),
   };
 }
