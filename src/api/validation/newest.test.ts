@@ -151,3 +151,30 @@ test("a counter is not negative", () => {
   expect(causes("ResourceSlice", consuming)).toEqual(["spec.devices[0].consumesCounters[0].counters[a].value Invalid"]);
   expect(causes("ResourceSlice", consuming, { gates: older })).toEqual([]);
 });
+
+test("from 1.37, a container's status can have any 32-bit user ID", () => {
+  const asUser = (uid: number, gates: FeatureGates) => {
+    const status = { containerStatuses: [{ name: "c", user: { linux: { uid, gid: 0 } } }] };
+    return causes("Pod", { ...pod(), status }, { old: pod(), door: "status", gates });
+  };
+  const invalid = ["status.containerStatuses[0].user.linux.uid Invalid"];
+  expect(asUser(2 ** 32 - 1, older)).toEqual([]);
+  expect(asUser(2 ** 32, older)).toEqual(invalid);
+  expect(asUser(2 ** 31, new FeatureGates({}, "1.36"))).toEqual(invalid);
+});
+
+test.each([
+  ["1.35", "name", "spec.securityContext"],
+  ["1.36", "resourceClaimName", "spec.securityContext"],
+  ["1.37", "resourceClaimName", "spec"],
+] as const)("causes of %s name the fields that upstream's do", (version, claimField, parent) => {
+  const gates = new FeatureGates({}, version);
+  const old = pod({ resourceClaims: [{ name: "a", resourceClaimTemplateName: "t" }] });
+  const status = { resourceClaimStatuses: [{ name: "a", resourceClaimName: "a/b" }] };
+  expect(causes("Pod", { ...old, status }, { old, door: "status", gates })).toEqual([
+    `status.resourceClaimStatuses[0].${claimField} Invalid`,
+  ]);
+  expect(causes("Pod", pod({ hostPID: true, shareProcessNamespace: true }), { gates })).toEqual([
+    `${parent}.shareProcessNamespace Invalid`,
+  ]);
+});

@@ -125,7 +125,11 @@ function scheduling(spec: core.PodSpec, field: string, errors: Errors): void {
 /** Which of the node's namespaces a pod can share. */
 function namespaces(spec: core.PodSpec, field: string, errors: Errors): void {
   if (spec.shareProcessNamespace && spec.hostPID)
-    errors.invalid(`${field}.securityContext.shareProcessNamespace`, true, "ShareProcessNamespace and HostPID cannot both be enabled");
+    errors.invalid(
+      `${field}${errors.gates.atLeast("1.37") ? "" : ".securityContext"}.shareProcessNamespace`,
+      true,
+      "ShareProcessNamespace and HostPID cannot both be enabled",
+    );
   if (spec.hostUsers !== false) return;
   const forbid = (at: string): void => errors.forbidden(at, "when `hostUsers` is false");
   if (spec.hostNetwork && !errors.gates.enabled("UserNamespacesHostNetworkSupport")) forbid(`${field}.hostNetwork`);

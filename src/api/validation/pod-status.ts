@@ -32,7 +32,8 @@ function claims({ spec, status }: core.Pod, errors: Errors): void {
     if (!spec.resourceClaims?.some((c) => c.name === name))
       errors.invalid(at, name, "must match the name of an entry in `spec.resourceClaims`");
     if (all.findIndex((other) => other.name === name) < i) errors.duplicate(at, name);
-    if (claim !== undefined) errors.names(at, claim, dns1123Subdomain(claim));
+    const claimField = errors.gates.atLeast("1.36") ? `status.resourceClaimStatuses[${i}].resourceClaimName` : at;
+    if (claim !== undefined) errors.names(claimField, claim, dns1123Subdomain(claim));
   });
 }
 
@@ -113,13 +114,17 @@ function allocatedResources({ spec, status = {} }: core.Pod, errors: Errors): vo
   });
 }
 
+/** The user of an image can have a higher ID than `runAsUser` allows. */
+const MAX_REPORTED_UID = 2 ** 32 - 1;
+
 function users({ spec, status = {} }: core.Pod, errors: Errors): void {
   for (const list of statusLists)
     status[list]?.forEach(({ user }, i) => {
       const at = `status.${list}[${i}].user.linux`;
       if (!user?.linux) return;
       if (spec.os?.name === "windows") return errors.forbidden(at, "cannot be set for a windows pod");
-      for (const key of ["uid", "gid"] as const) unixId(user.linux[key], `${at}.${key}`, errors);
+      unixId(user.linux.uid, `${at}.uid`, errors, errors.gates.atLeast("1.37") ? MAX_REPORTED_UID : undefined);
+      unixId(user.linux.gid, `${at}.gid`, errors);
       user.linux.supplementalGroups?.forEach((group, j) => unixId(group, `${at}.supplementalGroups[${j}]`, errors));
     });
 }
