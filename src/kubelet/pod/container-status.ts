@@ -2,6 +2,7 @@
 // convertToAPIContainerStatuses).
 
 import { resolve } from "node:path";
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isSidecar } from "../../api/rules/pods.ts";
 import { restartsAfter } from "../../api/rules/restarts.ts";
@@ -16,6 +17,7 @@ export interface WaitReason {
 }
 
 export interface ContainerView {
+  gates: FeatureGates;
   runtimeName: string;
   reasons: ReadonlyMap<string, WaitReason>;
   started(containerId: string): boolean;
@@ -107,10 +109,11 @@ function one(
     status.imageID = current.imageId;
     status.containerID = id(view, current);
     if (current.user) status.user = { linux: current.user };
-    // While a container waits, its last state is the current run, and not the one before.
+    // While a container waits, its last state is the current run, and not the one before. With the gate, upstream keeps even that.
+    const keepsCurrent = view.gates.enabled("RestartAllContainersOnContainerExits");
     const last = old?.restartCount === current.restartCount ? old.lastState?.terminated : undefined;
     if (previous) status.lastState = { terminated: terminated(view, previous) };
-    else if (last && last.containerID !== status.containerID) status.lastState = { terminated: last };
+    else if (last && (keepsCurrent || last.containerID !== status.containerID)) status.lastState = { terminated: last };
   } else if (old?.containerID && kind !== "ephemeral" && !over && isRestartingAll(pod, rt)) {
     status.state = { waiting: removedForRestart };
     status.lastState = { terminated: { exitCode: 137, ...removedForRestart } };

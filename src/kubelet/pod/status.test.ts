@@ -175,11 +175,13 @@ describe("container statuses", () => {
     expect(status.ready).toBe(false);
   });
 
-  test("that end with their pod while they wait do not show their only run twice", () => {
+  test("that end with their pod while they wait keep their only run as the last state from 1.36 on", () => {
     const rt = runtimePod(up, [exited("a", 1)]);
     const waiting = podStatus(makePod(), rt, input({ reasons: new Map([["a", { reason: "CrashLoopBackOff", message: "" }]]) }));
     const { state, lastState } = first({ ...makePod(), status: waiting }, rt, { terminal: true });
     expect([state?.terminated?.exitCode, lastState]).toEqual([1, {}]);
+    const newer = first({ ...makePod(), status: waiting }, rt, { terminal: true, gates: new FeatureGates({}, "1.36") });
+    expect([newer.state, newer.lastState]).toEqual([state, state]);
   });
 
   test("of an image that can't be pulled say why", () => {

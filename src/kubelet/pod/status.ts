@@ -17,7 +17,6 @@ import { podResourcesStatus } from "./pod-resources-status.ts";
 import { containersToRemove, RESTARTING_CONDITION, removedForRestart } from "./restart-all.ts";
 
 export interface StatusInput extends ContainerView {
-  gates: FeatureGates;
   verdicts: Verdicts;
   /** Milliseconds since the epoch. */
   now: number;
