@@ -129,3 +129,13 @@ test("a parallel StatefulSet makes no more pods at once than other controllers d
   const made = todo.split(" ");
   expect([made.length, made[0], made[1], made.at(-1)]).toEqual([500, "+0:v2", "+2:v2", "+500:v2"]);
 });
+
+test("from 1.38, maxUnavailable applies only to the pods from the partition up", () => {
+  const todo = (maxUnavailable: number | string, pods: string) => {
+    const updateStrategy = { type: "RollingUpdate" as const, rollingUpdate: { partition: 2, maxUnavailable } };
+    const parallel = set({ replicas: 4, podManagementPolicy: "Parallel", updateStrategy });
+    return (["1.37", "1.38"] as const).map((version) => look(parallel, pods, new FeatureGates({}, version)).todo);
+  };
+  expect(todo("50%", "0:v1 1:v1 2:v1 3:v1")).toEqual(["-3 -2", "-3"]);
+  expect(todo(1, "0:v1! 1:v1 2:v1 3:v1")).toEqual(["", "-3"]);
+});

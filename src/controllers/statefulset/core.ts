@@ -132,8 +132,11 @@ function replaceOld(input: StatefulInput, replicas: Replicas, plan: StatefulPlan
     if (next && isDue(next[1]) && above.length === wanted - 1 - next[0]) plan.remove.push(next[1]);
     return;
   }
-  const healthy = [...replicas.values()].filter((pod) => isHealthy(input, pod)).length;
-  const room = Math.max(1, scaled(maxUnavailable, wanted, false)) - (wanted - healthy);
+  // From 1.38 on, pods below the partition count neither for a percentage nor as unavailable.
+  const lowest = gates.atLeast("1.38") ? Math.min(partition, wanted) : 0;
+  const counted = wanted - lowest;
+  const healthy = [...replicas].filter(([index, pod]) => index >= lowest && isHealthy(input, pod)).length;
+  const room = Math.max(1, scaled(maxUnavailable, counted, false)) - (counted - healthy);
   const due = highestFirst.map(([, pod]) => pod).filter(isDue);
   // Replacing an unavailable pod costs no availability. An ordered set gets here only while it has none.
   plan.remove.push(
