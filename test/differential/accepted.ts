@@ -398,6 +398,10 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "So it is upstream until 1.37. In 1.38, it charges such a pod no limit at all.",
   },
   {
+    difference: "A pod named `web-01` does not belong to the StatefulSet `web` in any version.",
+    reason: "Before 1.38, upstream takes it for `web-1`.",
+  },
+  {
     difference: "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",
     reason:
       "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",

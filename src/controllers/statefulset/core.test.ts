@@ -139,3 +139,7 @@ test("from 1.38, maxUnavailable applies only to the pods from the partition up",
   expect(todo("50%", "0:v1 1:v1 2:v1 3:v1")).toEqual(["-3 -2", "-3"]);
   expect(todo(1, "0:v1! 1:v1 2:v1 3:v1")).toEqual(["", "-3"]);
 });
+
+test("a pod whose number has a leading zero neither stands in for a replica nor is deleted", () => {
+  expect(look(set({ replicas: 2, podManagementPolicy: "Parallel" }), "0:v2 01:v2 02:v2").todo).toBe("+1:v2");
+});

@@ -41,7 +41,7 @@ export const identityLabels = (set: StatefulSet, pod: Pick<coreV1.Pod, "metadata
 
 /** The number at the end of a pod's name; undefined when it is not a pod of this set. */
 export function ordinalOf(set: StatefulSet, pod: Pick<coreV1.Pod, "metadata">): number | undefined {
-  const match = /^(.*)-(\d+)$/.exec(pod.metadata.name ?? "");
+  const match = /^(.*)-(0|[1-9]\d*)$/.exec(pod.metadata.name ?? "");
   return match && match[1] === set.metadata.name ? Number(match[2]) : undefined;
 }
 
