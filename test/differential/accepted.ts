@@ -131,7 +131,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden;.*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$/,
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden;.*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$|^ResourceSlice additional cause spec: FieldValueInvalid;.*only one of `sharedCounters`.*(sharedCounters|devices)"?[=:]\[\][^;]*$/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -242,7 +242,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^Widget status 200\/422 .*Invalid value: \\"null\\".*steps: .*apply [^;]*:\{\}.*; apply[^;]*$|^Widget status 200\/422 (?<map>[\w.]+)\.(?<key>\w+): FieldValueTypeInvalid;.*Invalid value: \\"null\\".*steps: .*apply[^;]* \k<map>=\{"\k<key>":.*; apply(?![^;]*"\k<key>":)[^;]*$/,
+      /^Widget status 200\/422 .*Invalid value: \\"null\\".*steps: .*apply [^;]*:\{\}.*; apply[^;]*$|^Widget status 200\/422 (?<map>[\w.]+)\.(?<key>[\w./-]+): FieldValueTypeInvalid;.*Invalid value: \\"null\\".*steps: .*apply[^;]* \k<map>=\{"\k<key>":.*; apply(?![^;]*"\k<key>":)[^;]*$/,
     difference: "If a manager of a custom resource stops applying a map's entry whose value is an object, the entry is removed.",
     reason: "Upstream can leave a `null` there, and then rejects the object.",
   },
@@ -318,7 +318,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ additional cause .*; ours: ".*NetworkIsolatedPods feature gate is disabled.*; upstream: .*when podNetwork is|^\w+ additional cause \S*seccompProfile\.oci\.ref:/,
+      /^\w+ additional cause .*; ours: ".*NetworkIsolatedPods feature gate is disabled.*; upstream: .*when podNetwork is|^\w+ additional cause \S*seccompProfile\.oci\.(ref|baseProfile\.localhostProfile):/,
     difference:
       "A pod that is rejected for `podNetwork: Isolated` or an OCI seccomp profile is not also checked against the rules of those alpha features.",
     reason: "kubun does not implement them.",
@@ -482,6 +482,10 @@ const kubelet: readonly Omit<AcceptedDifference, "area">[] = [
   {
     difference: "Resizing a container that is not running also resizes the pod's cgroup, as `status.resources` shows.",
     reason: "A container that starts later must fit in it. Upstream resizes it only for running containers and pod-level resources.",
+  },
+  {
+    difference: "A resize of pod-level resources completes while init containers run.",
+    reason: "Upstream reports `PodResizeInProgress` until the pod is initialized.",
   },
   {
     difference: "A pod that has ended shows its allocated resources in `status.resources`.",

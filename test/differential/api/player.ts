@@ -122,7 +122,8 @@ export class Player {
       await Promise.all(runs.map((run) => run.remove()));
     }
     const [ours, upstream] = script.watch ? await Promise.all(runs.map((run) => run.events())) : [];
-    const typesOf = (events: JsonObject[] = []): string => events.map(({ type }) => type).join();
+    const typesOf = (events: JsonObject[] = []): string =>
+      events.map(({ type, object }) => (type === "ERROR" ? JSON.stringify(object) : type)).join();
     const difference = between(
       { types: typesOf(ours), events: ours ?? [] },
       { types: typesOf(upstream), events: upstream ?? [] },

@@ -1,5 +1,6 @@
 // Takes one pod through its start, its change and its deletion on both kubelets.
 import type * as core from "../../../src/api/gen/core/v1.ts";
+import { condition } from "../../../src/api/rules/conditions.ts";
 import { isSidecar, isTerminal } from "../../../src/api/rules/pods.ts";
 import { InformerFactory } from "../../../src/client/informer.ts";
 import { pods } from "../../../src/client/resources.ts";
@@ -37,6 +38,10 @@ const resizesStoppedContainer = (before: core.Pod, after: core.Pod): boolean =>
       !Bun.deepEquals(resources, after.spec.containers[i]!.resources) &&
       !before.status?.containerStatuses?.find((status) => status.name === name)?.state?.running,
   );
+
+/** See the accepted differences. */
+const resizesInitializingPod = (before: core.Pod, after: core.Pod): boolean =>
+  !Bun.deepEquals(before.spec.resources, after.spec.resources) && condition(before, "Initialized")?.status === "False";
 
 export class Comparison implements AsyncDisposable {
   readonly #api: ApiTransport;
@@ -87,6 +92,8 @@ export class Comparison implements AsyncDisposable {
       found = await this.#compare(name, "change");
       if (resizesStoppedContainer(before, this.#pod(this.#sides[0], name)!))
         found = found.filter(({ path }) => !path.startsWith("change: status.resources."));
+      if (resizesInitializingPod(before, this.#pod(this.#sides[0], name)!))
+        found = found.filter(({ path, ours }) => ours !== undefined || !path.includes("[PodResizeInProgress]"));
       if (found.length > 0) return found;
     }
     await this.#onBoth((side) => this.#api.delete(targetOf(side, name)));
