@@ -26,11 +26,12 @@ const totalsOf = (spec: coreV1.PodSpec, gates: FeatureGates): Resources => ({
 function enforced(spec: coreV1.PodSpec, gates: FeatureGates): Resources {
   const declared = gates.atLeast("1.38") ? totalsOf(spec, gates) : spec.resources;
   const { cpuRequest, cpuLimit = 0, memoryLimit } = podTotals(spec);
-  const memory = podRequests(spec).get("memory");
+  // 1.37 alone reports a pod-level request without the pod's overhead.
+  const memory = gates.atLeast("1.37") && declared?.requests?.memory ? undefined : podRequests(spec).get("memory");
   return {
     requests: {
-      ...(memory === undefined ? {} : { memory: quantity("memory", memory) }),
       ...declared?.requests,
+      ...(memory === undefined ? {} : { memory: quantity("memory", memory) }),
       ...(cpuRequest > MIN_REQUEST ? { cpu: quantity("cpu", cpuRequest) } : {}),
     },
     limits: {

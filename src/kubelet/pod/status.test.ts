@@ -265,6 +265,15 @@ test("from 1.38, a pod's resources have no limit that a container lacks, and hav
   expect(pendingAndRunning(new FeatureGates({}, "1.38"))).toEqual([storage, storage]);
 });
 
+test.each([
+  ["1.36", "136Mi"],
+  ["1.37", "128Mi"],
+  ["1.38", "136Mi"],
+] as const)("in %s, a pod-level memory request with overhead is reported as %s", (version, memory) => {
+  const spec = { containers: [{ name: "a" }], resources: { requests: { memory: "128Mi" } }, overhead: { memory: "8Mi" } };
+  expect(podResourcesStatus(spec, spec, new FeatureGates({}, version)).resources?.requests).toEqual({ memory });
+});
+
 test("the status of a status is itself, whatever the runtime holds", () => {
   const state = fc.constantFrom("created", "running", "exited", "unknown") as fc.Arbitrary<"created" | "running" | "exited" | "unknown">;
   const anyContainer = fc.record({ name: fc.constantFrom("a", "b", "i"), state, exitCode: fc.constantFrom(0, 1), restartCount: fc.nat(3) });
