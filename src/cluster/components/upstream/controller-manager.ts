@@ -5,6 +5,7 @@ import { client, common, delegated, leader, serving, versioned } from "./common.
 const NO_CLOUD = "there are no cloud providers";
 const NO_DELAY = "upstream ignores it too; use --horizontal-pod-autoscaler-downscale-stabilization";
 const NO_VOLUMES = "volume recycling is not supported";
+const NO_SERVING_SIGNER = "there is no signer of serving certificates for Services";
 const WATCHED = "nodes are reconciled when their volumes change";
 const AT_ONCE = "changes are written immediately";
 
@@ -19,9 +20,12 @@ export const unusedManagerFlags: UnusedFlags = {
   ...each("cloud-config cloud-provider external-cloud-volume-plugin", refuses(NO_CLOUD, "external")),
   ...each("allow-untagged-cloud configure-cloud-routes", toggles(NO_CLOUD, "true", "false")),
   "route-reconciliation-period": tunes(NO_CLOUD),
+  "cluster-domain": tunes(NO_SERVING_SIGNER, "cluster.local"),
   "cluster-name": tunes(NO_CLOUD, "kubernetes"),
   ...each(
-    ["certificate", "validating-admission-policy-status"].map((what) => `concurrent-${what}-syncs`).join(" "),
+    ["certificate", "eviction-request", "imperative-eviction-responder", "validating-admission-policy-status"]
+      .map((what) => `concurrent-${what}-syncs`)
+      .join(" "),
     tunes("kubun has no such controller"),
   ),
   "concurrent-service-syncs": tunes("load balancer addresses are assigned one Service at a time", "1"),
@@ -39,6 +43,7 @@ export const unusedManagerFlags: UnusedFlags = {
   ),
   "enable-garbage-collector": toggles("use --controllers=-garbage-collector-controller to disable it", "true"),
   "enable-leader-migration": toggles(NO_CLOUD, "false"),
+  "leader-elect-recovery-deadline": tunes("a leader gives up after --leader-elect-renew-deadline", "0s", "0"),
   "leader-migration-config": refuses(NO_CLOUD),
   ...each(
     "endpoint-updates-batch-period endpointslice-updates-batch-period mirroring-endpointslice-updates-batch-period",
@@ -56,5 +61,6 @@ export const unusedManagerFlags: UnusedFlags = {
     tunes("--node-cidr-mask-size applies to the IP family of --cluster-cidr", "24", "64"),
   ),
   "secondary-node-eviction-rate": tunes("upstream's default is always used", "0.01"),
+  ...each("service-serving-signer-cert service-serving-signer-key service-serving-trust-bundle", refuses(NO_SERVING_SIGNER)),
   "unhealthy-zone-threshold": tunes("upstream's default is always used", "0.55"),
 };

@@ -3,6 +3,7 @@ import type { ConfigKind } from "../model/component-config.ts";
 import { each, refuses, refusesOn, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 import { client, common } from "./common.ts";
 
+const NO_CADVISOR = "there is no cAdvisor";
 const NO_CGROUPS = "limits are enforced only on pods: limit other processes where they are started";
 const RUNTIME = "the container runtime does this";
 const NO_CLOUD = "there are no cloud providers";
@@ -11,7 +12,13 @@ const OLD_CONTAINERS = "the last container of each name is kept, which is upstre
 const AT_ONCE = "changes are detected as they happen";
 
 export const unusedKubeletFlags: UnusedFlags = {
-  "housekeeping-interval": tunes("there is no cAdvisor"),
+  ...each(
+    "application-metrics-count-limit boot-id-file container-hints containerd containerd-namespace " +
+      "event-storage-age-limit event-storage-event-limit global-housekeeping-interval housekeeping-interval machine-id-file " +
+      "storage-driver-buffer-duration storage-driver-db storage-driver-host storage-driver-password storage-driver-table storage-driver-user",
+    tunes(NO_CADVISOR),
+  ),
+  ...each("enable-load-reader log-cadvisor-usage storage-driver-secure", toggles(NO_CADVISOR, "false")),
   ...common,
   ...client,
   "anonymous-auth": toggles("anonymous requests are always rejected", "false"),
