@@ -178,3 +178,11 @@ test.each([
     `${parent}.shareProcessNamespace Invalid`,
   ]);
 });
+
+test("the generation in an autoscaler's condition is not negative", () => {
+  const old = { spec: { scaleTargetRef: { apiVersion: "apps/v1", kind: "Deployment", name: "a" }, maxReplicas: 1 } };
+  const status = { desiredReplicas: 1, conditions: [{ type: "AbleToScale", status: "True", observedGeneration: -1 }] };
+  expect(causes("HorizontalPodAutoscaler", { ...old, status }, { old, door: "status" })).toEqual([
+    "status.conditions[0].observedGeneration Invalid",
+  ]);
+});

@@ -47,8 +47,13 @@ export const horizontalPodAutoscaler: Rules<autoscaling.HorizontalPodAutoscaler>
     behavior.scaleUp = { stabilizationWindowSeconds: 0, selectPolicy: "Max", policies: scaleUp, ...behavior.scaleUp };
     behavior.scaleDown = { selectPolicy: "Max", policies: scaleDown, ...behavior.scaleDown };
   },
-  validate: (h, errors, old, door) =>
-    door === "status" ? counts(h, ["currentReplicas", "desiredReplicas"], errors) : scaler(h, errors, old),
+  validate(h, errors, old, door) {
+    if (door !== "status") return scaler(h, errors, old);
+    counts(h, ["currentReplicas", "desiredReplicas"], errors);
+    h.status?.conditions?.forEach(({ observedGeneration }, i) =>
+      errors.nonNegative(`status.conditions[${i}].observedGeneration`, observedGeneration),
+    );
+  },
   table: {
     columns: [nameColumn, text("Reference"), text("Targets"), text("MinPods"), text("MaxPods"), text("Replicas"), ageColumn],
     cells: (h) => [
