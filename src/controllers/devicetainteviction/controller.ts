@@ -92,11 +92,15 @@ class DeviceTaintEviction implements Controller {
   }
 
   #devices(rules: readonly resource.DeviceTaintRule[]): Devices {
+    const evictsForExtendedResources = this.#ctx.gates.atLeast("1.37");
     return {
       rules,
       // Whoever can write a claim's status can name any UID in it.
-      claimsOf: ({ metadata }) =>
-        this.#claims.lister.byIndex(BY_CONSUMER, metadata.uid!).filter((claim) => claim.metadata.namespace === metadata.namespace),
+      claimsOf: ({ metadata, status }) =>
+        this.#claims.lister
+          .byIndex(BY_CONSUMER, metadata.uid!)
+          .filter((claim) => claim.metadata.namespace === metadata.namespace)
+          .filter((claim) => evictsForExtendedResources || claim.metadata.name !== status?.extendedResourceClaimStatus?.resourceClaimName),
       slicesOf: (driver, pool) => this.#slices.lister.byIndex(BY_POOL, `${driver}/${pool}`),
     };
   }
