@@ -131,7 +131,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   },
   {
     matches:
-      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden;.*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$|^Widget watch .*steps: .*apply[^;]* metadata\.finalizers=\[\]|^ResourceSlice additional cause spec: FieldValueInvalid;.*only one of `sharedCounters`.*(sharedCounters|devices)"?[=:]\[\][^;]*$/,
+      /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden;.*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$|^ResourceSlice additional cause \S*attributes\[\]\.(?<values>\w+): FieldValueInvalid;.*\k<values>"?[=:]\[\][^;]*$|^Widget watch .*steps: .*apply[^;]* metadata\.finalizers=\[\]|^ResourceSlice additional cause spec: FieldValueInvalid;.*only one of `sharedCounters`.*(sharedCounters|devices)"?[=:]\[\][^;]*$/,
     difference: "An empty list or `caBundle` always means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
@@ -322,6 +322,12 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     difference:
       "A pod that is rejected for `podNetwork: Isolated` or an OCI seccomp profile is not also checked against the rules of those alpha features.",
     reason: "kubun does not implement them.",
+  },
+  {
+    matches: /^ResourceSlice warning unknown field \S*consumesCounters\S*\.consumptionPolicy/,
+    difference:
+      "In 1.38, the counters in a device's `consumesCounters` have the alpha field `consumptionPolicy`, which is dropped, and lack the alpha field `valueFrom`.",
+    reason: "They keep the type that they have until 1.37. kubun does not implement `DRASharedConsumableCapacity`.",
   },
   {
     difference: "Descriptions of table columns are worded differently.",
