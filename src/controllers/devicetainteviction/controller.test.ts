@@ -1,12 +1,11 @@
 import { expect, test } from "bun:test";
 import { condition } from "../../api/rules/conditions.ts";
+import type { KubernetesVersion } from "../../api/version.ts";
 import { pods, resourceClaims, resourceSlices } from "../../client/resources.ts";
 import { Cluster } from "../testing.ts";
 
-test.each([
-  ["1.36", false],
-  ["1.37", true],
-] as const)("in %s, a taint evicts a pod that uses the device as an extended resource: %p", async (kubernetesVersion, isEvicted) => {
+/** Of a pod whose extended resource is a device with a NoExecute taint. */
+async function isEvicted(kubernetesVersion: KubernetesVersion, toleration?: object): Promise<boolean> {
   const cluster = new Cluster(["device-taint-eviction-controller"], { kubernetesVersion });
   const { api } = cluster;
   const metadata = { name: "a", namespace: "default" };
@@ -19,15 +18,30 @@ test.each([
   });
   await api.patch({ ...resourceClaims, ...metadata, subresource: "status" }, "merge", {
     status: {
-      allocation: { devices: { results: [{ request: "r", driver: "d", pool: "p", device: "gpu" }] } },
+      allocation: {
+        devices: { results: [{ request: "r", driver: "d", pool: "p", device: "gpu", tolerations: toleration ? [toleration] : [] }] },
+      },
       reservedFor: [{ resource: "pods", name: "a", uid: cluster.list(pods)[0]!.metadata.uid }],
     },
   });
   try {
     await cluster.start();
     await cluster.settle();
-    expect(cluster.list(pods).map((pod) => condition(pod, "DisruptionTarget") !== undefined)).toEqual([isEvicted]);
+    return condition(cluster.list(pods)[0]!, "DisruptionTarget") !== undefined;
   } finally {
     await cluster.stop();
   }
+}
+
+test("a taint evicts the users of an extended resource from 1.37 on", async () => {
+  expect([await isEvicted("1.36"), await isEvicted("1.37")]).toEqual([false, true]);
+});
+
+test.each([
+  ["1.37", "NoExecute", false],
+  ["1.37", "", true],
+  ["1.38", "", false],
+  ["1.38", "NoSchedule", true],
+] as const)("in %s, a pod that tolerates the effect %p is evicted: %p", async (version, effect, expected) => {
+  expect(await isEvicted(version, { operator: "Exists", effect })).toBe(expected);
 });

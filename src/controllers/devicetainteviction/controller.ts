@@ -111,7 +111,7 @@ class DeviceTaintEviction implements Controller {
     const uid = pod?.metadata.uid ?? "";
     if (!pod || this.#states.get(uid) === "evicted") return;
     const tell = (message: string) => event(pods, pod, "Normal", "DeviceTaintManagerEviction", message);
-    const eviction = evictionOf(pod, this.#devices(this.#rules?.lister.list() ?? []));
+    const eviction = evictionOf(pod, this.#devices(this.#rules?.lister.list() ?? []), this.#ctx.gates);
     if (!eviction)
       return this.#states.delete(uid) ? void (await executeAll(transport, this.#events, [tell("Cancelling deletion")])) : undefined;
     for (const rule of eviction.rules) this.#ruleQueue.addAfter(keyOf(rule), STATUS_PERIOD);
@@ -169,7 +169,7 @@ class DeviceTaintEviction implements Controller {
     return {
       publishedDevices: selected(published),
       allocatedDevices: selected(this.#claims.lister.list().flatMap(resultsOf)),
-      pods: this.#pods.lister.list().filter((pod) => evictionOf(pod, evicting)?.rules.length),
+      pods: this.#pods.lister.list().filter((pod) => evictionOf(pod, evicting, this.#ctx.gates)?.rules.length),
       evicted: this.#evicted.get(rule.metadata.uid!) ?? 0,
     };
   }

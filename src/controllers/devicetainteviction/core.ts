@@ -1,5 +1,6 @@
 // When a pod has to go for the NoExecute taints of its devices, and what a DeviceTaintRule reports of that
 // (k8s.io/kubernetes/pkg/controller/devicetainteviction).
+import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { ruleSelects, tolerates } from "../../api/rules/device-taints.ts";
@@ -32,15 +33,22 @@ export function currentDevices(slices: readonly resource.ResourceSlice[]): resou
 }
 
 /** Undefined if the taint evicts nobody who has these tolerations. Unlike on nodes, every matching toleration counts. */
-function evictionTime(taint: resource.DeviceTaint, tolerations: readonly resource.DeviceToleration[] = []): number | undefined {
-  const limits = tolerations.filter((one) => one.effect === "NoExecute" && tolerates(one, taint)).map((one) => one.tolerationSeconds);
+function evictionTime(
+  taint: resource.DeviceTaint,
+  tolerations: readonly resource.DeviceToleration[],
+  gates: FeatureGates,
+): number | undefined {
+  // Before 1.38, one without an effect lets the device be allocated, but does not prevent the eviction.
+  const limits = tolerations
+    .filter((one) => (one.effect || gates.atLeast("1.38")) && tolerates(one, taint))
+    .map((one) => one.tolerationSeconds);
   if (taint.effect !== "NoExecute" || limits.includes(undefined)) return undefined;
   const seconds = limits.length === 0 ? 0 : Math.max(0, Math.min(...(limits as number[])));
   return (Date.parse(taint.timeAdded ?? "") || 0) + seconds * 1000;
 }
 
 /** Undefined for a pod that may stay, or is being deleted already. */
-export function evictionOf(pod: core.Pod, devices: Devices): Eviction | undefined {
+export function evictionOf(pod: core.Pod, devices: Devices, gates: FeatureGates): Eviction | undefined {
   if (!pod.spec.nodeName || pod.metadata.deletionTimestamp) return undefined;
   const causes = devices
     .claimsOf(pod)
@@ -52,7 +60,7 @@ export function evictionOf(pod: core.Pod, devices: Devices): Eviction | undefine
         ...devices.rules.filter((rule) => ruleSelects(rule, result)).map((rule) => ({ taint: rule.spec.taint, rule })),
       ];
       return taints.flatMap(({ taint, rule }) => {
-        const at = evictionTime(taint, result.tolerations);
+        const at = evictionTime(taint, result.tolerations ?? [], gates);
         return at === undefined ? [] : [{ at, rule }];
       });
     });
