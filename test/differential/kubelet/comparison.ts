@@ -32,12 +32,14 @@ function isBusy(pod: core.Pod): boolean {
 }
 
 /** See the accepted differences. */
-const resizesStoppedContainer = (before: core.Pod, after: core.Pod): boolean =>
-  before.spec.containers.some(
+function resizesStoppedContainer(before: core.Pod, after: core.Pod): boolean {
+  const containersOf = ({ spec }: core.Pod): core.Container[] => [...(spec.initContainers ?? []), ...spec.containers];
+  const statuses = [...(before.status?.initContainerStatuses ?? []), ...(before.status?.containerStatuses ?? [])];
+  return containersOf(before).some(
     ({ name, resources }, i) =>
-      !Bun.deepEquals(resources, after.spec.containers[i]!.resources) &&
-      !before.status?.containerStatuses?.find((status) => status.name === name)?.state?.running,
+      !Bun.deepEquals(resources, containersOf(after)[i]!.resources) && !statuses.find((status) => status.name === name)?.state?.running,
   );
+}
 
 /** See the accepted differences. */
 const resizesInitializingPod = (before: core.Pod, after: core.Pod): boolean =>
