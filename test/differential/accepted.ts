@@ -426,6 +426,10 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
 
 const scheduler: readonly Omit<AcceptedDifference, "area">[] = [
   {
+    difference: "After a node is cordoned or tainted, the message of an unschedulable pod can show that sooner.",
+    reason: "The message changes only when the pod is tried again, and the two schedulers do not retry after exactly the same events.",
+  },
+  {
     difference: "A pod whose PVC is deleted while it waits for the volume loses its `nominatedNodeName`.",
     reason: "Upstream means to clear it too, but compares with a copy of the pod from before the nomination, and writes nothing.",
   },

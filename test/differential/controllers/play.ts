@@ -82,6 +82,15 @@ const isStaleNomination = (found: readonly Difference[]): boolean =>
       : path === "Pod.status.nominatedNodeName" && ours === undefined,
   );
 
+/** Whether only kubun has updated why a pod is unschedulable. @param before upstream's snapshot from before the last step */
+const isStaleReason = (found: readonly Difference[], before: object): boolean =>
+  found.every(
+    ({ path, ours, upstream }) =>
+      path === "Pod.status.conditions.message" &&
+      [ours, upstream].every((message) => String(message).startsWith("0/N nodes are available")) &&
+      JSON.stringify(before).includes(JSON.stringify(upstream)),
+  );
+
 async function play(pair: Pair, seed: number, versions: Versions): Promise<Failure | undefined> {
   const scenario = generate(seed, versions.kubun);
   const sides = await pair.newScope();
@@ -89,8 +98,10 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
   for (const step of scenario.setup) if (step.do !== "runKubelets") await onBoth((side) => side.take(step));
   let found = await settle(sides, scenario, versions);
   let taken = 0;
+  let beforeNodeChange: object | undefined;
   while (found.length === 0 && taken < scenario.steps.length) {
     const step = scenario.steps[taken++]!;
+    beforeNodeChange = step.do === "patch" && step.kind === "v1/Node" ? sides[1].snapshot() : undefined;
     if (step.do !== "runKubelets") {
       await onBoth((side) => side.take(step));
       found = await settle(sides, scenario, versions);
@@ -104,6 +115,7 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
     found = [];
   // So it does here, because the nomination takes room on the node.
   if (isStaleNomination(found)) found = [];
+  if (beforeNodeChange && isStaleReason(found, beforeNodeChange)) found = [];
   // The schedulers would try them again after every change in other scenarios.
   await onBoth((side) => side.take({ do: "deletePendingPods" }));
   return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;
