@@ -408,6 +408,11 @@ const controllers: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Before 1.38, upstream takes it for `web-1`.",
   },
   {
+    difference:
+      "A `Recreate` Deployment with `revisionHistoryLimit: 0` that is paused while its old pods terminate gets pods of the old ReplicaSet again.",
+    reason: "Upstream scales that ReplicaSet up too, but then deletes it as unused, judging by a copy from before. That leaves no pods.",
+  },
+  {
     difference: "The owners of a StatefulSet's PVCs follow its retention policy at once, even while an ordered set waits for a pod.",
     reason:
       "Upstream stops at the first pod that is not ready, so after a change to `Retain` it can still delete that pod's PVCs and later ones.",

@@ -1,4 +1,5 @@
 // Plays scenarios in both clusters, and compares the two after every step.
+import type * as appsV1 from "../../../src/api/gen/apps/v1.ts";
 import { minorOf } from "../../../src/api/version.ts";
 import { seeded } from "../../../src/testing/seed.ts";
 import { isAccepted } from "../accepted.ts";
@@ -91,6 +92,12 @@ const isStaleReason = (found: readonly Difference[], before: object): boolean =>
       JSON.stringify(before).includes(JSON.stringify(upstream)),
   );
 
+/** Whether only upstream has deleted the last ReplicaSet of a paused Deployment that keeps no history. */
+const losesLastReplicaSet = (found: readonly Difference[], side: Side): boolean =>
+  found.some(
+    ({ path, ours, upstream }) => path === "ReplicaSet" && !upstream && (ours as appsV1.ReplicaSet[]).every(({ spec }) => spec.replicas),
+  ) && ((side.snapshot().Deployment ?? []) as appsV1.Deployment[]).some(({ spec }) => spec.paused && spec.revisionHistoryLimit === 0);
+
 async function play(pair: Pair, seed: number, versions: Versions): Promise<Failure | undefined> {
   const scenario = generate(seed, versions.kubun);
   const sides = await pair.newScope();
@@ -116,6 +123,7 @@ async function play(pair: Pair, seed: number, versions: Versions): Promise<Failu
   // So it does here, because the nomination takes room on the node.
   if (isStaleNomination(found)) found = [];
   if (beforeNodeChange && isStaleReason(found, beforeNodeChange)) found = [];
+  if (losesLastReplicaSet(found, sides[1])) found = [];
   // The schedulers would try them again after every change in other scenarios.
   await onBoth((side) => side.take({ do: "deletePendingPods" }));
   return found.length > 0 ? { scenario: { ...scenario, steps: scenario.steps.slice(0, taken) }, differences: found } : undefined;
