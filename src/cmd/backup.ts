@@ -1,5 +1,3 @@
-// `kubun backup`: saves a cluster in one file.
-import { pipeline } from "node:stream/promises";
 import { encodeArchive } from "../cluster/backup/archive.ts";
 import { backupName, openLocation, surplus } from "../cluster/backup/location.ts";
 import { readState } from "../cluster/backup/read-state.ts";
@@ -7,6 +5,7 @@ import { Summary } from "../cluster/backup/summary.ts";
 import { s3Config } from "../cluster/model/backup-settings.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { isRoot } from "../cluster/model/owner.ts";
+import { printAll } from "../platform/output.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
@@ -45,8 +44,9 @@ export default command({
     if (cluster.rootless && !isRoot()) return (await import("./model/mapped-root.ts")).runAsMappedRoot(process.argv.slice(2));
     const summary = new Summary();
     const content = interruptible(encodeArchive(summary.count(readState(dir, cluster, { volumes: values.volumes, note }))));
-    if (target === "-") await pipeline(content, process.stdout, { end: false });
-    else {
+    if (target === "-") {
+      if (!(await printAll(content))) return 1;
+    } else {
       const { location, name: given } = openLocation(target, values["s3-config"], true);
       if (given && values.keep > 0) throw new UsageError("--keep needs a directory, or a URL that ends with a slash");
       const name = given ?? backupName(cluster, new Date());
@@ -55,5 +55,6 @@ export default command({
       if (values.keep > 0) for (const old of surplus(await location.list(), cluster, name, values.keep)) await location.delete(old);
     }
     for (const line of summary.backupNotes(isRunning(cluster))) note(line);
+    return 0;
   },
 });

@@ -8,9 +8,6 @@ export default command({
   examples: [["kubun calico crds | kubectl apply -f -", "Install the CRDs in the current cluster"]],
   flags: {},
   async run() {
-    const text = `${JSON.stringify({ apiVersion: "v1", kind: "List", items: allDefinitions }, null, 2)}\n`;
-    // More than a pipe holds, so the end of the process has to wait for the reader.
-    await new Promise((resolve) => process.stdout.write(text, resolve));
-    return 0;
+    process.stdout.write(`${JSON.stringify({ apiVersion: "v1", kind: "List", items: allDefinitions }, null, 2)}\n`);
   },
 });

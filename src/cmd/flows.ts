@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { encodeYaml } from "../api/codec/yaml.ts";
 import { gapTexts } from "../client/flow-text.ts";
 import { Code, ListFlowsRequest_Filter as Filter, type ListFlowsResponse, RpcError, servicesOf } from "../client/services.ts";
+import { printAll } from "../platform/output.ts";
 import { headings, jsonOf, rowOf } from "./flows/output.ts";
 import { suggestPolicies } from "./flows/suggest.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
@@ -36,8 +37,8 @@ function suggest(answer: ListFlowsResponse, namespace: string, isJson: boolean):
   process.stdout.write(isJson ? `${JSON.stringify(list, null, 2)}\n` : policies.map((policy) => encodeYaml(policy)).join("---\n"));
 }
 
-/** Prints a flow again whenever it has new connections. */
-async function follow(ask: Ask, first: ListFlowsResponse, isJson: boolean): Promise<never> {
+/** Yields a flow's line again whenever it has new connections. */
+async function* follow(ask: Ask, first: ListFlowsResponse, isJson: boolean): AsyncGenerator<string> {
   const cursors: Record<string, bigint> = {};
   let reported = gapTexts(first.nodes);
   let widths: number[] = [];
@@ -46,7 +47,7 @@ async function follow(ask: Ask, first: ListFlowsResponse, isJson: boolean): Prom
     const rows = [...(widths.length === 0 && flows.length > 0 ? [headings] : []), ...flows.map(rowOf)];
     for (const row of rows) widths = row.map((cell, i) => Math.max(widths[i] ?? 0, cell.length));
     const padded = (row: string[]) => row.map((cell, i) => cell.padEnd(widths[i]! + 3)).join("");
-    for (const line of isJson ? flows.map(jsonOf) : rows.map(padded)) process.stdout.write(`${line.trimEnd()}\n`);
+    for (const line of isJson ? flows.map(jsonOf) : rows.map(padded)) yield `${line.trimEnd()}\n`;
     for (const { node, cursor, problem } of answer.nodes) if (!problem) cursors[node] = cursor;
     const gaps = gapTexts(answer.nodes);
     for (const gap of gaps) if (!reported.includes(gap)) note(gap);
@@ -102,7 +103,7 @@ export default command({
     note(recordingSince(answer));
     const isJson = o.output === "json";
     if (o.suggest) return suggest(answer, o.suggest, isJson);
-    if (o.follow) return await follow(ask, answer, isJson);
+    if (o.follow) return void (await printAll(follow(ask, answer, isJson)));
     const flows = answer.flows.toReversed();
     if (isJson) process.stdout.write(`[${flows.map(jsonOf).join(",\n")}]\n`);
     else if (flows.length > 0) process.stdout.write(`${columns([headings, ...flows.map(rowOf)])}\n`);

@@ -1,6 +1,7 @@
 // `kubun history`: what changed, when, and who changed it.
 import type { RestConfig } from "../client/http.ts";
 import { type Change, Code, type Gap, type ListChangesRequest, RpcError, servicesOf } from "../client/services.ts";
+import { withControls } from "../platform/output.ts";
 import { changesAsDiffs, changesAsJson, changesAsTable, describeGap } from "./history/output.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
@@ -93,7 +94,9 @@ export default command({
     if (values.output === "json") process.stdout.write(changesAsJson(changes));
     else if (changes.length > 0)
       process.stdout.write(
-        question.withObjects ? changesAsDiffs(changes, process.stdout.isTTY && !process.env.NO_COLOR) : changesAsTable(changes),
+        question.withObjects
+          ? withControls(changesAsDiffs(changes, process.stdout.isTTY && !process.env.NO_COLOR))
+          : changesAsTable(changes),
       );
   },
 });

@@ -4,6 +4,7 @@ import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { nearest } from "../api/options/nearest.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
+import { printAll } from "../platform/output.ts";
 import { alsoCalled, components } from "./logs/components.ts";
 import { type LogRecord, last, merged, records } from "./logs/records.ts";
 import { appended } from "./logs/tail.ts";
@@ -46,8 +47,6 @@ export default command({
   words: () => Object.keys(components),
   async run(o, [name]) {
     const parts = partsOf(name);
-    // A reader that has seen enough, such as head.
-    process.stdout.on("error", () => process.exit(0));
     const files = logFiles((await findCluster(o)).dir);
     const now = new Date();
     const since = o.since > 0 ? now.getTime() - o.since : 0;
@@ -64,22 +63,21 @@ export default command({
       const lines = createInterface({ input: createReadStream(file, { end: size - 1 }), crlfDelay: Number.POSITIVE_INFINITY });
       for await (const record of records(lines, now)) if (isWanted(record)) yield { ...record, text: shown(file, record) };
     });
-    for await (const { text } of last(o.tail, merged(logs))) await print(text);
-    if (!o.follow) return;
-    // Rotation replaces these with lines that were printed already.
-    for (const file of files) if (file.endsWith(".1")) offsets.delete(file);
-    const ended = new AbortController();
-    for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => ended.abort());
-    for await (const { file, lines } of appended(offsets, ended.signal)) {
-      for await (const record of records(from(lines), new Date())) if (isWanted(record)) await print(shown(file, record));
+    async function* output(): AsyncGenerator<string> {
+      for await (const { text } of last(o.tail, merged(logs))) yield text;
+      if (!o.follow) return;
+      // Rotation replaces these with lines that were printed already.
+      for (const file of files) if (file.endsWith(".1")) offsets.delete(file);
+      const ended = new AbortController();
+      for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => ended.abort());
+      for await (const { file, lines } of appended(offsets, ended.signal)) {
+        for await (const record of records(from(lines), new Date())) if (isWanted(record)) yield shown(file, record);
+      }
     }
+    await printAll(output());
   },
 });
 
 async function* from(lines: readonly string[]): AsyncGenerator<string> {
   yield* lines;
 }
-
-/** Waits where the reader is slower than the disk. */
-const print = (text: string): Promise<void> | undefined =>
-  process.stdout.write(text) ? undefined : new Promise((done) => process.stdout.once("drain", done));

@@ -1,5 +1,6 @@
 // Runs one command from its words to its exit code.
 
+import { guardOutput } from "../platform/output.ts";
 import { compileSoon } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
@@ -92,21 +93,20 @@ async function run(words: readonly string[]): Promise<number> {
   return (await (found.working ? whileWorking(found.working, work) : work())) ?? 0;
 }
 
+/** Prints why a command failed, and returns its exit code. */
+function report(error: unknown): number {
+  process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
+  if (error instanceof UsageError) return 2;
+  if (process.env.KUBUN_DEBUG && error instanceof Error) process.stderr.write(`${error.stack}\n`);
+  return 1;
+}
+
 /** Ends the process with the command. */
 export function main(words: readonly string[]): void {
   extendPath();
   const exit = endWithStarter();
   const done = tellSuddenEnd();
-  run(words).then(
-    (code) => {
-      done();
-      // A timer or an idle connection that somebody forgot must not keep a finished command alive; output is flushed first.
-      process.stdout.write("", () => exit(code));
-    },
-    (error: unknown) => {
-      process.stderr.write(`kubun: ${error instanceof Error ? error.message : String(error)}\n`);
-      if (!(error instanceof UsageError) && process.env.KUBUN_DEBUG && error instanceof Error) process.stderr.write(`${error.stack}\n`);
-      process.exit(error instanceof UsageError ? 2 : 1);
-    },
-  );
+  const flush = guardOutput();
+  // Exits explicitly: a forgotten timer or idle connection must not keep a finished command alive.
+  void run(words).catch(report).finally(done).then(flush).then(exit);
 }

@@ -1,5 +1,7 @@
 // What `up` shows while it starts: a live list on a terminal, plain lines
 // elsewhere.
+
+import { singleLine, withControls } from "../../platform/output.ts";
 import { Progress, type StepEvent } from "./progress.ts";
 
 const marks: Record<StepEvent["state"], string> = { starting: "…", waiting: "…", ready: "✓", failed: "✗" };
@@ -17,16 +19,13 @@ export class Checklist extends Progress {
   constructor(out: NodeJS.WriteStream = process.stdout) {
     super();
     this.#out = out;
-    // A reader that has seen enough, such as head, ends no start.
-    out.on("error", (error: NodeJS.ErrnoException) => {
-      if (error.code !== "EPIPE") throw error;
-    });
   }
 
   step(event: StepEvent): void {
     if (event.state === "waiting" && this.#out.isTTY) {
       // Above the list, whose lines are cut to the terminal's width.
-      this.#out.write(`${this.#drawn > 0 ? `\x1b[${this.#drawn}A\x1b[J` : ""}${event.name}: ${event.note}\n`);
+      if (this.#drawn > 0) this.#out.write(withControls(`\x1b[${this.#drawn}A\x1b[J`));
+      this.#out.write(`${event.name}: ${event.note}\n`);
       this.#drawn = 0;
       return this.#draw();
     }
@@ -50,9 +49,9 @@ export class Checklist extends Progress {
   #draw(): void {
     const up = this.#drawn > 0 ? `\x1b[${this.#drawn}A` : "";
     const width = this.#out.columns || 80;
-    const lines = [...this.#rows.values()].map((r) => `\x1b[2K${line(r).slice(0, width - 1)}\n`);
+    const lines = [...this.#rows.values()].map((r) => `\x1b[2K${singleLine(line(r).split("\n")[0]!).slice(0, width - 1)}\n`);
     this.#drawn = lines.length;
-    this.#out.write(up + lines.join(""));
+    this.#out.write(withControls(up + lines.join("")));
   }
 }
 

@@ -47,12 +47,6 @@ export type DetachedMessage =
   | { type: "failed"; message: string; usage: boolean; again?: boolean };
 
 export class DetachedProgress extends Progress {
-  constructor() {
-    super();
-    // The reader leaves once the start is over, or is killed. This process goes on.
-    process.stdout.on("error", () => {});
-  }
-
   step(step: StepEvent): void {
     this.send({ type: "step", step });
   }

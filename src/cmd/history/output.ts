@@ -3,15 +3,13 @@ import { parseExact } from "../../api/codec/exact.ts";
 import { encodeYaml } from "../../api/codec/yaml.ts";
 import { type Change, Change_Type, type Gap } from "../../client/services.ts";
 import { diffLines, hunks } from "../../platform/diff.ts";
+import { singleLine } from "../../platform/output.ts";
 import { columns } from "../model/text-table.ts";
 import { localTime } from "../model/time.ts";
 
 const MAX_FIELDS = 3;
 /** SGR parameters. */
 const colors = { heading: 1, "-": 31, "+": 32, " ": 0 } as const;
-
-/** Names and keys are other users' text, and must not control the terminal. */
-const printable = (text: string): string => text.replace(/\p{Cc}/gu, "?");
 
 const typeOf = ({ type }: Change): string => Change_Type[type].toLowerCase();
 
@@ -26,21 +24,21 @@ export function changesAsTable(changes: readonly Change[]): string {
   const rows = changes.map((change) => {
     const { time, namespace, resource, name, fields, problem } = change;
     const some = fields.slice(0, MAX_FIELDS).join(", ") + (fields.length > MAX_FIELDS ? `, +${fields.length - MAX_FIELDS}` : "");
-    return [localTime(Number(time)), typeOf(change), namespace, `${resource}/${name}`, userOf(change), problem || some].map(printable);
+    return [localTime(Number(time)), typeOf(change), namespace, `${resource}/${name}`, userOf(change), problem || some];
   });
   return `${columns([["TIME", "CHANGE", "NAMESPACE", "OBJECT", "USER", "FIELDS"], ...rows])}\n`;
 }
 
 export function changesAsDiffs(changes: readonly Change[], isColored: boolean): string {
   const paint = (kind: keyof typeof colors, text: string) =>
-    isColored ? `\x1b[${colors[kind]}m${printable(text)}\x1b[0m` : printable(text);
+    isColored ? `\x1b[${colors[kind]}m${singleLine(text)}\x1b[0m` : singleLine(text);
   const yaml = (json: string) => (json ? encodeYaml(parseExact(json)).trimEnd() : undefined);
   const sections = changes.map((change) => {
     const { time, namespace, resource, name, manager, revision, before, after, problem } = change;
     const what = `${resource}/${name}${namespace && ` in ${namespace}`} ${typeOf(change)}`;
     const heading = `${localTime(Number(time))}  ${what} by ${userOf(change)} (${manager && `${manager}, `}revision ${revision})`;
     const lines = hunks(diffLines(yaml(before), yaml(after)));
-    const body = problem ? [problem] : lines.map((line) => (line ? paint(line.mark, `${line.mark} ${line.text}`) : "  ..."));
+    const body = problem ? [singleLine(problem)] : lines.map((line) => (line ? paint(line.mark, `${line.mark} ${line.text}`) : "  ..."));
     return `${[paint("heading", heading), ...body].join("\n")}\n`;
   });
   return sections.join("\n");

@@ -10,13 +10,13 @@ test("the transfers of all nodes are added up", () => {
 test("a terminal shows the state on one line, which is erased at the end", async () => {
   const written: string[] = [];
   const { promise, resolve } = Promise.withResolvers<number>();
-  const screen = { isTTY: true, write: (text: string) => resolve(written.push(text)) };
+  const screen = { isTTY: true, write: (text: Uint8Array) => resolve(written.push(String(text))) };
   await withProgress("pulling", () => "half", promise, screen);
   expect(written).toEqual(["\r\x1b[Kpulling: half", "\r\x1b[K"]);
 });
 
 test("a pipe gets no progress", async () => {
   const written: string[] = [];
-  expect(await withProgress("pulling", () => "half", Promise.resolve(1), { write: (text) => written.push(text) })).toBe(1);
+  expect(await withProgress("pulling", () => "half", Promise.resolve(1), { write: (text) => written.push(String(text)) })).toBe(1);
   expect(written).toEqual([]);
 });

@@ -1,6 +1,7 @@
 // The line on a terminal that shows how far a pull or an import has come.
 import { createWriteStream } from "node:fs";
 import { pipeline } from "node:stream/promises";
+import { singleLine, withControls } from "../../platform/output.ts";
 import type { Transfer } from "../../runtime/images/transfers.ts";
 import type { ImageTarget } from "../../runtime/targets/target.ts";
 
@@ -10,7 +11,7 @@ const CLEAR_LINE = "\r\x1b[K";
 
 interface Screen {
   readonly isTTY?: boolean;
-  write(text: string): unknown;
+  write(data: Uint8Array): unknown;
 }
 
 export const mib = (bytes: number): string => `${(bytes / 2 ** 20).toFixed(1)} MiB`;
@@ -34,7 +35,7 @@ export async function withProgress<T>(
   const show = async () => {
     const text = (await state()) || `${Math.floor((performance.now() - started) / 1000)} s`;
     if (!isRunning) return;
-    screen.write(`${CLEAR_LINE}${what}: ${text}`);
+    screen.write(withControls(CLEAR_LINE + singleLine(`${what}: ${text}`)));
     timer = setTimeout(show, PERIOD);
   };
   let timer = setTimeout(show, 0);
@@ -43,7 +44,7 @@ export async function withProgress<T>(
   } finally {
     isRunning = false;
     clearTimeout(timer);
-    screen.write(CLEAR_LINE);
+    screen.write(withControls(CLEAR_LINE));
   }
 }
 

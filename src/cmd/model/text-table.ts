@@ -1,6 +1,8 @@
+import { singleLine } from "../../platform/output.ts";
 /** Rows of the same length, as columns for a terminal. */
-export function columns(rows: string[][]): string {
-  const widths = rows[0]!.map((_, i) => Math.max(...rows.map((r) => r[i]!.length)));
+export function columns(table: string[][]): string {
+  const rows = table.map((row) => row.map(singleLine));
+  const widths = rows[0]!.map((_, i) => rows.reduce((width, row) => Math.max(width, row[i]!.length), 0));
   return rows
     .map((r) =>
       r

@@ -51,8 +51,6 @@ async function start({ up, from }: Order, { dataDir }: Scratch): Promise<number>
 
 /** Resolves with the exit code of the keeper. */
 export async function keep(): Promise<number> {
-  // Whoever read these may be gone, and the cluster still has to be deleted.
-  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
   const input = readInput();
   const order = await input.order;
   if (!order) return 0;

@@ -1,0 +1,80 @@
+// The rules for standard output and standard error. They are applied to the streams themselves,
+// so that no command can forget them: output arrives whole, a reader may leave early, and
+// text never controls the terminal.
+
+type Callback = (error?: Error | null) => void;
+
+const escapeCharacter = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
+/** Escapes control characters other than tabs and line ends. The notation is JSON's, so JSON keeps its value. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: they are what it finds
+export const escapeControls = (text: string): string => text.replace(/(?!\r\n)[\x00-\x08\x0b-\x1f\x7f-\x9f]/g, escapeCharacter);
+
+/** Also escapes tabs, line ends and changes of direction, with which a value could pose as another row or column. */
+export const singleLine = (text: string): string => text.replace(/[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu, escapeCharacter);
+
+/** Lets kubun's own colors and cursor movements through: bytes are written unchanged. The caller escapes the text between them. */
+export const withControls = (text: string): Uint8Array => Buffer.from(text);
+
+/** A parent that is a Node.js or Bun program reads from a socket, which fails in more ways than a pipe. */
+const isReaderGone = (error: NodeJS.ErrnoException): boolean => ["EPIPE", "ECONNRESET", "ENOTCONN"].includes(error.code ?? "");
+
+class GuardedStream {
+  /** The first write that failed. */
+  error: Error | undefined;
+  /** Counted here, because Bun reports no `writableLength`, and calls back an empty write before earlier ones are done. */
+  pending = 0;
+  #onIdle: (() => void) | undefined;
+
+  constructor(stream: NodeJS.WriteStream) {
+    const write = stream.write.bind(stream);
+    stream.on("error", (error) => (this.error ??= error));
+    stream.write = (data: string | Uint8Array, ...rest: unknown[]): boolean => {
+      const callback = rest.find((argument): argument is Callback => typeof argument === "function");
+      const hasRoom = write(typeof data === "string" ? escapeControls(data) : data, (error) => {
+        this.error ??= error ?? undefined;
+        if (--this.pending === 0) this.#onIdle?.();
+        callback?.(error);
+      });
+      this.pending++;
+      return hasRoom;
+    };
+  }
+
+  async flush(): Promise<void> {
+    if (this.pending > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
+  }
+}
+
+/**
+ * Applies the rules. A command whose reader has left still finishes its work: `down | head -1` must not stop half-way.
+ *
+ * @returns a function that waits until all output is written, and turns the command's exit code into the process's
+ */
+export function guardOutput(): (code: number) => Promise<number> {
+  const stdout = new GuardedStream(process.stdout);
+  const stderr = new GuardedStream(process.stderr);
+  return async (code) => {
+    // The command's own handlers would keep a signal from ending the wait for a reader that is stuck.
+    if (stdout.pending + stderr.pending > 0)
+      for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(code || 1));
+    await stdout.flush();
+    const failure = stdout.error && !isReaderGone(stdout.error) && !process.stdout.isTTY ? stdout.error : undefined;
+    if (failure) process.stderr.write(`kubun: failed to write to standard output: ${failure.message}\n`);
+    await stderr.flush();
+    return failure ? code || 1 : code;
+  };
+}
+
+/**
+ * Writes a long or endless output at the reader's pace.
+ *
+ * @returns false if it ended early because standard output is closed or full
+ */
+export async function printAll(chunks: AsyncIterable<string | Uint8Array>): Promise<boolean> {
+  for await (const chunk of chunks) {
+    const error = await new Promise((resolve) => process.stdout.write(chunk, resolve));
+    if (error) return false;
+  }
+  return true;
+}
