@@ -153,7 +153,9 @@ export class ServerPool implements Disposable {
     const timeout = new AbortController();
     const timer = this.#clock.after(CHECK_TIMEOUT, () => timeout.abort(new Error(`no response within ${CHECK_TIMEOUT / 1000} s`)));
     try {
-      const response = await this.#fetch(`${server}/readyz`, { ...this.#latest, method: "GET", body: undefined, signal: timeout.signal });
+      // The latest request may have been a watch, which has no timeout.
+      const init = { ...this.#latest, method: "GET", body: undefined, timeout: true, signal: timeout.signal };
+      const response = await this.#fetch(`${server}/readyz`, init);
       await response.arrayBuffer();
       // Refused credentials would be refused everywhere.
       if (response.status >= 500) throw new Error(`/readyz returned ${response.status}`);

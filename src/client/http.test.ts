@@ -3,11 +3,13 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createPlainServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { createSecureServer } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { isNotFound, StatusError } from "../api/status.ts";
 import { type TestPki, testPki } from "../testing/certificates.ts";
+import { until } from "../testing/until.ts";
 import { HttpTransport } from "./http.ts";
 import { parseKubeconfig } from "./kubeconfig.ts";
 import { pods } from "./resources.ts";
@@ -287,4 +289,50 @@ test("somebody else's name, uid and group go with each request, and several grou
     "impersonate-group": "dev",
   });
   expect(() => client(["dev", "ops"])).toThrow("one group can be impersonated, not 2: dev, ops");
+});
+
+describe("more watches than Bun's fetch runs at a time", () => {
+  const WATCHES = 270;
+
+  async function listenAsProxy(): Promise<{ url: string; tunnels: () => number }> {
+    let tunnels = 0;
+    const proxy = createPlainServer().on("connect", (req, client) => {
+      tunnels++;
+      client.write("HTTP/1.1 200 OK\r\n\r\n");
+      pipeline(client, connect(Number(req.url!.split(":")[1]), "127.0.0.1"), client, () => client.destroy());
+    });
+    await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
+    closers.push(() => proxy.close());
+    return { url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, tunnels: () => tunnels };
+  }
+
+  test.each(["directly", "through a proxy"])(
+    "%s: all get events, other requests go on, and all end",
+    async (way) => {
+      let open = 0;
+      const s = await listen("https", (req, res) => {
+        if (!req.url!.includes("watch")) return send(res, 200, {});
+        open++;
+        res.on("close", () => open--);
+        res.write(`${JSON.stringify({ type: "ADDED", object: { user: commonName(req), version: req.httpVersion } })}\n`);
+      });
+      const proxy = way === "directly" ? undefined : await listenAsProxy();
+      const config = { server: s.url, ca: pki.ca, ...pki.issue("alice") };
+      const api = new HttpTransport({ ...config, proxyUrl: proxy?.url });
+      const firstEvent = async (transport: HttpTransport) =>
+        (await transport.watch(pods, {}, new AbortController().signal)[Symbol.asyncIterator]().next()).value.object;
+      const events = await Promise.all(Array.from({ length: WATCHES }, () => firstEvent(api)));
+      expect(events.map(({ user }) => user)).toEqual(Array(WATCHES).fill("alice"));
+      if (proxy) expect(proxy.tunnels()).toBe(WATCHES);
+      expect(await api.raw("/version")).toEqual({});
+      await expect(firstEvent(new HttpTransport({ ...config, ca: testPki().ca, proxyUrl: proxy?.url }))).rejects.toThrow(/certificate/);
+      api.close();
+      await until("the watches to end", () => open === 0);
+
+      const later = new HttpTransport(config);
+      expect((await firstEvent(later)).version).toBe("2.0");
+      later.close();
+    },
+    120_000,
+  );
 });

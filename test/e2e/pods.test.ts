@@ -414,3 +414,18 @@ test("a StatefulSet's data is there again for the next pod, and goes with its cl
   await cluster.kubectl(["delete", "pvc", "data-db-0"]);
   await until("the folder to go", () => readdirSync(volumes).length === 0);
 });
+
+test("a pod with 300 Secrets runs, and sees a change of the last one", async () => {
+  const names = Array.from({ length: 300 }, (_, i) => `many-${i}`);
+  const items = names.map((name) => ({ apiVersion: "v1", kind: "Secret", metadata: { name }, stringData: { [name]: "old" } }));
+  await cluster.kubectl(["create", "--validate=false", "-f", "-"], { stdin: JSON.stringify({ apiVersion: "v1", kind: "List", items }) });
+  const script = "ls /s | wc -l; until grep -q new /s/many-299; do sleep 0.1; done";
+  await create("many", {
+    restartPolicy: "Never",
+    containers: [box(script, { volumeMounts: [{ name: "s", mountPath: "/s" }] })],
+    volumes: [{ name: "s", projected: { sources: names.map((name) => ({ secret: { name } })) } }],
+  });
+  await until("the pod to count its files", async () => (await log("many")) === "300\n");
+  await cluster.kubectl(["patch", "secret", "many-299", "-p", '{"stringData":{"many-299":"new"}}']);
+  await ended("many");
+});

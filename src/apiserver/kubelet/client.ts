@@ -34,7 +34,7 @@ export class KubeletClient {
 
   /** The answer to a GET, as a stream. Throws the Status that the kubelet's error stands for. */
   async get(location: KubeletLocation, signal?: AbortSignal): Promise<Response> {
-    const response = await this.#fetch(location, { signal });
+    const response = await this.#fetch(location, { signal, timeout: !location.path.includes("follow=") });
     if (response.ok) return response;
     throw spoken(response.status, await response.text());
   }
@@ -47,7 +47,7 @@ export class KubeletClient {
     return proxyExec(upgrade, target, execStreams(queryOf(upgrade)));
   }
 
-  async #fetch(location: KubeletLocation, init: RequestInit): Promise<Response> {
+  async #fetch(location: KubeletLocation, init: BunFetchRequestInit): Promise<Response> {
     const { origin, path, insecure } = location;
     try {
       const { url, tls } = await this.reach(location);

@@ -1,3 +1,4 @@
+import { fetchLongRunning } from "./long-requests.ts";
 import { needsLookup, withAddress } from "./lookup.ts";
 import { isBun } from "./runtime.ts";
 
@@ -10,12 +11,13 @@ import { isBun } from "./runtime.ts";
 export const directFetch = (input: string | URL, init: BunFetchRequestInit = {}): Promise<Response> =>
   fetchWith(input, { ...init, proxy: false });
 
-/** Bun's `fetch`, with its options, on every runtime. */
+/** Bun's `fetch`, with its options, on every runtime. A request that stays open must have `timeout: false` (see long-requests.ts). */
 export const fetchWith = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
   isBun ? fetchByAddress(input, init) : import("./node-fetch.ts").then(({ nodeFetch }) => nodeFetch(input, init));
 
-// biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
-const fetchByName = (input: string | URL, init: BunFetchRequestInit): Promise<Response> => fetch(input, init);
+const fetchByName = (input: string | URL, init: BunFetchRequestInit): Promise<Response> =>
+  // biome-ignore lint/style/noRestrictedGlobals: the options say which proxy, or none
+  init.timeout === false ? fetchLongRunning(input, init) : fetch(input, init);
 
 /** The runtime's `fetch`, without its lookup of the host name (see lookup.ts). */
 export async function fetchByAddress(input: string | URL, init: BunFetchRequestInit): Promise<Response> {

@@ -4,6 +4,7 @@ import { type ClientRequest, Agent as HttpAgent, type IncomingMessage, request a
 import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import { Readable } from "node:stream";
 import { expectingName } from "./deno-sockets.ts";
+import { isBun } from "./name.ts";
 
 interface Tls {
   ca?: string;
@@ -40,10 +41,17 @@ function responseOf(message: IncomingMessage): Response {
   return new Response(body, { status, statusText, headers });
 }
 
-/** Follows no redirects, and knows no proxies. */
+function agentFor({ protocol, origin }: URL, proxy: BunFetchRequestInit["proxy"]): HttpAgent {
+  if (!proxy) return agents[protocol === "https:" ? protocol : "http:"];
+  // Older versions of Node.js would ignore `proxyEnv`, and connect directly.
+  if (!isBun) throw new Error(`${origin} is behind a proxy, which only Bun can use here`);
+  const Agent = protocol === "https:" ? HttpsAgent : HttpAgent;
+  return new Agent({ proxyEnv: { HTTP_PROXY: String(proxy), HTTPS_PROXY: String(proxy) } });
+}
+
+/** Follows no redirects. */
 export async function nodeFetch(input: string | URL, init: BunFetchRequestInit): Promise<Response> {
   const url = new URL(input);
-  if (init.proxy) throw new Error(`${url.origin} is behind a proxy, which only Bun can use here`);
   const { unix, tls: { serverName, ...tls } = {} } = init as { unix?: string; tls?: Tls };
   const content = new Request(url, {
     method: init.method ?? "GET",
@@ -57,6 +65,7 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   const body = isStream || !content.body ? undefined : new Uint8Array(await content.arrayBuffer());
   const length: Record<string, string> = isStream ? { "transfer-encoding": "chunked" } : body ? { "content-length": `${body.length}` } : {};
   const options = {
+    agent: agentFor(url, init.proxy),
     method: content.method,
     headers: { ...Object.fromEntries(content.headers), ...length },
     ...(init.signal ? { signal: init.signal } : {}),
@@ -65,8 +74,8 @@ export async function nodeFetch(input: string | URL, init: BunFetchRequestInit):
   const answered = (message: IncomingMessage) => resolve(responseOf(message));
   const request: ClientRequest =
     url.protocol === "https:"
-      ? requestHttps(url, { agent: agents["https:"], ...options, ...tls, ...expectingName(serverName) }, answered)
-      : requestHttp(url, { agent: agents["http:"], ...options }, answered);
+      ? requestHttps(url, { ...options, ...tls, ...expectingName(serverName) }, answered)
+      : requestHttp(url, options, answered);
   request.on("error", reject);
   if (isStream) Readable.fromWeb(content.body as never).pipe(request);
   else request.end(body);
