@@ -14,7 +14,7 @@ import { TUNNEL_PATH } from "../rpc/tunnel.ts";
 import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
-import { Impersonation } from "./auth/impersonation.ts";
+import { allows, Impersonation } from "./auth/impersonation.ts";
 import type { Encryption } from "./encryption/mod.ts";
 import type { Fairness, Leave } from "./fairness/fairness.ts";
 import { oneSeat, workOf } from "./fairness/work.ts";
@@ -36,7 +36,7 @@ import type { StallMonitor } from "./http/stalls.ts";
 import { Warnings } from "./http/warnings.ts";
 import type { Connect } from "./kubelet/connect.ts";
 import { acceptTunnel, checkKubelet } from "./kubelet/tunnel-endpoint.ts";
-import { anonymous, impersonators, type UserInfo } from "./model/request.ts";
+import { type Attributes, anonymous, type Grant, impersonators, type UserInfo } from "./model/request.ts";
 import type { StorageSizes } from "./storage/sizes.ts";
 import { type Api, unknownPath } from "./verbs/api.ts";
 
@@ -114,6 +114,30 @@ export class App {
     incoming.onDone?.(0);
   }
 
+  /** Authenticates, authorizes and audits a request without serving it. Rejects with a StatusError unless the authorizer allows it. */
+  async authorize(incoming: Incoming): Promise<Grant> {
+    const { api } = this.#options;
+    const asked = ask(incoming);
+    let code = 200;
+    try {
+      const known = await this.#identify(incoming, asked);
+      const attributes = attributesOf(asked, incoming.method, await this.#impersonate(incoming, asked, known));
+      await api.check(attributes, incoming.audit);
+      const wanted = wantedUser(incoming);
+      const check = async (wider: Attributes): Promise<void> => {
+        if (wanted) await this.#impersonation.authorize({ ...wider, user: known }, wanted);
+        await api.check(wider);
+      };
+      return { user: attributes.user, covers: (resource) => allows(check, { ...attributes, resource }) };
+    } catch (error) {
+      code = failure(error, incoming).code;
+      throw error;
+    } finally {
+      incoming.audit?.responded(code);
+      incoming.audit?.reach("ResponseComplete");
+    }
+  }
+
   /** The chain that every request from a socket passes. */
   async #serve(incoming: Incoming, isUpgrade: boolean): Promise<Response> {
     const started = performance.now();
@@ -125,7 +149,8 @@ export class App {
       asked = ask(incoming);
       const { target, watch } = asked;
       incoming.unhurried = isUpgrade || watch || (target !== undefined && connect.handles(target)) || aggregation.takesLong(asked);
-      const user = await this.#who(incoming, asked);
+      const known = await this.#identify(incoming, asked);
+      const user = await this.#impersonate(incoming, asked, known);
       if (this.#options.faults) await injectFaults(this.#options.faults, incoming, asked, user);
       if (!incoming.unhurried) leave = inflight.enter(!isRead(incoming.method));
       const turn = this.#options.fairness && this.#turn(this.#options.fairness, incoming, asked, user);
@@ -223,7 +248,7 @@ export class App {
     return connect.upgrade({ incoming, context: { user, audit: incoming.audit }, target, query });
   }
 
-  async #who(incoming: Incoming, asked: Asked): Promise<UserInfo> {
+  async #identify(incoming: Incoming, asked: Asked): Promise<UserInfo> {
     const { audit } = this.#options;
     const known = await this.#authenticated(incoming, asked.path).catch((error: unknown) => {
       // There is nothing more to tell of it than this.
@@ -235,6 +260,10 @@ export class App {
       const told = incoming.audit && audit.confirmed(incoming.audit);
       if (told) await told;
     }
+    return known;
+  }
+
+  async #impersonate(incoming: Incoming, asked: Asked, known: UserInfo): Promise<UserInfo> {
     const wanted = wantedUser(incoming);
     if (!wanted) return known;
     const { user, constraint } = await this.#impersonation.authorize(attributesOf(asked, incoming.method, known), wanted);

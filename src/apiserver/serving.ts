@@ -8,7 +8,7 @@ import { lacksRequire } from "../platform/program.ts";
 import type { App, AppOptions } from "./app.ts";
 import type { Audit } from "./audit/mod.ts";
 import type { Fairness } from "./fairness/fairness.ts";
-import type { HistorySource } from "./history/query.ts";
+import type { HistoryRecorder } from "./history/recorder.ts";
 import type { HealthChecks } from "./http/health.ts";
 import type { InFlight } from "./http/inflight.ts";
 import type { Listener } from "./http/listener.ts";
@@ -24,7 +24,7 @@ export class Serving {
   /** Read for each request, so that a replaced CA takes effect. */
   requestHeaders: RequestHeaders | undefined;
   /** Set before the first listener opens. */
-  history: HistorySource | undefined;
+  history: HistoryRecorder | undefined;
   readonly #options: CompleteOptions;
   readonly #parts: Parts;
   readonly #health: HealthChecks;
@@ -133,6 +133,7 @@ export class Serving {
           recorder,
           testing: this.#options.testing,
           history: this.history,
+          execThroughProxy: this.#options.grpcExecThroughProxy,
           kubeletTls: this.#parts.clientTls.kubelet,
         }),
     });

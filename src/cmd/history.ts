@@ -1,18 +1,17 @@
 // `kubun history`: what changed, when, and who changed it.
 import type { RestConfig } from "../client/http.ts";
-import { type Change, Code, type Gap, type ListChangesRequest, RpcError, servicesOf } from "../client/services.ts";
+import { type Change, type Gap, type ListChangesRequest, servicesOf } from "../client/services.ts";
 import { withControls } from "../platform/output.ts";
 import { changesAsDiffs, changesAsJson, changesAsTable, describeGap } from "./history/output.ts";
+import { explain, objectOf, TIMEOUT } from "./history/request.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
-import { bool, command, integer, optionalText, UsageError } from "./model/flags.ts";
+import { bool, command, integer, optionalText } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 import { timeFlag } from "./model/time.ts";
 
 /** Changes that are shown if neither an object nor a time narrows them. */
 const DEFAULT_LIMIT = 50;
-/** Milliseconds for one page. */
-const TIMEOUT = 60_000;
 
 type Question = Pick<ListChangesRequest, "resource" | "namespace" | "name" | "since" | "withObjects" | "showSecrets">;
 
@@ -36,12 +35,6 @@ async function ask(config: RestConfig, question: Question, limit: number): Promi
   } while (next !== "" && (limit === 0 || changes.length < limit));
   const shown = limit === 0 ? changes : changes.slice(0, limit);
   return { changes: shown.toReversed(), gaps: gaps.reverse(), hasMore: next !== "" || shown.length < changes.length };
-}
-
-function explain(error: unknown, server: string): unknown {
-  if (!(error instanceof RpcError)) return error;
-  if (error.code === Code.InvalidArgument || error.code === Code.NotFound) return new UsageError(error.message);
-  return error.code === Code.Unavailable ? new Error(`cannot read the history at ${server}: ${error.message}`) : error;
 }
 
 export default command({
@@ -71,9 +64,7 @@ export default command({
   },
   maxArguments: 2,
   async run(values, args, given) {
-    const [resource = "", name = "", ...more] = args.flatMap((word) => word.split("/"));
-    if (more.length > 0 || args.some((word) => /^\/|\/$|^$/.test(word)))
-      throw new UsageError(`${JSON.stringify(args.join(" "))} is not an object: use KIND/NAME, and --namespace for its namespace`);
+    const { resource, name } = objectOf(args);
     const config = await userConfig(values.kubeconfig, values);
     const question: Question = {
       resource,
@@ -85,7 +76,7 @@ export default command({
     };
     const limit = given.has("limit") || name || values.since !== undefined ? values.limit : DEFAULT_LIMIT;
     const { changes, gaps, hasMore } = await ask(config, question, limit).catch((error: unknown) => {
-      throw explain(error, config.server);
+      throw explain(error, "read", config.server);
     });
     const notes = gaps.map(describeGap);
     if (hasMore) notes.push(`Only the newest ${limit} changes are shown; --limit 0 shows all.`);

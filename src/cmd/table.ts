@@ -78,6 +78,12 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
         load: async () => (await import("./history.ts")).default,
       },
       {
+        name: "history forget",
+        needsBun: true,
+        summary: "Erases the history of an object or a namespace from disk",
+        load: async () => (await import("./history/forget.ts")).default,
+      },
+      {
         name: "doctor",
         summary: "Checks whether this machine can run a cluster, and shows how to fix problems",
         load: async () => (await import("./doctor.ts")).default,

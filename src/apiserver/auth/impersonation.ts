@@ -140,7 +140,7 @@ const neverGranted = [
   ["system:masters", "system:masters"],
 ] as const;
 
-async function allows(check: Check, attributes: Attributes): Promise<boolean> {
+export async function allows(check: Check, attributes: Attributes): Promise<boolean> {
   try {
     await check(attributes);
     return true;

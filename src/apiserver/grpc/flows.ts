@@ -14,9 +14,10 @@ import { type Service, service } from "../../rpc/model/service.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { KubeletClient } from "../kubelet/client.ts";
 import { kubeletOrigin } from "../kubelet/location.ts";
-import { list } from "../registry/read.ts";
+import type { Grant } from "../model/request.ts";
+import { get, list } from "../registry/read.ts";
 import type { Resources } from "../registry/registry.ts";
-import { refusal } from "./refusal.ts";
+import { pathOf } from "./paths.ts";
 import type { Rest } from "./rest.ts";
 
 /** Milliseconds for one node's answer. */
@@ -43,30 +44,34 @@ async function askNode(
   }
 }
 
+/** Milliseconds since the epoch. A permission in a namespace does not cover an earlier namespace of that name. */
+async function visibleSince(grant: Grant, resources: Resources, namespace: string): Promise<number> {
+  if (!namespace || (await grant.covers(pods))) return 0;
+  const { object } = await get(resources.need("", "v1", "namespaces"), undefined, namespace);
+  return Date.parse(object.metadata.creationTimestamp!);
+}
+
 export function flows(rest: Rest, resources: Resources, tls: TlsClientOptions): Service {
   return service(FlowLogs, {
-    async listFlows(request, context) {
-      // A real request, so that impersonation and the audit log treat the call as any other read.
-      await rest
-        .transport(context)
-        .list({ ...pods, namespace: request.namespace || undefined }, { limit: 1 })
-        .catch((error: unknown) => {
-          throw error instanceof StatusError ? refusal(error.status) : error;
-        });
-      // With the server's own permissions: the caller need not see Nodes.
-      const { entries } = await list(resources.need("", "v1", "nodes"), undefined, { resourceVersion: "0" });
-      const waiting = entries.map((entry) => entry.object as core.Node).values();
-      const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
-      const answers: ListFlowsResponse[] = [];
-      const work = async () => {
-        for (const node of waiting) answers.push(await askNode(kubelets, node, request, context.signal));
-      };
-      await Promise.all(Array.from({ length: MAX_CONCURRENT_NODES }, work));
-      const all = answers.flatMap((answer) => answer.flows).sort((a, b) => Number(b.lastSeen - a.lastSeen));
-      return {
-        flows: request.limit ? all.slice(0, request.limit) : all,
-        nodes: answers.flatMap((answer) => answer.nodes).sort((a, b) => a.node.localeCompare(b.node)),
-      };
-    },
+    listFlows: (asked, context) =>
+      rest.guarded(context, async (signal) => {
+        const { namespace, since } = asked;
+        const earliest = await visibleSince(await rest.authorize(context, "GET", pathOf({ ...pods, namespace })), resources, namespace);
+        const request = since < earliest ? { ...asked, since: BigInt(earliest) } : asked;
+        // With the server's own permissions: the caller need not see Nodes.
+        const { entries } = await list(resources.need("", "v1", "nodes"), undefined, { resourceVersion: "0" });
+        const waiting = entries.map((entry) => entry.object as core.Node).values();
+        const kubelets = new KubeletClient({ tls, tunnels: resources.tunnels });
+        const answers: ListFlowsResponse[] = [];
+        const work = async () => {
+          for (const node of waiting) answers.push(await askNode(kubelets, node, request, signal));
+        };
+        await Promise.all(Array.from({ length: MAX_CONCURRENT_NODES }, work));
+        const all = answers.flatMap((answer) => answer.flows).sort((a, b) => Number(b.lastSeen - a.lastSeen));
+        return {
+          flows: request.limit ? all.slice(0, request.limit) : all,
+          nodes: answers.flatMap((answer) => answer.nodes).sort((a, b) => a.node.localeCompare(b.node)),
+        };
+      }),
   });
 }

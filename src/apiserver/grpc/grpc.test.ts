@@ -1,12 +1,12 @@
 // The cluster over gRPC, gRPC-Web and Connect, with clients that are not ours.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { ConnectError, createClient as createWebClient } from "@connectrpc/connect";
 import { createConnectTransport, createGrpcWebTransport } from "@connectrpc/connect-web";
 import * as grpc from "@grpc/grpc-js";
 import { builtinSchema, encodeMessage } from "../../api/codec/protobuf.ts";
-import { connectServices, type Services } from "../../client/services.ts";
+import { connectServices, type Services, servicesOf } from "../../client/services.ts";
 import {
   Encoding,
   type ExecRequestSchema,
@@ -19,6 +19,7 @@ import {
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { grpcJsClient } from "../../rpc/testing/grpc-js.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { lacks } from "../../testing/needs.ts";
 import { startKubelet } from "./testing/kubelet.ts";
 
 const text = (bytes: Uint8Array | undefined) => new TextDecoder().decode(bytes);
@@ -268,6 +269,7 @@ describe("a call", () => {
       [objects.get({ apiVersion: "v1", kind: "Pod", namespace: "default" }), "the name of the Pod is missing"],
       [objects.get({ apiVersion: "v1", kind: "Node", namespace: "default", name: "n" }), "a Node is cluster-scoped: omit the namespace"],
       [objects.list({ apiVersion: "v1", kind: "Pod", encoding: 9 as Encoding }), "unknown encoding 9"],
+      [objects.get(inDefault("Pod", "p/exec")), "may not contain '/'"],
       [objects.apply({}), "the object is missing"],
       [objects.apply({ object: { content: { case: "json", value: "{" } } }), "failed to parse the object's JSON"],
       [objects.apply({ object: { kind: "Pod", content: configMap("x", {}) } }), `the object's kind is "Pod", and "ConfigMap" in its JSON`],
@@ -277,4 +279,24 @@ describe("a call", () => {
     ];
     for (const [call, message] of cases) expect(await refused(call)).toEqual([Code.InvalidArgument, expect.stringContaining(message)]);
   });
+});
+
+test("a caller without credentials gets the same code for a kind that is served and one that is not", async () => {
+  using nobody = servicesOf({ server: s.server, ca: s.ca, token: "wrong" });
+  for (const kind of ["Pod", "Pots"]) expect((await refused(nobody.objects.get(inDefault(kind, "p"))))[0]).toBe(Code.Unauthenticated);
+});
+
+test.skipIf(lacks("kubectl"))("a default kubectl proxy passes reads, but no command", async () => {
+  const env = { ...process.env, KUBECONFIG: s.kubeconfig, HOME: dirname(s.kubeconfig) };
+  await using proxy = Bun.spawn(["kubectl", "proxy", "--port=0"], { env });
+  const [address] = /127\.0\.0\.1:\d+/.exec(text((await proxy.stdout.getReader().read()).value))!;
+  const command = { namespace: "default", pod: "p", command: ["echo"] };
+  for (const createTransport of [createConnectTransport, createGrpcWebTransport]) {
+    const transport = createTransport({ baseUrl: `http://${address}` });
+    expect((await createWebClient(Objects, transport).get(inDefault("Pod", "p"))).kind).toBe("Pod");
+    for (const connection of ["keep-alive", "x-forwarded-for"]) {
+      const run = Array.fromAsync(createWebClient(Pods, transport).run({ command }, { headers: { connection } }));
+      expect(await refused(run)).toEqual([Code.PermissionDenied, expect.stringContaining("grpc-exec-through-proxy=true")]);
+    }
+  }
 });

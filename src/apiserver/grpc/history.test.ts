@@ -2,12 +2,14 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { messageOfRule } from "../../client/fault-rule.ts";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
 import { Change_Type, Code, connectServices, type Services, servicesOf } from "../../client/services.ts";
 import { MemoryStore } from "../../store/memory.ts";
 import { startApiServer, type TestApiServer } from "../../testing/api-server.ts";
+import { historyText } from "../../testing/history.ts";
 import { Encryption } from "../encryption/mod.ts";
-import { decodeSegment } from "../history/format.ts";
+import { FaultInjector } from "../faults/injector.ts";
 
 const MAPS = "/api/v1/namespaces/default/configmaps";
 const SECRETS = "/api/v1/namespaces/default/secrets";
@@ -87,7 +89,7 @@ test("a user sees the history of what RBAC lets them read, and no more", async (
   await expect(nobody.history.listChanges({})).rejects.toMatchObject({ code: Code.Unauthenticated });
 });
 
-test("a Secret's values are hidden unless asked for, also in the last applied configuration", async () => {
+test("a Secret's values are hidden unless asked for, and so are its annotations", async () => {
   const secret = (value: string) => ({
     metadata: { name: "login", annotations: { [LAST_APPLIED]: JSON.stringify({ stringData: { password: value } }), team: "shop" } },
     stringData: { password: value, user: "root" },
@@ -96,7 +98,7 @@ test("a Secret's values are hidden unless asked for, also in the last applied co
   await s.call("PATCH", `${SECRETS}/login`, secret("hunter3"), MERGE);
   const [update] = (await admin.history.listChanges(of("secrets", "login"))).changes;
   expect(JSON.parse(update!.after)).toMatchObject({
-    metadata: { annotations: { [LAST_APPLIED]: "*** (after)", team: "shop" } },
+    metadata: { annotations: { [LAST_APPLIED]: "*** (after)", team: "***" } },
     data: { password: "*** (after)", user: "***" },
   });
   expect(update!.before + update!.after).not.toMatch(/hunter|aHVudGVy/);
@@ -106,12 +108,7 @@ test("a Secret's values are hidden unless asked for, also in the last applied co
 
 test("once Secrets are encrypted at rest, no file of the history has one in plain text", async () => {
   const [own, history, path] = [new MemoryStore(), historyIn("encrypted"), join(root, "encryption.json")];
-  const onDisk = () =>
-    fs
-      .readdirSync(history.dir)
-      .flatMap((name) => decodeSegment(fs.readFileSync(join(history.dir, name))))
-      .flatMap((block) => block.changes.flatMap((_, i) => Object.values(block.values(i))))
-      .join();
+  const onDisk = () => historyText(history.dir);
   {
     await using plain = await startApiServer({ store: own.client(), history });
     await plain.call("POST", SECRETS, { metadata: { name: "a" }, stringData: { k: "old-value" } });
@@ -129,6 +126,71 @@ test("once Secrets are encrypted at rest, no file of the history has one in plai
     "new-value",
   ]);
   for (const value of ["old-value", "new-value"]) expect(onDisk()).not.toContain(btoa(value));
+});
+
+/** Lets a user get and list Secrets and Namespaces: in a namespace, or without one across the cluster. */
+async function reader(user: string, namespace?: string, resourceNames?: string[]): Promise<Services> {
+  const rbac = "/apis/rbac.authorization.k8s.io/v1";
+  const rules = [{ apiGroups: [""], resources: ["secrets", "namespaces"], verbs: ["get", "list"], resourceNames }];
+  await s.call("POST", `${rbac}/clusterroles`, { metadata: { name: user }, rules });
+  await s.call("POST", namespace ? `${rbac}/namespaces/${namespace}/rolebindings` : `${rbac}/clusterrolebindings`, {
+    metadata: { name: user },
+    roleRef: { kind: "ClusterRole", name: user },
+    subjects: [{ kind: "User", name: user }],
+  });
+  return connectServices({ kubeconfig: await s.kubeconfigFor(user) });
+}
+
+test("a permission reaches back to the creation of the namespace or the object that it names", async () => {
+  const home = "/api/v1/namespaces/reused";
+  const create = (value: string) => s.call("POST", `${home}/secrets`, { metadata: { name: "db" }, stringData: { value } });
+  await s.call("POST", "/api/v1/namespaces", { metadata: { name: "reused" } });
+  await create("earlier namespace");
+  await s.call("DELETE", `${home}/secrets/db`);
+  await s.call("PUT", `${home}/finalize`, { ...((await s.call("DELETE", home)).body as object), spec: {} });
+  expect((await s.call("POST", "/api/v1/namespaces", { metadata: { name: "reused" } })).code).toBe(201);
+  await create("earlier object");
+  await s.call("DELETE", `${home}/secrets/db`);
+  await create("present");
+  const db = { resource: "secrets", namespace: "reused", name: "db" };
+  const seenBy = async ({ history }: Services, request: object = db) => {
+    const { changes } = await history.listChanges({ ...request, withObjects: true, showSecrets: true });
+    return [...new Set(changes.map(({ before, after }) => atob(JSON.parse(before || after).data.value)))];
+  };
+  using auditor = await reader("auditor");
+  expect(await seenBy(auditor)).toEqual(["present", "earlier object", "earlier namespace"]);
+  using tenant = await reader("tenant", "reused");
+  for (const request of [db, { ...db, name: "" }, { namespace: "reused" }, {}])
+    expect(await seenBy(tenant, request)).toEqual(["present", "earlier object"]);
+  expect((await tenant.history.listChanges({ resource: "ns", name: "reused" })).changes).toMatchObject([{ type: Change_Type.CREATED }]);
+  using app = await reader("app", "reused", ["db"]);
+  using operator = await reader("operator", undefined, ["db"]);
+  expect([await seenBy(app), await seenBy(operator)]).toEqual([["present"], ["present"]]);
+  await s.call("DELETE", `${home}/secrets/db`);
+  expect(await seenBy(app)).toEqual([]);
+});
+
+test("an injected 404 gives no permission", async () => {
+  await using faulty = await startApiServer({ history: historyIn("faulty"), testing: { faults: new FaultInjector() } });
+  await faulty.call("POST", SECRETS, { metadata: { name: "db" } });
+  using owner = await connectServices({ kubeconfig: faulty.kubeconfig });
+  await owner.faults.add(messageOfRule({ type: "error", code: 404, resources: ["secrets"] }));
+  expect((await faulty.call("GET", `${SECRETS}/db`)).code).toBe(404);
+  using eve = await connectServices({ kubeconfig: await faulty.kubeconfigFor("eve") });
+  await expect(eve.history.listChanges(of("secret", "db"))).rejects.toMatchObject({ code: Code.PermissionDenied });
+  expect((await eve.history.listChanges({})).changes).toEqual([]);
+});
+
+test("only an administrator erases a history, and the next change does not bring the value back", async () => {
+  await s.call("POST", SECRETS, { metadata: { name: "leak" }, stringData: { k: "leaked" } });
+  const leak = of("secret", "leak");
+  using eve = await reader("eve");
+  await expect(eve.history.forget(leak)).rejects.toMatchObject({ code: Code.PermissionDenied });
+  await expect(admin.history.forget({ ...leak, name: "" })).rejects.toMatchObject({ code: Code.InvalidArgument });
+  expect((await admin.history.forget(leak)).changes).toBe(1);
+  await s.call("PATCH", `${SECRETS}/leak`, { stringData: { k: "rotated" } }, MERGE);
+  const { changes } = await admin.history.listChanges({ ...leak, showSecrets: true });
+  expect(changes).toMatchObject([{ type: Change_Type.UPDATED, before: "", after: expect.stringContaining(btoa("rotated")) }]);
 });
 
 test.each([

@@ -1,13 +1,15 @@
-// kubun.cluster.v1.ObjectHistory: who may see which changes.
+// kubun.cluster.v1.ObjectHistory.
 import type { Kind } from "../../api/kinds/model/kind.ts";
-import { forbidden, isForbidden, isNotFound, StatusError } from "../../api/status.ts";
-import type { ApiTransport } from "../../client/transport.ts";
-import { Change_Type, type ListChangesRequest, ObjectHistory } from "../../rpc/gen/kubun/cluster/v1/history_pb.ts";
+import { forbidden } from "../../api/status.ts";
+import { Change_Type, type ForgetRequest, type ListChangesRequest, ObjectHistory } from "../../rpc/gen/kubun/cluster/v1/history_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
-import { Code, RpcError } from "../../rpc/model/types.ts";
-import { type FoundChange, findChanges, type HistorySource, isCore, type ObjectName, type Page, type Query } from "../history/query.ts";
+import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
+import { HistoryAccess } from "../history/access.ts";
+import { type FoundChange, findChanges, isCore, type ObjectName, type Page, type Query } from "../history/query.ts";
+import type { HistoryRecorder } from "../history/recorder.ts";
 import type { Resources } from "../registry/registry.ts";
-import { invalid, refusal } from "./refusal.ts";
+import { pathOf } from "./paths.ts";
+import { invalid } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
 const types = { created: Change_Type.CREATED, updated: Change_Type.UPDATED, deleted: Change_Type.DELETED } as const;
@@ -15,7 +17,7 @@ const types = { created: Change_Type.CREATED, updated: Change_Type.UPDATED, dele
 const qualified = ({ group, resource }: Pick<ObjectName, "group" | "resource">): string => (group ? `${resource}.${group}` : resource);
 
 /** What the request selects. Empty fields match everything. */
-function targetOf(resources: Resources, { resource: text, namespace, name }: ListChangesRequest): ObjectName {
+function targetOf(resources: Resources, { resource: text, namespace, name }: ListChangesRequest | ForgetRequest): ObjectName {
   if (!text && name) throw invalid("a name needs a resource");
   if (!text) return { group: "", resource: "", namespace, name };
   const [word = "", ...rest] = text.toLowerCase().split(".");
@@ -32,42 +34,20 @@ function targetOf(resources: Resources, { resource: text, namespace, name }: Lis
   return { group: found.group, resource: found.plural, namespace: found.namespaced ? namespace : "", name };
 }
 
-/**
- * Whether the caller may get an object or, without a name, list them. It makes that request, once for each target,
- * so that constrained impersonation and the audit log treat it as any other read.
- */
-function permissionsOf(api: ApiTransport, resources: Resources): (target: ObjectName) => Promise<boolean> {
-  const answers = new Map<string, Promise<boolean>>();
-  const read = async ({ group, resource, namespace, name }: ObjectName): Promise<boolean> => {
-    const served = [...resources.all()].map(({ info }) => info).filter((info) => info.group === group && info.plural === resource);
-    // The storage version needs no conversion webhook. A resource that is gone is authorized before it is not found.
-    const { version = "v1" } = served.find((info) => info.version === info.storageVersion) ?? served[0] ?? {};
-    const target = { group, version, resource, namespace: namespace || undefined };
-    try {
-      await (name ? api.get({ ...target, name }) : api.list(target, { limit: 1 }));
-    } catch (error) {
-      if (isForbidden(error)) return false;
-      if (!isNotFound(error)) throw error;
-    }
-    return true;
-  };
-  return (target) => {
-    const key = `${qualified(target)}/${target.namespace}/${target.name}`;
-    if (!answers.has(key)) answers.set(key, read(target));
-    return answers.get(key)!;
-  };
-}
+/** Undefined if the resource's CRD was deleted. */
+const kindOf = (resources: Resources, { group, resource }: ObjectName): Kind | undefined =>
+  [...resources.all()].find(({ info }) => info.group === group && info.plural === resource)?.stored;
 
-async function selectorOf(isAllowed: (target: ObjectName) => Promise<boolean>, target: ObjectName): Promise<Query["selects"]> {
+async function selectorOf(access: HistoryAccess, target: ObjectName): Promise<Query["selects"]> {
   const { resource, namespace, name } = target;
-  if (resource && (name || namespace) && !(await isAllowed(target)))
+  if (resource && (name || namespace) && !(await access.grant(target)))
     throw forbidden(target, name, `its history needs the permission to ${name ? "get it" : "list them"}`);
-  return (object) => {
+  return (object, change) => {
     if (resource && (object.resource !== resource || object.group !== target.group)) return false;
     // Without its CRD, a resource is not known to be cluster-scoped.
     if (namespace && object.namespace !== namespace && !(resource && object.namespace === "")) return false;
     if (name && object.name !== name) return false;
-    return isAllowed({ ...object, name });
+    return access.shows({ ...object, name }, change);
   };
 }
 
@@ -81,23 +61,39 @@ const messageOf = ({ object, type, time, revision, ...change }: FoundChange) => 
   name: object.name,
 });
 
-export function history(rest: Rest, resources: Resources, source: HistorySource | undefined): Service {
-  const list = async (api: ApiTransport, request: ListChangesRequest): Promise<Page> => {
-    // Authenticates the caller before anything is looked up.
-    await api.raw("/api");
-    if (!source) throw new RpcError(Code.Unimplemented, "this API server keeps no history; 'kubun up' does, unless --history-size is 0");
+export function history(rest: Rest, resources: Resources, recorder: HistoryRecorder | undefined): Service {
+  const needRecorder = (): HistoryRecorder => {
+    if (recorder) return recorder;
+    throw new RpcError(Code.Unimplemented, "this API server keeps no history; 'kubun up' does, unless --history-size is 0");
+  };
+  const list = async (request: ListChangesRequest, context: HandlerContext, signal: AbortSignal): Promise<Page> => {
+    const source = needRecorder();
     const { withObjects, showSecrets, limit } = request;
     if (limit < 0) throw invalid("the limit is negative");
     if (!/^\d{0,15}$/.test(request.continue)) throw invalid("the continue token is not valid");
-    const selects = await selectorOf(permissionsOf(api, resources), targetOf(resources, request));
+    const access = new HistoryAccess({
+      authorize: (target) => rest.authorize(context, "GET", pathOf(target)),
+      versionOf: (target) => kindOf(resources, target)?.version ?? "v1",
+      createRevision: (path) => source.createRevision(path),
+    });
+    const selects = await selectorOf(access, targetOf(resources, request));
     const below = Number(request.continue || Number.POSITIVE_INFINITY);
-    return findChanges(source, { selects, since: Number(request.since), below, limit, withObjects, showSecrets });
+    return findChanges(source, { selects, since: Number(request.since), below, limit, withObjects, showSecrets }, signal);
+  };
+  const forget = async (request: ForgetRequest, context: HandlerContext): Promise<number> => {
+    const { resource, namespace, name } = request;
+    // Not a permission on the object: who may change it must not be able to hide that they did.
+    const { user } = await rest.authorize(context, "DELETE", `/history?${new URLSearchParams({ resource, namespace, name })}`);
+    if (!name) throw invalid("the name is missing");
+    const target = targetOf(resources, request);
+    // Without its CRD, a resource is not known to be cluster-scoped.
+    return needRecorder().forget(kindOf(resources, target) ? [target] : [target, { ...target, namespace: "" }], { user });
   };
   return service(ObjectHistory, {
+    forget: async (request, context) => ({ changes: await rest.guarded(context, () => forget(request, context)) }),
+
     async listChanges(request, context) {
-      const { changes, gaps, next } = await list(rest.transport(context), request).catch((error: unknown) => {
-        throw error instanceof StatusError ? refusal(error.status) : error;
-      });
+      const { changes, gaps, next } = await rest.guarded(context, (signal) => list(request, context, signal));
       return {
         changes: changes.map(messageOf),
         gaps: gaps.map(({ from, to }) => ({ from: BigInt(from), to: BigInt(to) })),

@@ -4,7 +4,7 @@ import type { StoreClient } from "../../client/etcd.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import { createRpcHandler, type RpcHandler } from "../../rpc/server.ts";
 import type { TestControls } from "../faults/controls.ts";
-import type { HistorySource } from "../history/query.ts";
+import type { HistoryRecorder } from "../history/recorder.ts";
 import type { Documents } from "../http/documents.ts";
 import type { Port } from "../http/listener.ts";
 import type { Explainers } from "../model/explainers.ts";
@@ -33,7 +33,8 @@ export interface CallsOptions {
   store: StoreClient;
   recorder: Pick<Recorder, "samples">;
   testing?: TestControls | undefined;
-  history: HistorySource | undefined;
+  history: HistoryRecorder | undefined;
+  execThroughProxy: boolean;
   kubeletTls: TlsClientOptions;
 }
 
@@ -41,7 +42,7 @@ export function createCalls({ rest: handler, api, documents, timeout, port, test
   const rest = new Rest(handler, timeout, port);
   const services = [
     objects(rest, new Paths(documents, api)),
-    pods(rest),
+    pods(rest, inside.execThroughProxy),
     cluster(rest, inside),
     history(rest, api.registry.resources, inside.history),
     flows(rest, api.registry.resources, inside.kubeletTls),

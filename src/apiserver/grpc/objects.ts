@@ -8,8 +8,9 @@ import {
   DeleteRequest_Propagation as Propagation,
 } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
+import type { HandlerContext } from "../../rpc/model/types.ts";
 import { formOf, type KindName } from "./forms.ts";
-import type { Paths } from "./paths.ts";
+import { type Paths, type Place, segment } from "./paths.ts";
 import { invalid } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
@@ -70,17 +71,24 @@ function isPending(object: KubeObject & { spec?: { finalizers?: string[] } }): b
 }
 
 export function objects(rest: Rest, paths: Paths): Service {
+  const pathFor = (context: HandlerContext, place: Place): Promise<string> =>
+    paths.of(place).catch(async (error: unknown) => {
+      // The error says which kinds are served, so it is only for those who may read discovery.
+      await rest.whole(context, { path: "/api" });
+      throw error;
+    });
+
   return service(Objects, {
     async get(request, context) {
       const form = formOf(request.encoding);
-      return form.object(nameOf(request), await rest.whole(context, { path: await paths.of(request), accept: form.accept }));
+      return form.object(nameOf(request), await rest.whole(context, { path: await pathFor(context, request), accept: form.accept }));
     },
 
     async list(request, context) {
       const { apiVersion, kind, namespace, limit, continue: from, labelSelector, fieldSelector } = request;
       const form = formOf(request.encoding);
       const query = queryOf({ limit, continue: from, labelSelector, fieldSelector });
-      const path = (await paths.of({ apiVersion, kind, namespace })) + query;
+      const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
       return form.list(nameOf(request), await rest.whole(context, { path, accept: form.accept }));
     },
 
@@ -88,7 +96,7 @@ export function objects(rest: Rest, paths: Paths): Service {
       const { apiVersion, kind, namespace, resourceVersion, labelSelector, fieldSelector } = request;
       const form = formOf(request.encoding);
       const query = queryOf({ watch: true, allowWatchBookmarks: true, resourceVersion, labelSelector, fieldSelector });
-      const path = (await paths.of({ apiVersion, kind, namespace })) + query;
+      const path = (await pathFor(context, { apiVersion, kind, namespace })) + query;
       yield* form.events(nameOf(request), rest.chunks(context, { path, accept: form.accept }));
     },
 
@@ -99,10 +107,10 @@ export function objects(rest: Rest, paths: Paths): Service {
       const { apiVersion = "", kind = "", metadata } = object;
       const form = formOf(request.encoding);
       const query = queryOf({ fieldManager, force, dryRun: dryRun && "All" });
-      const path = await paths.of({ apiVersion, kind, namespace: metadata?.namespace ?? "", name: metadata?.name ?? "" });
+      const path = await pathFor(context, { apiVersion, kind, namespace: metadata?.namespace ?? "", name: metadata?.name ?? "" });
       const answer = await rest.whole(context, {
         method: "PATCH",
-        path: `${path}${subresource ? `/${encodeURIComponent(subresource)}` : ""}${query}`,
+        path: `${path}${subresource ? `/${segment(subresource)}` : ""}${query}`,
         accept: form.accept,
         contentType: "application/apply-patch+yaml",
         body: text,
@@ -120,7 +128,12 @@ export function objects(rest: Rest, paths: Paths): Service {
         ...(uid ? { preconditions: { uid } } : {}),
       };
       const body = JSON.stringify(options);
-      const answer = await rest.whole(context, { method: "DELETE", path: await paths.of(request), contentType: "application/json", body });
+      const answer = await rest.whole(context, {
+        method: "DELETE",
+        path: await pathFor(context, request),
+        contentType: "application/json",
+        body,
+      });
       return { pending: isPending(JSON.parse(Buffer.from(answer).toString()) as KubeObject) };
     },
   });

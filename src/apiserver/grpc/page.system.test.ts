@@ -11,7 +11,7 @@ import { startKubelet } from "./testing/kubelet.ts";
 test.skipIf(lacks("kubectl", "chromium"))(
   "a page lists pods over gRPC-Web and follows them, and can apply, delete and run commands",
   async () => {
-    await using s = await startApiServer();
+    await using s = await startApiServer({ grpcExecThroughProxy: true });
     await using _ = await startKubelet(s);
     const dir = mkdtempSync(join(tmpdir(), "kubun-page-"));
     const example = join(import.meta.dirname, "../../../examples/pods-page/index.html");

@@ -1,6 +1,7 @@
 // The REST API's paths of kinds, which calls name as manifests do.
 import type { CustomResourceDefinition } from "../../api/gen/apiextensions/v1.ts";
 import { type GroupVersionKind, parseApiVersion } from "../../api/object.ts";
+import type { Target } from "../../client/transport.ts";
 import type { Documents } from "../http/documents.ts";
 import type { Api } from "../verbs/api.ts";
 import type { KindName } from "./forms.ts";
@@ -11,6 +12,17 @@ export interface Place extends KindName {
   namespace: string;
   /** Absent: the collection. */
   name?: string;
+}
+
+/** A name as part of a path. The server decodes an escaped slash, so one would lead to another resource than the method's. */
+export function segment(name: string): string {
+  if (name.includes("/")) throw invalid(`${JSON.stringify(name)} may not contain '/'`);
+  return encodeURIComponent(name);
+}
+
+export function pathOf({ group, version, resource, namespace, name }: Target): string {
+  const root = group ? ["apis", group, version] : ["api", version];
+  return `/${[...root, ...(namespace ? ["namespaces", namespace] : []), resource, ...(name ? [name] : [])].map(segment).join("/")}`;
 }
 
 export class Paths {
@@ -30,9 +42,7 @@ export class Paths {
     if (namespace && !found.namespaced) throw invalid(`a ${kind} is cluster-scoped: omit the namespace`);
     if (name !== undefined && !name) throw invalid(`the name of the ${kind} is missing`);
     if (name && found.namespaced && !namespace) throw invalid(`the namespace of the ${kind} ${JSON.stringify(name)} is missing`);
-    const root = group ? `/apis/${group}/${version}` : `/api/${version}`;
-    const home = namespace ? `/namespaces/${encodeURIComponent(namespace)}` : "";
-    return `${root}${home}/${found.resource}${name ? `/${encodeURIComponent(name)}` : ""}`;
+    return pathOf({ group, version, resource: found.resource, namespace, name });
   }
 
   async #collection(kind: GroupVersionKind) {

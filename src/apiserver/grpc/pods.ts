@@ -2,8 +2,9 @@
 import { type Command, type ExecRequest, type ExecResponse, Pods } from "../../rpc/gen/kubun/cluster/v1/cluster_pb.ts";
 import { MessageQueue } from "../../rpc/model/queue.ts";
 import { type Service, service } from "../../rpc/model/service.ts";
-import type { HandlerContext } from "../../rpc/model/types.ts";
+import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { exitCode, type RemoteCommand } from "../../rpc/remotecommand/mod.ts";
+import { segment } from "./paths.ts";
 import { invalid, refusal } from "./refusal.ts";
 import type { Rest } from "./rest.ts";
 
@@ -19,7 +20,7 @@ interface PodName {
 
 function podPath({ namespace, pod }: PodName, subresource: string, query: URLSearchParams): string {
   if (!namespace || !pod) throw invalid(`the ${namespace ? "name" : "namespace"} of the pod is missing`);
-  return `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(pod)}/${subresource}?${query}`;
+  return `/api/v1/namespaces/${segment(namespace)}/pods/${segment(pod)}/${subresource}?${query}`;
 }
 
 /**
@@ -64,8 +65,18 @@ function outputOf(command: RemoteCommand, fed?: Promise<void>): AsyncIterable<Ou
   return queue;
 }
 
-export function pods(rest: Rest): Service {
+/** kubectl proxy adds X-Forwarded-For to what it receives over TCP, and its client cannot prevent that. */
+const isProxied = ({ requestFields }: HandlerContext): boolean =>
+  requestFields.some((field, i) => i % 2 === 0 && /^(x-forwarded-.+|forwarded|via)$/.test(field));
+
+export function pods(rest: Rest, execThroughProxy: boolean): Service {
   const start = async (context: HandlerContext, given: Command): Promise<RemoteCommand> => {
+    // A proxy that lends its credentials refuses exec by the REST path, which these methods do not have.
+    if (!execThroughProxy && isProxied(context))
+      throw new RpcError(
+        Code.PermissionDenied,
+        "running commands through a proxy is disabled: call the API server directly, or start the cluster with --apiserver-arg grpc-exec-through-proxy=true",
+      );
     const { container, command, stdin, tty } = given;
     if (command.length === 0) throw invalid("the command is missing");
     const streams = { stdin, stdout: true, stderr: !tty, tty };

@@ -1,6 +1,7 @@
 // Calls as requests of the REST API: they take the same way, from authentication
 // to the audit log, so nobody may do more or less by them.
 import { type Duplex, duplexPair } from "node:stream";
+import { StatusError, timeout } from "../../api/status.ts";
 import { HttpTransport } from "../../client/http.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
@@ -8,11 +9,13 @@ import { dialExec, type ExecStreams, type RemoteCommand, UpgradeRefused } from "
 import { Incoming } from "../http/incoming.ts";
 import type { Port } from "../http/listener.ts";
 import { responseOf } from "../http/response.ts";
-import { refusalOf } from "./refusal.ts";
+import type { Grant } from "../model/request.ts";
+import { refusal, refusalOf } from "./refusal.ts";
 
-/** What answers requests of the REST API; none of it rejects. */
+/** What answers requests of the REST API. Only `authorize` rejects. */
 export interface RestHandler {
   fetch(incoming: Incoming): Promise<Response>;
+  authorize(incoming: Incoming): Promise<Grant>;
   /** The answer to a request that takes longer than it may. */
   late(incoming: Incoming): Response;
   upgrade(incoming: Incoming, socket: Duplex, head: Uint8Array): Promise<void>;
@@ -88,6 +91,29 @@ export class Rest {
       }
     } finally {
       done(sent);
+    }
+  }
+
+  /** Asks the authorizer whether the caller may make a request, and audits it, without making it. Rejects with a StatusError if not. */
+  authorize(context: HandlerContext, method: "GET" | "DELETE", path: string): Promise<Grant> {
+    return this.#handler.authorize(new Incoming([":method", method, ":path", path, ...credentialsOf(context)], true, context.client));
+  }
+
+  /**
+   * Runs work that has no REST request under the guards of one: for a caller who may read discovery, on a seat of
+   * flow control, and with a signal for the request timeout. The work must make no request, which could wait for that seat.
+   */
+  async guarded<T>(context: HandlerContext, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { done } = await this.#ask(context, { path: "/api" });
+    const late = new AbortController();
+    const timer = setTimeout(() => late.abort(timeout("request did not complete within the allotted timeout")), this.#timeout);
+    try {
+      return await work(AbortSignal.any([context.signal, late.signal]));
+    } catch (error) {
+      throw error instanceof StatusError ? refusal(error.status) : error;
+    } finally {
+      clearTimeout(timer);
+      done(0);
     }
   }
 

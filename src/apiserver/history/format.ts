@@ -21,6 +21,8 @@ export interface Span {
   until: number;
   /** Which resources were encrypted at rest: see `Encryption.scope`. */
   encrypted: string;
+  /** The revision of the newest tombstone that has been applied to all earlier blocks, if any. */
+  forgotten?: number | undefined;
 }
 
 export interface ChangeHead extends Author {
@@ -34,6 +36,10 @@ export interface Values {
   before: Uint8Array;
   after: Uint8Array;
 }
+
+/** Stands for the value before an object's first change after its history was erased. No object is stored as one byte. */
+export const erasedValue: Buffer = Buffer.of(0);
+export const isErased = (value: Uint8Array): boolean => erasedValue.equals(value);
 
 export interface Block extends Span {
   /** The oldest first. */
@@ -67,7 +73,9 @@ export function encodeBlock(span: Span, changes: readonly (ChangeHead & Values)[
   return block;
 }
 
-function decodeBlock(index: Buffer, compressed: Buffer): Block {
+function decodeBlock(block: Buffer): Block {
+  const indexEnd = BLOCK_HEADER + block.readUInt32LE(4);
+  const [index, compressed] = [block.subarray(BLOCK_HEADER, indexEnd), block.subarray(indexEnd)];
   const { rows, ...span } = JSON.parse(index.toString()) as Span & { rows: Row[] };
   let all: Values[] | undefined;
   const decompress = (): Values[] => {
@@ -90,15 +98,24 @@ function decodeBlock(index: Buffer, compressed: Buffer): Block {
 }
 
 /** The blocks before the first one that is torn or damaged. None for a file of another version. */
-export function decodeSegment(file: Buffer): Block[] {
-  const blocks: Block[] = [];
+export function splitSegment(file: Buffer): Buffer[] {
+  const blocks: Buffer[] = [];
   if (!file.subarray(0, segmentHeader.length).equals(segmentHeader)) return blocks;
   for (let at = segmentHeader.length; at + BLOCK_HEADER <= file.length; ) {
-    const values = at + BLOCK_HEADER + file.readUInt32LE(at + 4);
-    const end = values + file.readUInt32LE(at + 8);
+    const end = at + BLOCK_HEADER + file.readUInt32LE(at + 4) + file.readUInt32LE(at + 8);
     if (end > file.length || crc32(file.subarray(at + 4, end)) !== file.readUInt32LE(at)) break;
-    blocks.push(decodeBlock(file.subarray(at + BLOCK_HEADER, values), file.subarray(values, end)));
+    blocks.push(file.subarray(at, end));
     at = end;
   }
   return blocks;
+}
+
+export const decodeSegment = (file: Buffer): Block[] => splitSegment(file).map(decodeBlock);
+
+/** An encoded block without some changes. It keeps its span, so that it leaves no gap. */
+export function withoutChanges(block: Buffer, isDropped: (change: ChangeHead) => boolean): Buffer {
+  const { changes, values, ...span } = decodeBlock(block);
+  if (!changes.some(isDropped)) return block;
+  const kept = changes.flatMap((change, i) => (isDropped(change) ? [] : { ...change, ...values(i) }));
+  return encodeBlock(span, kept);
 }

@@ -2,6 +2,7 @@
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
+import { redactSecret } from "../../api/rules/redact.ts";
 
 export type Sides<T = KubeObject> = [before: T | undefined, after: T | undefined];
 
@@ -35,24 +36,10 @@ export function isHeartbeat(sides: Sides): boolean {
   return deepEqual(before, after);
 }
 
-type Texts = Readonly<Record<string, string>> | undefined;
-
-/** The placeholders of `kubectl diff`, which show that a value changed. */
-function masked(own: Texts, other: Texts, side: string, isSecret: (key: string, value: string) => boolean): Texts {
-  const mask = (key: string, value: string) => (other?.[key] === undefined || other[key] === value ? "***" : `*** (${side})`);
-  return own && Object.fromEntries(Object.entries(own).map(([key, value]) => [key, isSecret(key, value) ? mask(key, value) : value]));
-}
-
-/** kubectl, kapp and others keep a copy of the whole manifest in an annotation. */
-const holdsManifest = (key: string, value: string): boolean => /applied|original/.test(key) || /\b(data|stringData)\\*"?\s*:/.test(value);
-
+/** With the placeholders of `kubectl diff`, which show that a value changed. */
 export function hideSecretValues(sides: Sides): Sides {
   const [before, after] = sides as Sides<core.Secret>;
-  const hide = (own: core.Secret | undefined, other: core.Secret | undefined, side: string) =>
-    own && {
-      ...own,
-      metadata: { ...own.metadata, annotations: masked(own.metadata.annotations, other?.metadata.annotations, side, holdsManifest) },
-      data: masked(own.data, other?.data, side, () => true),
-    };
+  const hide = (own: core.Secret | undefined, other: core.Secret | undefined, side: string): core.Secret | undefined =>
+    own && redactSecret(own, (valueIn) => ((valueIn(other ?? own) ?? valueIn(own)) === valueIn(own) ? "***" : `*** (${side})`));
   return [hide(before, after, "before"), hide(after, before, "after")];
 }

@@ -4,7 +4,7 @@ import { objectJson } from "../../api/codec/object-json.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { GroupResource } from "../encryption/config.ts";
 import { locate } from "../storage/paths.ts";
-import type { Block, ChangeHead, Values } from "./format.ts";
+import { type Block, type ChangeHead, isErased, type Values } from "./format.ts";
 import { changedFields, hideSecretValues, isHeartbeat, type Sides, withoutBookkeeping } from "./present.ts";
 
 const MAX_CHANGES = 1000;
@@ -20,8 +20,8 @@ export interface ObjectName extends GroupResource {
 }
 
 export interface Query {
-  /** Whether the caller wants this object's changes, and may see them. */
-  selects(object: ObjectName): boolean | Promise<boolean>;
+  /** Whether the caller wants this change, and may see it. */
+  selects(object: ObjectName, change: ChangeHead): boolean | Promise<boolean>;
   /** Milliseconds since the epoch. */
   since: number;
   /** Only changes before this revision. */
@@ -70,7 +70,8 @@ async function describe(
   const type = before.length === 0 ? "created" : after.length === 0 ? "deleted" : "updated";
   const change: FoundChange = { ...head, object, type, fields: [] };
   if (type !== "updated" && !withObjects) return change;
-  const decode = async (value: Uint8Array) => (value.length === 0 ? undefined : withoutBookkeeping(await source.decode(path, value)));
+  const decode = async (value: Uint8Array) =>
+    value.length === 0 || isErased(value) ? undefined : withoutBookkeeping(await source.decode(path, value));
   let sides: Sides;
   try {
     sides = [await decode(before), await decode(after)];
@@ -81,7 +82,7 @@ async function describe(
       problem: `the object can't be decrypted or decoded${error instanceof SyntaxError ? "" : `: ${(error as Error).message}`}`,
     };
   }
-  if (type === "updated") {
+  if (type === "updated" && !isErased(before)) {
     change.fields = changedFields(...sides);
     if (change.fields.length === 0 || (isCore(object, "nodes") && isHeartbeat(sides))) return undefined;
   }
@@ -90,12 +91,13 @@ async function describe(
   return { ...change, before: old && objectJson(old), after: next && objectJson(next) };
 }
 
-export async function findChanges(source: HistorySource, query: Query): Promise<Page> {
+export async function findChanges(source: HistorySource, query: Query, signal?: AbortSignal): Promise<Page> {
   const page: Page = { changes: [], gaps: [] };
   const limit = Math.min(query.limit || MAX_CHANGES, MAX_CHANGES);
   let [bytes, sliceEnd] = [0, performance.now() + SLICE];
   let newer: Pick<Block, "after" | "since"> | undefined;
   for await (const block of source.blocks()) {
+    signal?.throwIfAborted();
     newer ??= { after: Math.max(block.through, source.revision), since: Date.now() };
     if (block.through !== newer.after && newer.after < query.below) page.gaps.push({ from: block.until, to: newer.since });
     newer = block;
@@ -103,7 +105,7 @@ export async function findChanges(source: HistorySource, query: Query): Promise<
       const head = block.changes[i]!;
       const object = head.revision < query.below && head.time >= query.since ? locate(head.path) : undefined;
       if (performance.now() > sliceEnd) sliceEnd = await nextTurn().then(() => performance.now() + SLICE);
-      if (!object || !(await query.selects(object))) continue;
+      if (!object || !(await query.selects(object, head))) continue;
       const last = page.changes.at(-1)?.revision;
       if ((page.changes.length >= limit || bytes >= PAGE_BYTES) && last !== head.revision) return { ...page, next: head.revision + 1 };
       const change = await describe(source, head, object, block.values(i), query);

@@ -5,6 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { SimulatedClock } from "../../client/clock.ts";
 import { MemoryStore } from "../../store/memory.ts";
+import { historyText } from "../../testing/history.ts";
+import { until } from "../../testing/until.ts";
 import { AUTHOR_KEY, authorOp } from "../storage/author.ts";
 import { Codec } from "../storage/codec.ts";
 import { protobufForm } from "../stored-form.ts";
@@ -35,9 +37,15 @@ function setUp(maxBytes = 2 ** 20) {
     files,
     bytes: () => files().reduce((sum, file) => sum + fs.statSync(file).size, 0),
     /** Closing its client is as a kill: it writes nothing more. */
-    async start() {
+    async start(own = dir) {
       const [clock, client] = [new SimulatedClock(), store.client()];
-      const recorder = new HistoryRecorder({ store: client, dir, maxBytes, clock, codec: new Codec(protobufForm, "application/json") });
+      const recorder = new HistoryRecorder({
+        store: client,
+        dir: own,
+        maxBytes,
+        clock,
+        codec: new Codec(protobufForm, "application/json"),
+      });
       await recorder.start((await store.status()).revision);
       return { recorder, clock };
     },
@@ -139,4 +147,38 @@ test("no damaged byte goes unnoticed", async () => {
   const { length } = decodeSegment(file);
   for (let at = 0; at < file.length; at++)
     expect(decodeSegment(Buffer.from(file).fill(file[at]! ^ 1, at, at + 1)).length).toBeLessThan(length);
+});
+
+const shop = { group: "", resource: "namespaces", namespace: "", name: "shop" };
+const admin = { user: { name: "admin", groups: [] } };
+
+test("every control plane erases a namespace, also one that was down until etcd compacted the request", async () => {
+  const { start, put, store, dir } = setUp();
+  const [asked, running, down] = [await start(), await start(`${dir}-running`), await start(`${dir}-down`)];
+  for (const path of ["namespaces/shop", "secrets/shop/a", "example.com/things/shop/b"]) await put(path, "leaked");
+  await put("secrets/shop2/kept");
+  await all(running.recorder);
+  await down.recorder.stop();
+  for (const other of ["running", "down"]) expect(historyText(`${dir}-${other}`)).toContain("leaked");
+  expect(await asked.recorder.forget([shop], admin)).toBe(3);
+  expect(historyText(dir)).not.toContain("leaked");
+  await store.compact(await put("leases/default/a"));
+  await put("secrets/shop/a", "rotated");
+  const back = await start(`${dir}-down`);
+  for (const other of ["running", "down"]) await until(`${other} has erased it`, () => !historyText(`${dir}-${other}`).includes("leaked"));
+  for (const { recorder } of [asked, running, back]) expect(names(await all(recorder))).toEqual(["kept ann", "a ann"]);
+  for (const suffix of ["", "-running", "-down"]) expect(historyText(dir + suffix)).not.toContain("leaked");
+  expect((await all(asked.recorder)).gaps).toMatchObject([{ from: 0 }]);
+});
+
+test("erasing also covers what a kill left: a torn block and a temporary file", async () => {
+  const { start, put, files, dir } = setUp();
+  const first = await start();
+  await put("secrets/shop/leaked");
+  await first.recorder.stop();
+  const file = files()[0]!;
+  fs.copyFileSync(file, `${file}.1.0.tmp`);
+  fs.truncateSync(file, fs.statSync(file).size - 1);
+  await (await start()).recorder.forget([shop], admin);
+  expect(historyText(dir)).not.toContain("leaked");
 });

@@ -6,11 +6,13 @@ import { type Clock, realClock, type Timer } from "../../client/clock.ts";
 import type { StoreClient, Watch, WatchEvent } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import type { Encryption } from "../encryption/mod.ts";
-import { AUTHOR_KEY, hasHistory, parseAuthor } from "../storage/author.ts";
+import { AUTHOR_KEY, authorOp, hasHistory, parseAuthor, TOMBSTONE_PREFIX, type Writer } from "../storage/author.ts";
 import type { Codec } from "../storage/codec.ts";
 import { prefixEnd } from "../storage/prefix.ts";
-import { type Block, type ChangeHead, encodeBlock, type Values } from "./format.ts";
+import { type Block, type ChangeHead, encodeBlock, erasedValue, isErased, type Values } from "./format.ts";
+import type { ObjectName } from "./query.ts";
 import { newestBlock, readBlocks, SegmentWriter } from "./segments.ts";
+import { Tombstones, tombstonePath, tombstonesOf } from "./tombstones.ts";
 
 const log = logger("kube-apiserver");
 
@@ -54,6 +56,11 @@ export class HistoryRecorder {
   #timer: Timer | undefined;
   readonly #waiters = new Set<() => void>();
   #problem: string | undefined;
+  readonly #tombstones = new Tombstones();
+  /** See `Span.forgotten`. */
+  #forgotten: number | undefined;
+  #erasing: Promise<void> = Promise.resolve();
+  #isStopped = false;
 
   constructor(options: RecorderOptions) {
     this.#options = { ...options, prefix: `/${(options.storePrefix ?? "registry").replace(/^\/+|\/+$/g, "")}/` };
@@ -66,19 +73,23 @@ export class HistoryRecorder {
     this.#restartAt(revision);
     try {
       const last = await newestBlock(this.#options.dir);
-      if (last && last.through <= revision) this.#written = { through: last.through, until: last.until, encrypted: last.encrypted };
-      else if (last) {
+      if (last && last.through <= revision) {
+        this.#written = { through: last.through, until: last.until, encrypted: last.encrypted };
+        this.#forgotten = last.forgotten;
+      } else if (last) {
         log.warn("Deleting the object history, because etcd is at an earlier revision", { revision, recorded: last.through });
         this.#writer.clear();
       }
     } catch (error) {
       log.error("Failed to read the object history; continuing with a gap", error);
     }
-    this.#follow();
+    await this.#resume();
   }
 
   async stop(): Promise<void> {
     if (this.#watch) await this.#catchUp(STOP_TIMEOUT);
+    this.#isStopped = true;
+    await this.#erasing;
     this.#flush();
     this.#pause();
     this.#writer.close();
@@ -86,11 +97,30 @@ export class HistoryRecorder {
 
   /** The newest first, with every change that was acknowledged before. Throws if the recorder is behind. */
   async *blocks(): AsyncGenerator<Block> {
-    const isCurrent = await this.#catchUp(READ_TIMEOUT);
-    if (this.#pending.length > 0) this.#flush();
-    if (!isCurrent || !this.#watch)
-      throw serviceUnavailable(`the history is not up to date: ${this.#problem ?? "etcd did not respond in time"}`);
+    await this.#sync();
     yield* readBlocks(this.#options.dir);
+  }
+
+  /**
+   * Erases the history of objects; for a Namespace, also of everything in it. Resolves to the number of changes
+   * once they are gone from this server's files.
+   */
+  async forget(objects: readonly ObjectName[], writer: Writer): Promise<number> {
+    const { store, prefix } = this.#options;
+    const paths = objects.map(tombstonePath);
+    let count = 0;
+    for await (const { changes } of this.blocks())
+      count += changes.filter(({ path }) => tombstonesOf(path).some((tombstone) => paths.includes(tombstone))).length;
+    const puts = [...new Set(paths), AUTHOR_KEY].map((path) => authorOp(Buffer.from(prefix + path), writer));
+    await store.txn([], puts);
+    await this.#sync();
+    return count;
+  }
+
+  /** Of a key below the storage prefix; undefined if it does not exist. */
+  async createRevision(path: string): Promise<number | undefined> {
+    const { store, prefix } = this.#options;
+    return (await store.range(Buffer.from(prefix + path))).kvs[0]?.createRevision;
   }
 
   /** The last revision that is on disk. */
@@ -102,6 +132,16 @@ export class HistoryRecorder {
   async decode(path: string, stored: Uint8Array): Promise<KubeObject> {
     const { encryption, prefix, codec } = this.#options;
     return codec.decode({ value: (await encryption?.unseal(prefix, path, stored)) ?? stored, modRevision: 0 });
+  }
+
+  /** Rejects unless the files have every acknowledged change, and none that was to be erased. */
+  async #sync(): Promise<void> {
+    const isCurrent = await this.#catchUp(READ_TIMEOUT);
+    const { newest } = this.#tombstones;
+    await this.#erasing;
+    if (this.#pending.length > 0) this.#flush();
+    if (!isCurrent || !this.#watch || (this.#forgotten ?? 0) < newest)
+      throw serviceUnavailable(`the history is not up to date: ${this.#problem ?? "etcd did not respond in time"}`);
   }
 
   #catchUp(timeout: number): Promise<boolean> {
@@ -132,7 +172,34 @@ export class HistoryRecorder {
     this.#seen = revision;
   }
 
+  /** Reads the tombstones first, because the watch misses those that were written during a gap. */
+  async #resume(): Promise<void> {
+    const { store, prefix } = this.#options;
+    const start = prefix + TOMBSTONE_PREFIX;
+    try {
+      const { kvs } = await store.range(Buffer.from(start), { end: prefixEnd(start) });
+      for (const { key, modRevision } of kvs) this.#tombstones.add(Buffer.from(key).toString("utf8", prefix.length), modRevision);
+    } catch (error) {
+      return this.#retry((error as Error).message);
+    }
+    if (this.#isStopped) return;
+    this.#follow();
+    this.#applyTombstones();
+  }
+
+  #applyTombstones(): void {
+    const erase = async (): Promise<void> => {
+      const { newest } = this.#tombstones;
+      if (newest <= (this.#forgotten ?? 0) || this.#isStopped) return;
+      await this.#writer.erase(({ path, revision }) => this.#tombstones.covers(path, revision));
+      this.#forgotten = newest;
+      this.#flush();
+    };
+    this.#erasing = this.#erasing.then(erase).catch((error: Error) => this.#retry(error.message));
+  }
+
   #follow(): void {
+    this.#pause();
     const { store, prefix } = this.#options;
     this.#seen = this.#written.through;
     const options = { end: prefixEnd(prefix), startRevision: this.#seen + 1, prevKv: true, progressNotify: true };
@@ -147,7 +214,7 @@ export class HistoryRecorder {
         if (compacted === undefined) return this.#retry(`the watch on etcd closed (${error?.message})`);
         log.warn("The object history has a gap, because etcd compacted changes that were not recorded", { after: this.#seen, compacted });
         this.#restartAt(compacted);
-        this.#follow();
+        void this.#resume();
       },
     });
     this.#watch = watch;
@@ -162,6 +229,11 @@ export class HistoryRecorder {
     const author = (stamp && parseAuthor(stamp.kv.value)) ?? { time: Date.now(), user: "" };
     for (const [i, { type, kv, prevKv }] of events.entries()) {
       const path = paths[i]!;
+      if (path.startsWith(TOMBSTONE_PREFIX)) {
+        if (type === "put") this.#tombstones.add(path, revision);
+        this.#applyTombstones();
+        continue;
+      }
       if (path === AUTHOR_KEY || !hasHistory(path)) continue;
       // etcd leaves out a previous value that it has compacted meanwhile.
       if (!prevKv && (type === "delete" || kv.version > 1)) {
@@ -169,7 +241,8 @@ export class HistoryRecorder {
         if (this.#flush()) this.#restartAt(revision);
         return;
       }
-      const [before, after] = [prevKv?.value ?? absent, type === "put" ? kv.value : absent];
+      const before = prevKv && this.#tombstones.covers(path, prevKv.modRevision) ? erasedValue : (prevKv?.value ?? absent);
+      const after = type === "put" ? kv.value : absent;
       this.#pending.push({ ...author, path, revision, before, after });
       this.#pendingBytes += before.length + after.length;
     }
@@ -195,9 +268,11 @@ export class HistoryRecorder {
     try {
       // Older blocks may have in plain text what is now to be encrypted, and so may the value before a change.
       if (next.encrypted !== "" && next.encrypted !== this.#written.encrypted) this.#writer.clear();
-      const seal = (path: string, value: Uint8Array) => encryption?.seal(prefix, path, value) ?? value;
-      const changes = this.#pending.map((c) => ({ ...c, before: seal(c.path, c.before), after: seal(c.path, c.after) }));
-      this.#writer.append(encodeBlock({ after, since, ...next }, changes));
+      const seal = (path: string, value: Uint8Array) => (isErased(value) ? value : (encryption?.seal(prefix, path, value) ?? value));
+      const changes = this.#pending
+        .filter((c) => !this.#tombstones.covers(c.path, c.revision))
+        .map((c) => ({ ...c, before: seal(c.path, c.before), after: seal(c.path, c.after) }));
+      this.#writer.append(encodeBlock({ after, since, ...next, forgotten: this.#forgotten }, changes));
     } catch (error) {
       this.#retry((error as Error).message);
       return false;
@@ -225,6 +300,6 @@ export class HistoryRecorder {
     if (this.#problem === undefined) log.warn("Failed to record the object history; retrying", { err: problem });
     this.#problem = problem;
     this.#pause();
-    this.#timer = this.#clock.after(RETRY_DELAY, () => this.#follow());
+    if (!this.#isStopped) this.#timer = this.#clock.after(RETRY_DELAY, () => void this.#resume());
   }
 }

@@ -1,9 +1,11 @@
 // The history's directory: numbered segment files, of which the oldest are deleted to stay within a size.
-// Nothing here waits for the disk. What a crash loses is still in etcd, and the recorder reads it again.
+// Only erasing waits for the disk. What a crash loses is still in etcd, and the recorder reads it again.
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { type Block, decodeSegment, segmentHeader } from "./format.ts";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { writeDurable } from "../../platform/files.ts";
+import { type Block, type ChangeHead, decodeSegment, segmentHeader, splitSegment, withoutChanges } from "./format.ts";
 
 const MAX_SEGMENT_BYTES = 2 * 2 ** 20;
 /** So that deleting one frees only a small part of the history. */
@@ -14,12 +16,14 @@ const DIGITS = 12;
 const namesIn = (dir: string): string[] =>
   (existsSync(dir) ? readdirSync(dir) : []).filter((name) => /^\d{12}\.history$/.test(name)).sort();
 
+/** Undefined if it has been deleted since it was listed. */
+const readSegment = (path: string): Promise<Buffer | undefined> =>
+  readFile(path).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? undefined : Promise.reject(error)));
+
 /** The newest first. Another process may be writing meanwhile. */
 export async function* readBlocks(dir: string): AsyncGenerator<Block> {
   for (const name of namesIn(dir).reverse()) {
-    const file = await readFile(join(dir, name)).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== "ENOENT") throw error;
-    });
+    const file = await readSegment(join(dir, name));
     if (file) yield* decodeSegment(file).reverse();
   }
 }
@@ -60,6 +64,24 @@ export class SegmentWriter {
     }
   }
 
+  /** Rewrites the present segments without some changes, and without damaged blocks, which may hold them. Appending goes on meanwhile. */
+  async erase(isDropped: (change: ChangeHead) => boolean): Promise<void> {
+    this.close();
+    // What a kill during an earlier call left.
+    for (const name of readdirSync(this.#dir)) if (/\.history\..*\.tmp$/.test(name)) rmSync(join(this.#dir, name));
+    for (const name of namesIn(this.#dir)) {
+      const path = join(this.#dir, name);
+      const file = await readSegment(path);
+      if (!file) continue;
+      const parts = [segmentHeader];
+      for (const block of splitSegment(file)) parts.push(await nextTurn(withoutChanges(block, isDropped)));
+      const rewritten = Buffer.concat(parts);
+      if (!rewritten.equals(file) && existsSync(path)) writeDurable(path, rewritten, 0o600);
+    }
+    // The next append reads the new sizes.
+    this.close();
+  }
+
   clear(): void {
     this.#list();
     this.#shrinkTo(-1);
@@ -75,7 +97,7 @@ export class SegmentWriter {
     const all = namesIn(this.#dir).map((name) => ({ name, bytes: statSync(join(this.#dir, name)).size }));
     for (const { name, bytes } of all) if (bytes <= segmentHeader.length) rmSync(join(this.#dir, name));
     this.#segments = all.filter(({ bytes }) => bytes > segmentHeader.length);
-    this.#next = Number.parseInt(all.at(-1)?.name ?? "0", 10) + 1;
+    this.#next = Math.max(this.#next, Number.parseInt(all.at(-1)?.name ?? "0", 10) + 1);
   }
 
   #shrinkTo(bytes: number): void {

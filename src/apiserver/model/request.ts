@@ -69,3 +69,10 @@ export interface Decision {
 
 /** Whether the server's authorizers allow something. A promise only if a webhook has to be asked. */
 export type Allowed = (attributes: Attributes) => boolean | Promise<boolean>;
+
+/** A request that the authorizer has allowed. */
+export interface Grant {
+  readonly user: UserInfo;
+  /** Whether the same caller may use the same verb on a wider target. The question is not audited. */
+  covers(resource: NonNullable<Attributes["resource"]>): Promise<boolean>;
+}

@@ -105,6 +105,7 @@ export const apiServerOptions = {
     integer("N", 0, "maximum number of concurrent streams per HTTP/2 connection; 0 means 100", [0, 1_000_000]),
   ),
   goawayChance,
+  grpcExecThroughProxy: bool(false, "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy"),
   /** As upstream has it, 0 is the default. */
   requestTimeout: { ...requestTimeout, parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback },
   shutdownDelay: as("shutdown-delay-duration", duration(0, "how long to keep serving after a termination signal, while /readyz fails")),

@@ -5,6 +5,8 @@ import { impersonators, loopback, type RequestContext } from "../model/request.t
 
 /** Below the storage prefix. Without a slash, it is in no collection. */
 export const AUTHOR_KEY = "kubun-author";
+/** Begins the keys of history/tombstones.ts. */
+export const TOMBSTONE_PREFIX = "kubun-forget-";
 
 export interface Author {
   /** Milliseconds since the epoch. */

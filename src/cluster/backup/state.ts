@@ -1,6 +1,6 @@
 // A cluster's state as a stream of parts: `readState` produces it, `writeState` makes a cluster of it,
 // and archive.ts turns it into a file and back.
-import { AUTHOR_KEY } from "../../apiserver/storage/author.ts";
+import { AUTHOR_KEY, TOMBSTONE_PREFIX } from "../../apiserver/storage/author.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 
 /** The first part. */
@@ -75,9 +75,10 @@ export const isInVolume = (path: string): boolean => /^node\d*\/volumes\/[^/]+\/
 /** The same, or part of an image's layer. Its links are not followed, and it keeps its owner. */
 export const isForeign = (path: string): boolean => /^node\d*\/(volumes|runtime\/images\/layers)\/[^/]+\//.test(path);
 
-/** Below the prefix: what says which control planes run, and would lead clients of a copy to the original. */
+/** Below the prefix: what belongs to the control planes' history, or says which of them run and would lead clients of a copy to the original. */
 export const isOfControlPlanes = (path: string): boolean =>
   path === AUTHOR_KEY ||
+  path.startsWith(TOMBSTONE_PREFIX) ||
   /^(masterleases\/|peerserverleases\/|configmaps\/kube-system\/kubun-control-planes$|endpointslices\/kube-system\/kube-dns-|leases\/kube-system\/kube-(controller-manager|scheduler)$)/.test(
     path,
   );

@@ -1,7 +1,7 @@
 // A cluster's objects as they were at an earlier time: today's, with the later changes of the history undone.
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
-import type { Block } from "../../apiserver/history/format.ts";
+import { type Block, isErased } from "../../apiserver/history/format.ts";
 import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
 import { hasHistory } from "../../apiserver/storage/author.ts";
 import { pathOf, type StoredObject } from "../backup/state.ts";
@@ -36,7 +36,8 @@ export async function undoSince(time: number, snapshot: Snapshot, blocks: AsyncI
     for (let i = block.changes.length - 1; first >= 0 && i >= first; i--) {
       const change = block.changes[i]!;
       if (change.revision > revision) continue;
-      undone.set(change.path, Buffer.from(block.values(i).before));
+      const { before } = block.values(i);
+      if (!isErased(before)) undone.set(change.path, Buffer.from(before));
       firstUndone = change.revision;
     }
   }

@@ -5,6 +5,7 @@ import { encodeYaml } from "../../api/codec/yaml.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { type KubeObject, parseApiVersion } from "../../api/object.ts";
+import { redactSecret } from "../../api/rules/redact.ts";
 import { HttpTransport } from "../../client/http.ts";
 import { defaultConfig } from "../../client/kubeconfig.ts";
 import { builtin, pods } from "../../client/resources.ts";
@@ -16,7 +17,6 @@ import type { Started } from "./protocol.ts";
 /** Milliseconds. A cluster that has stopped responding may be why the command failed. */
 const TIMEOUT = 60_000;
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
-const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 /** Takes a step that failed, so that the others still run. */
 type Note = (what: string) => (error: unknown) => void;
@@ -34,10 +34,8 @@ async function listable(api: ApiTransport, note: Note): Promise<Target[]> {
 
 /** CI systems publish artifacts, so a Secret keeps only its keys. */
 function shown({ group, resource }: Target, { metadata: { managedFields: _, ...metadata }, ...object }: KubeObject): object {
-  if (group !== "" || resource !== "secrets") return { metadata, ...object };
-  const { [LAST_APPLIED]: __, ...annotations } = metadata.annotations ?? {};
-  const data = Object.fromEntries(Object.keys((object as coreV1.Secret).data ?? {}).map((key) => [key, "REDACTED"]));
-  return { metadata: { ...metadata, annotations }, ...object, data };
+  const whole = { metadata, ...object };
+  return group === "" && resource === "secrets" ? redactSecret(whole as coreV1.Secret, () => "REDACTED") : whole;
 }
 
 async function saveObjects(api: ApiTransport, dir: string, note: Note): Promise<void> {

@@ -9,9 +9,13 @@ import type { TestApiServer } from "../../../testing/api-server.ts";
  * answer their input with "got INPUT" and their terminal's width, say on stderr
  * what they are, and end with 7.
  */
-export async function startKubelet(s: TestApiServer): Promise<AsyncDisposable> {
+export async function startKubelet(s: TestApiServer): Promise<AsyncDisposable & { urls: string[] }> {
+  const urls: string[] = [];
   const kubelet = createServer({ ...s.pki.leaf({ name: "kubelet", commonName: "system:node:n", hosts: ["127.0.0.1"] }) });
-  kubelet.on("request", (_, response) => response.end("first\nsecond\n"));
+  kubelet.on("request", (request, response) => {
+    urls.push(request.url!);
+    response.end("first\nsecond\n");
+  });
   kubelet.on("upgrade", async (request, socket, head) => {
     const upgrade = { request, socket, head };
     const session = await acceptExec(upgrade, execStreams(queryOf(upgrade)));
@@ -29,6 +33,7 @@ export async function startKubelet(s: TestApiServer): Promise<AsyncDisposable> {
   const pod = { metadata: { name: "p" }, spec: { nodeName: "n", containers: [{ name: "c", image: "x" }] } };
   await s.call("POST", "/api/v1/namespaces/default/pods", pod);
   return {
+    urls,
     async [Symbol.asyncDispose]() {
       kubelet.closeAllConnections();
       await new Promise((resolve) => kubelet.close(resolve));

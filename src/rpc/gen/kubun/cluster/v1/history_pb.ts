@@ -12,7 +12,55 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kubun/cluster/v1/history.proto.
  */
 export const file_kubun_cluster_v1_history: GenFile = /*@__PURE__*/
-  fileDesc("Ch5rdWJ1bi9jbHVzdGVyL3YxL2hpc3RvcnkucHJvdG8SEGt1YnVuLmNsdXN0ZXIudjEiowEKEkxpc3RDaGFuZ2VzUmVxdWVzdBIQCghyZXNvdXJjZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDAoEbmFtZRgDIAEoCRINCgVzaW5jZRgEIAEoAxIUCgx3aXRoX29iamVjdHMYBSABKAgSFAoMc2hvd19zZWNyZXRzGAYgASgIEg0KBWxpbWl0GAcgASgFEhAKCGNvbnRpbnVlGAggASgJIncKE0xpc3RDaGFuZ2VzUmVzcG9uc2USKQoHY2hhbmdlcxgBIAMoCzIYLmt1YnVuLmNsdXN0ZXIudjEuQ2hhbmdlEhAKCGNvbnRpbnVlGAIgASgJEiMKBGdhcHMYAyADKAsyFS5rdWJ1bi5jbHVzdGVyLnYxLkdhcCIfCgNHYXASDAoEZnJvbRgBIAEoAxIKCgJ0bxgCIAEoAyLCAgoGQ2hhbmdlEisKBHR5cGUYASABKA4yHS5rdWJ1bi5jbHVzdGVyLnYxLkNoYW5nZS5UeXBlEgwKBHRpbWUYAiABKAMSEAoIcmV2aXNpb24YAyABKAMSEAoIcmVzb3VyY2UYBCABKAkSEQoJbmFtZXNwYWNlGAUgASgJEgwKBG5hbWUYBiABKAkSDAoEdXNlchgHIAEoCRIUCgxpbXBlcnNvbmF0b3IYCCABKAkSDwoHbWFuYWdlchgJIAEoCRIOCgZmaWVsZHMYCiADKAkSDgoGYmVmb3JlGAsgASgJEg0KBWFmdGVyGAwgASgJEg8KB3Byb2JsZW0YDSABKAkiQwoEVHlwZRIUChBUWVBFX1VOU1BFQ0lGSUVEEAASCwoHQ1JFQVRFRBABEgsKB1VQREFURUQQAhILCgdERUxFVEVEEAMycAoNT2JqZWN0SGlzdG9yeRJfCgtMaXN0Q2hhbmdlcxIkLmt1YnVuLmNsdXN0ZXIudjEuTGlzdENoYW5nZXNSZXF1ZXN0GiUua3VidW4uY2x1c3Rlci52MS5MaXN0Q2hhbmdlc1Jlc3BvbnNlIgOQAgFiBnByb3RvMw");
+  fileDesc("Ch5rdWJ1bi9jbHVzdGVyL3YxL2hpc3RvcnkucHJvdG8SEGt1YnVuLmNsdXN0ZXIudjEiQgoNRm9yZ2V0UmVxdWVzdBIQCghyZXNvdXJjZRgBIAEoCRIRCgluYW1lc3BhY2UYAiABKAkSDAoEbmFtZRgDIAEoCSIhCg5Gb3JnZXRSZXNwb25zZRIPCgdjaGFuZ2VzGAEgASgFIqMBChJMaXN0Q2hhbmdlc1JlcXVlc3QSEAoIcmVzb3VyY2UYASABKAkSEQoJbmFtZXNwYWNlGAIgASgJEgwKBG5hbWUYAyABKAkSDQoFc2luY2UYBCABKAMSFAoMd2l0aF9vYmplY3RzGAUgASgIEhQKDHNob3dfc2VjcmV0cxgGIAEoCBINCgVsaW1pdBgHIAEoBRIQCghjb250aW51ZRgIIAEoCSJ3ChNMaXN0Q2hhbmdlc1Jlc3BvbnNlEikKB2NoYW5nZXMYASADKAsyGC5rdWJ1bi5jbHVzdGVyLnYxLkNoYW5nZRIQCghjb250aW51ZRgCIAEoCRIjCgRnYXBzGAMgAygLMhUua3VidW4uY2x1c3Rlci52MS5HYXAiHwoDR2FwEgwKBGZyb20YASABKAMSCgoCdG8YAiABKAMiwgIKBkNoYW5nZRIrCgR0eXBlGAEgASgOMh0ua3VidW4uY2x1c3Rlci52MS5DaGFuZ2UuVHlwZRIMCgR0aW1lGAIgASgDEhAKCHJldmlzaW9uGAMgASgDEhAKCHJlc291cmNlGAQgASgJEhEKCW5hbWVzcGFjZRgFIAEoCRIMCgRuYW1lGAYgASgJEgwKBHVzZXIYByABKAkSFAoMaW1wZXJzb25hdG9yGAggASgJEg8KB21hbmFnZXIYCSABKAkSDgoGZmllbGRzGAogAygJEg4KBmJlZm9yZRgLIAEoCRINCgVhZnRlchgMIAEoCRIPCgdwcm9ibGVtGA0gASgJIkMKBFR5cGUSFAoQVFlQRV9VTlNQRUNJRklFRBAAEgsKB0NSRUFURUQQARILCgdVUERBVEVEEAISCwoHREVMRVRFRBADMr0BCg1PYmplY3RIaXN0b3J5El8KC0xpc3RDaGFuZ2VzEiQua3VidW4uY2x1c3Rlci52MS5MaXN0Q2hhbmdlc1JlcXVlc3QaJS5rdWJ1bi5jbHVzdGVyLnYxLkxpc3RDaGFuZ2VzUmVzcG9uc2UiA5ACARJLCgZGb3JnZXQSHy5rdWJ1bi5jbHVzdGVyLnYxLkZvcmdldFJlcXVlc3QaIC5rdWJ1bi5jbHVzdGVyLnYxLkZvcmdldFJlc3BvbnNlYgZwcm90bzM");
+
+/**
+ * The fields are as in ListChangesRequest, but `resource` and `name` are required.
+ *
+ * @generated from message kubun.cluster.v1.ForgetRequest
+ */
+export type ForgetRequest = Message<"kubun.cluster.v1.ForgetRequest"> & {
+  /**
+   * @generated from field: string resource = 1;
+   */
+  resource: string;
+
+  /**
+   * @generated from field: string namespace = 2;
+   */
+  namespace: string;
+
+  /**
+   * @generated from field: string name = 3;
+   */
+  name: string;
+};
+
+/**
+ * Describes the message kubun.cluster.v1.ForgetRequest.
+ * Use `create(ForgetRequestSchema)` to create a new message.
+ */
+export const ForgetRequestSchema: GenMessage<ForgetRequest> = /*@__PURE__*/
+  messageDesc(file_kubun_cluster_v1_history, 0);
+
+/**
+ * @generated from message kubun.cluster.v1.ForgetResponse
+ */
+export type ForgetResponse = Message<"kubun.cluster.v1.ForgetResponse"> & {
+  /**
+   * How many changes this server erased.
+   *
+   * @generated from field: int32 changes = 1;
+   */
+  changes: number;
+};
+
+/**
+ * Describes the message kubun.cluster.v1.ForgetResponse.
+ * Use `create(ForgetResponseSchema)` to create a new message.
+ */
+export const ForgetResponseSchema: GenMessage<ForgetResponse> = /*@__PURE__*/
+  messageDesc(file_kubun_cluster_v1_history, 1);
 
 /**
  * @generated from message kubun.cluster.v1.ListChangesRequest
@@ -81,7 +129,7 @@ export type ListChangesRequest = Message<"kubun.cluster.v1.ListChangesRequest"> 
  * Use `create(ListChangesRequestSchema)` to create a new message.
  */
 export const ListChangesRequestSchema: GenMessage<ListChangesRequest> = /*@__PURE__*/
-  messageDesc(file_kubun_cluster_v1_history, 0);
+  messageDesc(file_kubun_cluster_v1_history, 2);
 
 /**
  * @generated from message kubun.cluster.v1.ListChangesResponse
@@ -112,7 +160,7 @@ export type ListChangesResponse = Message<"kubun.cluster.v1.ListChangesResponse"
  * Use `create(ListChangesResponseSchema)` to create a new message.
  */
 export const ListChangesResponseSchema: GenMessage<ListChangesResponse> = /*@__PURE__*/
-  messageDesc(file_kubun_cluster_v1_history, 1);
+  messageDesc(file_kubun_cluster_v1_history, 3);
 
 /**
  * @generated from message kubun.cluster.v1.Gap
@@ -136,7 +184,7 @@ export type Gap = Message<"kubun.cluster.v1.Gap"> & {
  * Use `create(GapSchema)` to create a new message.
  */
 export const GapSchema: GenMessage<Gap> = /*@__PURE__*/
-  messageDesc(file_kubun_cluster_v1_history, 2);
+  messageDesc(file_kubun_cluster_v1_history, 4);
 
 /**
  * @generated from message kubun.cluster.v1.Change
@@ -207,7 +255,8 @@ export type Change = Message<"kubun.cluster.v1.Change"> & {
   fields: string[];
 
   /**
-   * JSON in the storage version, without managedFields and resourceVersion. Empty where the object did not exist.
+   * JSON in the storage version, without managedFields and resourceVersion. Empty where the object did not exist,
+   * or where Forget erased it.
    *
    * @generated from field: string before = 11;
    */
@@ -231,7 +280,7 @@ export type Change = Message<"kubun.cluster.v1.Change"> & {
  * Use `create(ChangeSchema)` to create a new message.
  */
 export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
-  messageDesc(file_kubun_cluster_v1_history, 3);
+  messageDesc(file_kubun_cluster_v1_history, 5);
 
 /**
  * @generated from enum kubun.cluster.v1.Change.Type
@@ -262,7 +311,7 @@ export enum Change_Type {
  * Describes the enum kubun.cluster.v1.Change.Type.
  */
 export const Change_TypeSchema: GenEnum<Change_Type> = /*@__PURE__*/
-  enumDesc(file_kubun_cluster_v1_history, 3, 0);
+  enumDesc(file_kubun_cluster_v1_history, 5, 0);
 
 /**
  * @generated from service kubun.cluster.v1.ObjectHistory
@@ -270,7 +319,8 @@ export const Change_TypeSchema: GenEnum<Change_Type> = /*@__PURE__*/
 export const ObjectHistory: GenService<{
   /**
    * Lists changes, the newest first. The history of one object needs the permission to get it. Other lists
-   * leave out the resources and namespaces that the caller may not list.
+   * leave out the resources and namespaces that the caller may not list. A permission in a namespace does not
+   * cover an earlier namespace of that name, and one for a name covers only the present object.
    * Fails with UNIMPLEMENTED if this API server keeps no history.
    *
    * @generated from rpc kubun.cluster.v1.ObjectHistory.ListChanges
@@ -279,6 +329,17 @@ export const ObjectHistory: GenService<{
     methodKind: "unary";
     input: typeof ListChangesRequestSchema;
     output: typeof ListChangesResponseSchema;
+  },
+  /**
+   * Erases the history of an object; for a Namespace, also of everything in it. It returns once this server's files
+   * are rewritten, and the other control planes follow. Needs the verb "delete" on the non-resource URL /history.
+   *
+   * @generated from rpc kubun.cluster.v1.ObjectHistory.Forget
+   */
+  forget: {
+    methodKind: "unary";
+    input: typeof ForgetRequestSchema;
+    output: typeof ForgetResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_kubun_cluster_v1_history, 0);

@@ -1,0 +1,66 @@
+// Which changes a caller may see. Permissions are for names, and names are reused, so each reaches back only so far:
+//
+//   across the cluster   every change
+//   in a namespace       those since the present namespace was created
+//   for one name         those since the present object was created
+//
+// etcd's create revision of a key changes exactly when the UID does, and needs no value to be decrypted.
+import { isForbidden } from "../../api/status.ts";
+import type { Target } from "../../client/transport.ts";
+import type { Grant } from "../model/request.ts";
+import type { ChangeHead } from "./format.ts";
+import type { ObjectName } from "./query.ts";
+
+const NEVER = Number.POSITIVE_INFINITY;
+
+export interface AccessOptions {
+  /** Asks the authorizer about a get or, without a name, a list. Rejects unless it is allowed. */
+  authorize(target: Target): Promise<Grant>;
+  versionOf(target: ObjectName): string;
+  /** Of a key below the storage prefix; undefined if it does not exist. */
+  createRevision(path: string): Promise<number | undefined>;
+}
+
+function once<T>(answers: Map<string, T>, { group, resource, namespace, name }: ObjectName, ask: () => T): T {
+  const key = `${group}/${resource}/${namespace}/${name}`;
+  if (!answers.has(key)) answers.set(key, ask());
+  return answers.get(key)!;
+}
+
+/** Keeps the answers, so it is for one call. A target without a name is a list. */
+export class HistoryAccess {
+  readonly #options: AccessOptions;
+  readonly #grants = new Map<string, Promise<Grant | undefined>>();
+  readonly #firstRevisions = new Map<string, Promise<number>>();
+
+  constructor(options: AccessOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined if the caller may not read the target today. */
+  grant(target: ObjectName): Promise<Grant | undefined> {
+    const { authorize, versionOf } = this.#options;
+    return once(this.#grants, target, () =>
+      authorize({ ...target, version: versionOf(target) }).catch((error: unknown) =>
+        isForbidden(error) ? undefined : Promise.reject(error),
+      ),
+    );
+  }
+
+  async shows(target: ObjectName, { path, revision }: ChangeHead): Promise<boolean> {
+    return revision >= (await once(this.#firstRevisions, target, () => this.#firstRevision(target, path)));
+  }
+
+  async #firstRevision(target: ObjectName, path: string): Promise<number> {
+    const { group, resource, namespace, name } = target;
+    const grant = await this.grant(target);
+    if (!grant) return NEVER;
+    const everywhere = { group, version: this.#options.versionOf(target), resource };
+    if (await grant.covers(everywhere)) return 0;
+    const created = async (key: string): Promise<number> => (await this.#options.createRevision(key)) ?? NEVER;
+    if (!namespace) return name ? created(path) : NEVER;
+    const coversNamespace = !name || (await grant.covers({ ...everywhere, namespace }));
+    // An object outlives a namespace whose finalizer was removed, so it can be the older of the two.
+    return Math.max(await created(`namespaces/${namespace}`), coversNamespace ? 0 : await created(path));
+  }
+}
