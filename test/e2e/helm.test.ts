@@ -1,5 +1,7 @@
 // The chart in examples/, through its whole life with Helm 4.1.
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ok, run, TestCluster } from "./support/cluster.ts";
 import { helm as helmBinary, root } from "./support/tools.ts";
@@ -52,4 +54,22 @@ test("list, status and get read the release", async () => {
 test("uninstall leaves nothing of the release", async () => {
   await helm("uninstall", "demo", "--wait", "--timeout=60s");
   expect(await cluster.kubectl(["get", "deployments,services,configmaps", "-l", "app.kubernetes.io/instance=demo", "-o", "name"])).toBe("");
+});
+
+test("a chart with metrics-server's APIService installs under any name, and the built-in API returns after it", async () => {
+  using cleanup = new DisposableStack();
+  const dir = cleanup.adopt(mkdtempSync(join(tmpdir(), "kubun-chart-")), (made) => rmSync(made, { recursive: true }));
+  const service = { namespace: "default", name: "metrics-server" };
+  const apiService = {
+    apiVersion: "apiregistration.k8s.io/v1",
+    kind: "APIService",
+    metadata: { name: "v1beta1.metrics.k8s.io" },
+    spec: { group: "metrics.k8s.io", version: "v1beta1", groupPriorityMinimum: 100, versionPriority: 100, service },
+  };
+  mkdirSync(join(dir, "templates"));
+  writeFileSync(join(dir, "Chart.yaml"), "apiVersion: v2\nname: metrics-server\nversion: 1.0.0\n");
+  writeFileSync(join(dir, "templates/apiservice.yaml"), JSON.stringify(apiService));
+  expect(await helm("install", "metrics", dir)).toContain("STATUS: deployed");
+  await helm("uninstall", "metrics", "--wait");
+  expect(await cluster.kubectl(["get", "--raw", "/apis/metrics.k8s.io/v1beta1"])).toContain("NodeMetrics");
 });

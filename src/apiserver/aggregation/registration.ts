@@ -5,7 +5,7 @@
 import { customPriority } from "../../api/discovery/remote-discovery.ts";
 import type * as apiextensions from "../../api/gen/apiextensions/v1.ts";
 import type * as apiregistration from "../../api/gen/apiregistration/v1.ts";
-import { kindNamed, resourceKinds } from "../../api/kinds/mod.ts";
+import { resourceKinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { timestamp } from "../../api/rules/time.ts";
@@ -13,7 +13,6 @@ import { isAlreadyExists, isConflict, isNotFound } from "../../api/status.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { logger } from "../../platform/log.ts";
 import type { Fresh } from "../model/object.ts";
-import { METRICS_SERVICE, metricsService } from "../model/placeholder.ts";
 import { loopback, type RequestContext } from "../model/request.ts";
 import { remove } from "../registry/delete.ts";
 import type { Registry, Resource } from "../registry/registry.ts";
@@ -32,21 +31,15 @@ const localService = (group: string, version: string, how: "onstart" | "true", p
   spec: { group, version, groupPriorityMinimum: priority.group, versionPriority: priority.version },
 });
 
-/** Milliseconds for which the metrics APIService stays deleted, so that clients that wait for its deletion see it. */
-const RESTORE_DELAY = 5000;
-
-const servesMetrics = (off: ReadonlySet<Kind>): boolean => !off.has(kindNamed("metrics.k8s.io/v1beta1/PodMetrics"));
-
 /** Those that a new store has to hold. */
 export function builtinServices(now: number, off: ReadonlySet<Kind>): KubeObject[] {
   const served = new Set(resourceKinds.flatMap((kind) => (off.has(kind) ? [] : [`${kind.group}/${kind.version}`])));
   const status = { conditions: withAvailable([], local, timestamp(now)) };
-  const own = Object.entries(priorities).flatMap(([name, { group, versions }]) =>
+  return Object.entries(priorities).flatMap(([name, { group, versions }]) =>
     Object.entries(versions)
       .filter(([v]) => served.has(`${name}/${v}`))
       .map(([v, version]) => ({ ...localService(name, v, "onstart", { group, version }), status })),
   );
-  return servesMetrics(off) ? [...own, { ...metricsService(), status } as KubeObject] : own;
 }
 
 export class Registration {
@@ -81,7 +74,7 @@ export class Registration {
         look(before?.object);
         look(entry.object);
       }),
-      this.#services.bucket.listen(({ entry: { key } }) => this.#queue.addAfter(key, key === METRICS_SERVICE ? RESTORE_DELAY : 0)),
+      this.#services.bucket.listen(({ entry: { key } }) => this.#queue.add(key)),
       this.#definitions.storage.onReset(all),
     );
     all();
@@ -106,9 +99,7 @@ export class Registration {
     const found = this.#services.bucket.get(name)?.object as apiregistration.APIService | undefined;
     const wanted = this.#isServed(group, version);
     try {
-      if (name === METRICS_SERVICE && servesMetrics(this.#registry.resources.off)) {
-        if (!found) await create(this.#registry, this.#services, self, undefined, metricsService() as Fresh);
-      } else if (wanted && !found)
+      if (wanted && !found)
         await create(
           this.#registry,
           this.#services,
@@ -117,7 +108,9 @@ export class Registration {
           localService(group, version, "true", customPriority) as unknown as Fresh,
         );
       else if (!wanted && found && isManaged(found))
-        await remove(this.#registry, this.#services, self, undefined, name, { preconditions: { uid: found.metadata.uid } });
+        await remove(this.#registry, this.#services, self, undefined, name, {
+          preconditions: { uid: found.metadata.uid, resourceVersion: found.metadata.resourceVersion },
+        });
     } catch (error) {
       // Another server does the same.
       if (!isAlreadyExists(error) && !isConflict(error) && !isNotFound(error)) throw error;
@@ -125,4 +118,9 @@ export class Registration {
   }
 }
 
-const isManaged = ({ metadata }: KubeObject): boolean => metadata.labels?.[MANAGED] === "true";
+/** An earlier release created it for the built-in metrics API. Helm refuses to install metrics-server while it exists. */
+const isMetricsPlaceholder = ({ metadata: { name, managedFields = [] }, spec }: apiregistration.APIService): boolean =>
+  name === "v1beta1.metrics.k8s.io" && !spec?.service && managedFields.every(({ manager }) => manager === self.fieldManager);
+
+const isManaged = (object: KubeObject): boolean =>
+  object.metadata.labels?.[MANAGED] === "true" || isMetricsPlaceholder(object as apiregistration.APIService);

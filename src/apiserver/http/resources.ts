@@ -2,9 +2,8 @@
 
 import { mediaTypes, metaTransforms, negotiate, patchMediaTypes, streamTypes } from "../../api/codec/media.ts";
 import { allFormats, type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
-import { badRequest, methodNotAllowed, notAcceptable, notFound, type Status, StatusError } from "../../api/status.ts";
+import { badRequest, methodNotAllowed, notAcceptable, type Status, StatusError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
-import { isHiddenFrom } from "../model/placeholder.ts";
 import type { RequestContext, UserInfo } from "../model/request.ts";
 import { yamlOf } from "../offload/codec.ts";
 import type { Deleted, DeleteOptions } from "../registry/delete.ts";
@@ -110,7 +109,6 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
         return answer(request, 200, form, (f) => encodeList(info, list, f), warnings);
       }
       const entry = await api.get(asking, target as Named, query.get("resourceVersion") ?? undefined);
-      if (isHiddenFrom(incoming, entry.object)) throw notFound(target, target.name!);
       return answer(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
     }
     case "POST": {

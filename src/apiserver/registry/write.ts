@@ -7,7 +7,6 @@ import type { KubeObject } from "../../api/object.ts";
 import { generateName } from "../../api/rules/generated-names.ts";
 import { alreadyExists, conflict, isAlreadyExists, notFound, unknown } from "../../api/status.ts";
 import type { Fresh, Stored } from "../model/object.ts";
-import { isPlaceholder, METRICS_SERVICE } from "../model/placeholder.ts";
 import type { RequestContext } from "../model/request.ts";
 import { Entry } from "../storage/entry.ts";
 import { mayHaveHappened, Overtaken } from "../storage/errors.ts";
@@ -111,16 +110,14 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
       if (claim) ending.on((is) => claim.settle(is));
       const along = await ending.along(claim?.along);
       if (context.dryRun) {
-        const existing = await storage.get(bucket, key);
-        if (existing && !isPlaceholder(existing.object)) throw alreadyExists(named(resource), object.metadata.name!);
+        if (await storage.get(bucket, key)) throw alreadyExists(named(resource), object.metadata.name!);
         return viewed(resource, new Entry(key, 0, await toStore(resource, attempt)));
       }
       // As with upstream, whose store asks this: what is wrong in the object is said first, and a dry run never gets here.
       if (Number(attempt.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
       delete attempt.metadata.resourceVersion;
       const value = await toStore(resource, attempt);
-      const entry =
-        (await storage.create(bucket, key, value, info.ttl, along, context)) ?? (await replacePlaceholder(resource, key, value, context));
+      const entry = await storage.create(bucket, key, value, info.ttl, along, context);
       if (!entry) throw alreadyExists(named(resource), object.metadata.name!);
       stored = true;
       return await viewed(resource, entry);
@@ -132,22 +129,6 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
     }
     await storage.whole();
   }
-}
-
-/** Resolves with undefined unless the key has a placeholder. Watchers see an update, so the object keeps its UID. */
-async function replacePlaceholder(
-  { storage, bucket }: Resource,
-  key: string,
-  object: Fresh,
-  context: RequestContext,
-): Promise<Entry | undefined> {
-  if (key !== METRICS_SERVICE) return undefined;
-  const { entry, changed } = await storage.updateAs(context, bucket, key, (current) =>
-    current && isPlaceholder(current.object)
-      ? { put: { ...object, metadata: { ...object.metadata, uid: current.object.metadata.uid } } }
-      : { keep: true },
-  );
-  return changed ? entry : undefined;
 }
 
 /**

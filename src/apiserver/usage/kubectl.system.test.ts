@@ -170,7 +170,7 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     const own = `${services}/v1beta1.metrics.k8s.io`;
     const tls = { ca: s.ca, cert: s.admin.cert, key: s.admin.key };
     const asHelm = async () => (await fetch(s.server + own, { tls, headers: { "user-agent": "Helm/4.1.4" } })).status;
-    expect((await s.call("GET", own)).body).toMatchObject({ status: { conditions: [{ type: "Available", status: "True" }] } });
+    expect((await s.call("GET", own)).code).toBe(404);
     expect(await asHelm()).toBe(404);
     const { code, body } = await s.call("POST", services, {
       apiVersion: "apiregistration.k8s.io/v1",
@@ -185,6 +185,20 @@ describe.skipIf(lacks("kubectl"))("kubectl top", () => {
     expect([response.status, await response.text()]).toEqual([503, "service unavailable\n"]);
     await s.call("DELETE", own);
     expect((await s.call("GET", path)).code).toBe(200);
-    await until("the built-in APIService is back", async () => (await s.call("GET", own)).code === 200);
+  });
+
+  test("the placeholder APIService of an earlier release is deleted, and a user's own stays available", async () => {
+    const services = "/apis/apiregistration.k8s.io/v1/apiservices";
+    const name = "v1beta1.metrics.k8s.io";
+    const local = {
+      metadata: { name },
+      spec: { group: "metrics.k8s.io", version: "v1beta1", groupPriorityMinimum: 100, versionPriority: 100 },
+    };
+    expect((await s.call("POST", `${services}?fieldManager=kube-apiserver`, local)).code).toBe(201);
+    await until("it is deleted", async () => (await s.call("GET", `${services}/${name}`)).code === 404);
+    await s.call("POST", `${services}?fieldManager=kubectl`, local);
+    await s.kubectl(["wait", `apiservice/${name}`, "--for=condition=Available"]);
+    expect(await s.kubectl(["top", "pod"])).toContain("web");
+    expect((await s.call("DELETE", `${services}/${name}`)).code).toBe(200);
   });
 });
