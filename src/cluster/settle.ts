@@ -21,6 +21,7 @@ import type { DataDir } from "./model/data-dir.ts";
 import { checkIPv6, checkNodesV6 } from "./model/dual-stack.ts";
 import { podCidrOf } from "./model/node-layout.ts";
 import { preventsStart } from "./model/problems.ts";
+import { remedy } from "./model/remedy.ts";
 import type { UpOptions } from "./model/up-options.ts";
 
 /**
@@ -106,7 +107,9 @@ export function settle(options: UpOptions, dir: DataDir, given: ReadonlySet<stri
     return [
       ...(notes.length > 0 ? [notes.join("; ")] : []),
       ...port.notes,
-      ...(broken ? ["network faults are injected between hosts: 'kubun hosts list' shows them, 'kubun hosts heal' removes them"] : []),
+      ...(broken
+        ? [`network faults are injected between hosts: ${remedy("hosts list")} shows them, ${remedy("hosts heal")} removes them`]
+        : []),
       ...(behind ? [behind] : []),
     ];
   });

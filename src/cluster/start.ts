@@ -14,6 +14,7 @@ import { stopAtShutdown } from "./machine/systemd.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import { DataDir, isRunning } from "./model/data-dir.ts";
 import { Access, share } from "./model/owner.ts";
+import { remedy } from "./model/remedy.ts";
 import type { UpOptions } from "./model/up-options.ts";
 import { type ClusterStatus, controlSocket, serveControl } from "./processes/status-socket.ts";
 import { restartProblems, restartsOf } from "./processes/supervisor.ts";
@@ -43,7 +44,7 @@ function lockStart(dir: DataDir, cluster: ClusterFile): Disposable {
   const isOthers = (now: ClusterFile | undefined) => isRunning(now) && now.pid !== process.pid;
   if (tryLock(fd) && !isOthers(dir.read())) return { [Symbol.dispose]: () => closeSync(fd) };
   closeSync(fd);
-  throw new UsageError(`another 'kubun up' is starting the cluster in ${dir.path}; 'kubun status' shows when it is ready`);
+  throw new UsageError(`another 'kubun up' is starting the cluster in ${dir.path}; ${remedy("status")} shows when it is ready`);
 }
 
 /** What `status` shows during the start. */
@@ -112,7 +113,7 @@ export async function startExclusively(
   } catch (error) {
     if (keepsPods) throw error;
     const { takeDown } = await import("./take-down.ts");
-    await takeDown(dir).catch((e: unknown) => log.error("Failed to clean up after a failed start; run 'kubun down'", e));
+    await takeDown(dir).catch((e: unknown) => log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e));
     throw error;
   }
 }

@@ -7,8 +7,8 @@ import { cloneCluster } from "../cluster/clone/clone.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isRoot, isRootless } from "../cluster/model/owner.ts";
+import { remedy, startRemedy } from "../cluster/model/remedy.ts";
 import { parseClusterName } from "../cluster/model/state-dir.ts";
-import { shellWord } from "../platform/shell-word.ts";
 import { isLinux } from "../platform/system.ts";
 import { type ClusterChoice, clusterToStart, findCluster } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
@@ -86,12 +86,11 @@ export default command({
     for (const line of await cloneInto(source, dir, { name, at })) process.stdout.write(`${line}\n`);
     // The user's own command goes on from here.
     if (isRootless()) return;
-    const flag = name ? `--name ${name}` : `--data-dir ${shellWord(dir.path)}`;
-    if (!start) return void process.stdout.write(`Start it with 'kubun up --detach ${flag}'.\n`);
+    if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}.\n`);
     const { upWith } = await import("./up.ts");
     return await upWith(argv, preloaded).catch((error: unknown) => {
       process.stderr.write(
-        `The clone was created but did not start. 'kubun up ${flag}' tries again, and 'kubun down --purge ${flag}' deletes it.\n`,
+        `The clone was created but did not start. ${startRemedy(dir)} tries again, and ${remedy("down --purge", dir)} deletes it.\n`,
       );
       throw error;
     });

@@ -52,6 +52,7 @@ export default command({
     if (values.purge && inferred)
       throw new UsageError(`--purge deletes only a cluster that you name; to delete the one in ${located.dir.path}, add ${inferred}`);
     checkMayChange(cluster);
+    process.stdout.write(`stopping the cluster ${cluster.name ?? `in ${located.dir.path}`}\n`);
     using revived = orphan && (await reviveDataDir(located.dir.path, orphan));
     const { dir } = revived ?? located;
     const seconds = values["grace-period"];

@@ -13,6 +13,7 @@ import { hasIPv6 } from "../cluster/model/dual-stack.ts";
 import { checkNetwork } from "../cluster/model/network-choice.ts";
 import { nodeFlags } from "../cluster/model/node-flags.ts";
 import { isRoot, sudoUser } from "../cluster/model/owner.ts";
+import { remedy, setSubject, startRemedy } from "../cluster/model/remedy.ts";
 import { checkChanges as checkSettingChanges, givenSettings } from "../cluster/model/setting-changes.ts";
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
@@ -88,7 +89,7 @@ async function joinFirstTime(dir: DataDir, server: string, token: JoinToken, cho
 /** Throws a UsageError for a flag that can't change, or not while pods run. */
 function checkChanges(dir: DataDir, stored: WorkerFile, choices: WorkerChoices): void {
   if ((choices.nodeName ?? stored.nodeName) !== stored.nodeName)
-    throw new UsageError(`--node-name ${choices.nodeName}: ${dir.path} holds the node ${stored.nodeName}: run 'kubun leave' first`);
+    throw new UsageError(`--node-name ${choices.nodeName}: ${dir.path} holds the node ${stored.nodeName}: run ${remedy("leave")} first`);
   const { nodeLabels, nodeTaints, kubeletArgs, proxyArgs } = choices;
   const rows = Object.entries({ nodeLabels, nodeTaints, kubeletArgs, proxyArgs }).filter(([, value]) => value);
   checkSettingChanges(nodeFlags, Object.fromEntries(rows), stored, stored.pid !== undefined, dir.path);
@@ -98,7 +99,7 @@ function checkChanges(dir: DataDir, stored: WorkerFile, choices: WorkerChoices):
   );
   if (changed && stored.pid !== undefined)
     throw new UsageError(
-      `--${changed.replace(/[A-Z]/g, (c) => `-${c.toLowerCase()}`)}: the node runs with another value: run 'kubun down' first`,
+      `--${changed.replace(/[A-Z]/g, (c) => `-${c.toLowerCase()}`)}: the node runs with another value: run ${remedy("down")} first`,
     );
 }
 
@@ -135,6 +136,7 @@ export default command({
   async run(values, [url = values.server], given) {
     setVerbosity(values.v);
     const dir = new DataDir(values["data-dir"] ?? join(stateDir(), "join"));
+    setSubject(dir);
     const main = mainProcess(dir);
     if (values["detached-child"]) return runAsDetachedChild(main);
     const server = url === undefined ? undefined : parseServer(url);
@@ -155,7 +157,7 @@ export default command({
       values.detach ? detach(main, ["join", `--data-dir=${dir.path}`, `--v=${values.v}`]) : runInForeground(main, values.v);
     if (stored) {
       if (!isWorker(stored))
-        throw new UsageError(`${dir.path} holds a cluster of its own, which 'kubun up' starts: choose another --data-dir`);
+        throw new UsageError(`${dir.path} holds a cluster of its own, which ${startRemedy()} starts: choose another --data-dir`);
       await checkArguments(choices, stored.worker.settings);
       checkChanges(dir, stored, choices);
       if (token) checkSameCluster(stored, token);

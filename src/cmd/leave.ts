@@ -9,9 +9,11 @@ import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHome } from "../cluster/model/node-layout.ts";
+import { remedy, setSubject } from "../cluster/model/remedy.ts";
 import { readableNames, stateDir } from "../cluster/model/state-dir.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { takeDown } from "../cluster/take-down.ts";
+import { shellWord } from "../platform/shell-word.ts";
 import { inits } from "./install/init.ts";
 import { folderOf, installed } from "./install/service.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
@@ -22,7 +24,7 @@ function defaultDir(): DataDir {
   const dir = new DataDir(join(stateDir(), "join"));
   const others = knownClusters().filter(({ cluster, path }) => isWorker(cluster) || existsSync(join(path, MEMBERSHIP_FILE)));
   if (dir.read() || others.length === 0) return dir;
-  throw new UsageError(`no node in ${dir.path}: add ${others.map(({ path }) => `--data-dir ${path}`).join(" or ")}`);
+  throw new UsageError(`no node in ${dir.path}: add ${others.map(({ path }) => `--data-dir ${shellWord(path)}`).join(" or ")}`);
 }
 
 const isInstalled = (dir: DataDir): boolean =>
@@ -65,10 +67,11 @@ export default command({
   },
   async run(values) {
     const dir = values["data-dir"] === undefined ? defaultDir() : new DataDir(values["data-dir"]);
+    setSubject(dir);
     const cluster = dir.read();
     if (!cluster) return void process.stdout.write(`no node in ${dir.path}: this machine has not joined a cluster\n`);
     if (!isWorker(cluster) && !existsSync(dir.file(MEMBERSHIP_FILE)))
-      throw new UsageError(`${dir.path} holds a cluster of its own: 'kubun down --purge' deletes it`);
+      throw new UsageError(`${dir.path} holds a cluster of its own: ${remedy("down --purge")} deletes it`);
     checkMayChange(cluster);
     // The service has the token, and would join again.
     if (isWorker(cluster) && isInstalled(dir))

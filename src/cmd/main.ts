@@ -11,6 +11,7 @@ import { withConfigFlag, withFile } from "./model/flag-file.ts";
 import { parseFlags, UsageError } from "./model/flags.ts";
 import { commandLines, helpText, section } from "./model/help.ts";
 import { checkSystem } from "./model/needs-linux.ts";
+import { recordTypedWords } from "./model/typed-words.ts";
 import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { endWithStarter } from "./starter.ts";
@@ -75,6 +76,7 @@ async function run(words: readonly string[]): Promise<number> {
   if (isDeno && row.needsBun) throw new UsageError(`'${row.name}' needs Bun, and this is Deno: run it with 'npm run kubun -- ${row.name}'`);
   // Other tools have "node add" and "node list"; kubun's "node" takes no argument.
   if (row.name === "node" && /^[a-z]/.test(words[1] ?? "")) return overviewOf([], [words.slice(0, 2).join(" ")]);
+  recordTypedWords(words, row.name);
   const found = withConfigFlag(await row.load());
   let rest = words.slice(row.name.split(" ").length);
   // "kubelet version" for "kubelet --version".

@@ -5,6 +5,7 @@
 import { isUnanswered } from "../client/external-etcd.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
+import { setSubject } from "../cluster/model/remedy.ts";
 import { isReleased } from "../cluster/processes/launch.ts";
 import { armWatchdog } from "../cluster/processes/watchdog.ts";
 import { DetachedProgress } from "../cluster/progress/progress.ts";
@@ -81,6 +82,7 @@ export const partCommand = ({ name, summary, index: [value, what, range], argume
       const unwatch = watchProblems((text) => progress.send({ type: "problem", text }));
       try {
         const dir = new DataDir(values["data-dir"]);
+        setSubject(dir);
         const cluster = dir.read();
         if (!cluster) throw new UsageError(`no cluster in ${dir.path}`);
         const part = await start({ dir, cluster, index: values.index, args, progress, ended }).finally(unwatch);

@@ -10,8 +10,8 @@ import { isS3, s3Config } from "../cluster/model/backup-settings.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import { readPair } from "../cluster/model/dual-stack.ts";
 import { isRoot } from "../cluster/model/owner.ts";
+import { startRemedy } from "../cluster/model/remedy.ts";
 import { standardInput } from "../platform/runtime/stdin.ts";
-import { shellWord } from "../platform/shell-word.ts";
 import { clusterName, clusterToStart } from "./model/find-cluster.ts";
 import { command, type Flag, optionalText, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
@@ -78,8 +78,12 @@ export default command({
     const summary = new Summary();
     const parts = summary.count(await open(source, values["s3-config"], values.files, note));
     await writeState(parts, dir, { name, podCidr: values["pod-cidr"], serviceCidr: values["service-cidr"], accept, note });
-    const up = `kubun up --detach ${name ? `--name ${name}` : `--data-dir ${shellWord(dir.path)}`}`;
-    const lines = [`Restored ${summary.describe()} to ${dir.path}`, ...notes, ...summary.restoreNotes(), `Start the cluster with '${up}'.`];
+    const lines = [
+      `Restored ${summary.describe()} to ${dir.path}`,
+      ...notes,
+      ...summary.restoreNotes(),
+      `Start the cluster with ${startRemedy(dir)}.`,
+    ];
     process.stdout.write(`${lines.join("\n")}\n`);
   },
 });

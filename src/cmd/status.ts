@@ -5,11 +5,12 @@ import { join } from "node:path";
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, problem } from "../cluster/model/problems.ts";
+import { remedy, startRemedy } from "../cluster/model/remedy.ts";
 import type { ClusterStatus, ComponentStatus } from "../cluster/processes/status-socket.ts";
 import { isRestarting, restartProblems } from "../cluster/processes/supervisor.ts";
 import { rowTitle } from "./model/component-names.ts";
 import { consoleLine } from "./model/console-line.ts";
-import { clusterFlags, locateCluster, upCommand, whyMissing } from "./model/find-cluster.ts";
+import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
 import { command } from "./model/flags.ts";
 import { output } from "./model/shared-flags.ts";
 import { columns } from "./model/text-table.ts";
@@ -77,15 +78,9 @@ export default command({
         ...examineFiles(dir, cluster),
       ]);
     if (!isRunning(cluster))
-      return unavailable(
-        `the cluster in ${dir.path} is not running; '${upCommand(located, cluster)}' starts it`,
-        examineFiles(dir, cluster),
-      );
+      return unavailable(`the cluster in ${dir.path} is not running; ${startRemedy()} starts it`, examineFiles(dir, cluster));
     if (cluster.path !== undefined && !existsSync(join(cluster.path, "cluster.json")))
-      return unavailable(
-        `${cluster.path} was moved while its cluster was running: run 'kubun down' and 'kubun up' with --data-dir ${dir.path}`,
-        [],
-      );
+      return unavailable(`${cluster.path} was moved while its cluster was running: run ${remedy("down")} and ${startRemedy()}`, []);
     const status = await examineRunning(dir, cluster);
     if (!status)
       return unavailable(`the cluster in ${dir.path} is not ready`, [

@@ -4,6 +4,7 @@ import { MEMBERSHIP_FILE } from "../cluster/control-plane/machines/membership.ts
 import { readBackupRecord } from "../cluster/health/backups.ts";
 import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import { DataDir } from "../cluster/model/data-dir.ts";
+import { remedy } from "../cluster/model/remedy.ts";
 import { SYSTEM_STATE_DIR } from "../cluster/model/state-dir.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
@@ -47,9 +48,7 @@ async function checkNoMember(dir: DataDir): Promise<void> {
   // If none answers, there is no quorum left to protect.
   const others = await otherMachines(dir, cluster).catch(() => undefined);
   if (others?.size)
-    throw new UsageError(
-      `this machine shares a control plane with ${[...others.keys()].join(", ")}: run 'kubun leave --data-dir ${dir.path}' first`,
-    );
+    throw new UsageError(`this machine shares a control plane with ${[...others.keys()].join(", ")}: run ${remedy("leave", dir)} first`);
 }
 
 /** Has a component undo what it did to the machine, such as rules, mounts and cgroups. */

@@ -11,6 +11,7 @@ import { checkFamily } from "../cluster/model/ip-family.ts";
 import { checkRunning, checkRuntime, chooseRuntime, keepSettings } from "../cluster/model/kept-settings.ts";
 import { checkNetwork, checkWireGuard, networkSettings } from "../cluster/model/network-choice.ts";
 import { isRoot } from "../cluster/model/owner.ts";
+import { remedy } from "../cluster/model/remedy.ts";
 import { checkChanges } from "../cluster/model/setting-changes.ts";
 import { isEnabled } from "../cluster/model/spec.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
@@ -148,7 +149,7 @@ async function up(
     const wanted = dir.open(options, said).controlPlanes ?? 1;
     const planes = stored.controlPlanes ?? 1;
     if (wanted !== planes)
-      throw new UsageError(`--control-planes ${wanted}: the cluster in ${dir.path} runs with ${planes}: run 'kubun down' first`);
+      throw new UsageError(`--control-planes ${wanted}: the cluster in ${dir.path} runs with ${planes}: run ${remedy("down")} first`);
     const kubeconfig = given.has("kubeconfig") ? options.kubeconfig : stored.kubeconfig;
     if (given.has("kubeconfig")) await (await import("../cluster/kubeconfig/kubeconfig.ts")).addKubeconfig(dir, stored, kubeconfig);
     process.stdout.write(`already running at ${stored.server} (process ${stored.pid})\n${await hint(kubeconfig, dir.path)}`);

@@ -74,7 +74,7 @@ test("an existing cluster gets audit, OIDC, encryption and another name from one
     ],
   ];
   const up = ["up", "--detach", "--secrets-encryption", "--tls-san=api.example.test", ...args.map((arg) => `--apiserver-arg=${arg}`)];
-  await expect(succeed(cluster, up, dir)).rejects.toThrow("run 'kubun down' first");
+  await expect(succeed(cluster, up, dir)).rejects.toThrow(/run '\S*kubun down --data-dir \S+' first/);
   await succeed(cluster, ["down"]);
   await succeed(cluster, up, dir);
   expect(isEncrypted(cluster)).toBe(true);

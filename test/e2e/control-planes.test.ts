@@ -342,7 +342,7 @@ describe.skipIf(lacks("etcdctl"))("one control plane that becomes three, and the
     await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
     const three = ["up", "--detach", ...cluster.flags, "--control-planes=3"];
     const running = await kubun(three);
-    expect(running.stderr).toContain("runs with 1: run 'kubun down' first");
+    expect(running.stderr).toMatch(/runs with 1: run '\S*kubun down --data-dir \S+' first/);
     expect(running.code).toBe(2);
     await kubun(["down", `--data-dir=${cluster.dataDir}`], { timeout: 60_000 });
     cluster.flags.push("--control-planes=3");

@@ -9,6 +9,7 @@ import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
+import { remedy } from "../model/remedy.ts";
 import type { PlaneContext } from "./addon.ts";
 
 const log = logger("manifests");
@@ -70,7 +71,7 @@ export class Manifests implements Component {
 
   notReady(): string | undefined {
     const [first, ...more] = this.#problems();
-    return more.length === 0 ? first : `${first} (and ${more.length} more in 'kubun logs')`;
+    return more.length === 0 ? first : `${first} (and ${more.length} more in ${remedy("logs")})`;
   }
 
   async stop(): Promise<void> {

@@ -51,7 +51,9 @@ export function copyOf(original: ClusterFile, name: string | undefined, note: (l
   }
   const bound = boundAddress(copy);
   if (bound !== undefined && !isOwnAddress(bound)) {
-    note(`This machine does not have the address ${bound}, so the API server listens locally; 'kubun up --bind-address' changes that.`);
+    note(
+      `This machine does not have the address ${bound}, so the API server listens locally; start it with --bind-address to change that.`,
+    );
     copy = { ...copy, bindAddress: "local" };
   }
   return copy;

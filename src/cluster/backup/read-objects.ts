@@ -10,6 +10,7 @@ import type { StateMachine } from "../../store/state/machine.ts";
 import { DirectoryLocked, lockForReading } from "../../store/wal/lock.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
+import { remedy } from "../model/remedy.ts";
 import { etcdTls } from "../model/store-choice.ts";
 import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
 import { type Objects, prefixOf, type StoredObject } from "./state.ts";
@@ -73,8 +74,7 @@ async function readFiles(dir: { path: string }, note: (line: string) => void): P
   for (const member of dirs) members.push(await salvage(member));
   const intact = members.filter(isIntact);
   const best = mostRecent(intact);
-  if (!best || intact.length <= dirs.length / 2)
-    throw new Error(`etcd's files are damaged: run 'kubun etcd repair --data-dir=${dir.path}' first`);
+  if (!best || intact.length <= dirs.length / 2) throw new Error(`etcd's files are damaged: run ${remedy("etcd repair", dir)} first`);
   if (intact.length <= best.state.membership.size / 2)
     note("This control plane is stopped, so the copy lacks whatever the others have written since; use one that runs.");
   return best.state;
@@ -109,7 +109,9 @@ export async function* readObjects(dir: { path: string }, cluster: ClusterFile, 
     if (!(error instanceof DirectoryLocked)) throw error;
     const why =
       running.errors.find((failure) => failure instanceof StoreError)?.message ?? "it is starting, or an earlier version of kubun runs it";
-    throw new Error(`the cluster's etcd is running but can't be read (${why}): try again, or stop the cluster with 'kubun down' first`);
+    throw new Error(
+      `the cluster's etcd is running but can't be read (${why}): try again, or stop the cluster with ${remedy("down", dir)} first`,
+    );
   });
   yield* objectsOf(state, prefix);
 }

@@ -13,6 +13,7 @@ import { type DataDir, isClusterFile } from "../model/data-dir.ts";
 import { nodeV6, rangesOf } from "../model/dual-stack.ts";
 import { nodeName, podCidrOf, RUNTIME_FS } from "../model/node-layout.ts";
 import { makeDirectories } from "../model/owner.ts";
+import { remedy } from "../model/remedy.ts";
 import { copyOf, networksFor } from "./adapt.ts";
 import { stateOfObjects } from "./read-objects.ts";
 import { CannotRenumber, type Move, renumber, swapPodCidrs } from "./renumber.ts";
@@ -36,7 +37,7 @@ const UNFINISHED = ".kubun-restoring";
 function checkEmpty(dir: DataDir): void {
   if (existsSync(dir.file("cluster.json")))
     throw new UsageError(
-      `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with 'kubun down --purge'`,
+      `${dir.path} already holds a cluster: choose another name or directory, or delete that one first with ${remedy("down --purge", dir)}`,
     );
   const others = existsSync(dir.file(UNFINISHED)) ? dir.contents().filter((name) => !isClusterFile(name)) : dir.contents();
   if (others.length > 0) throw new UsageError(`${dir.path} is not empty (${others.slice(0, 3).join(", ")}): choose another directory`);

@@ -3,7 +3,7 @@ import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { parseClusterName } from "../model/state-dir.ts";
 import type { KnownCluster } from "./catalog.ts";
-import { byName, infer } from "./select.ts";
+import { byName, infer, inferToStop } from "./select.ts";
 
 const known = (name: string | undefined, state: KnownCluster["state"], port: number): KnownCluster => ({
   name,
@@ -44,4 +44,12 @@ test("a name selects the cluster before an orphan of that name, and an ID select
 
 test.each(["", ".", "..", "../etc", "a/b", "-a", "a-", "Dev", "a b", "a\n", "a".repeat(64)])("%j is not a cluster name", (name) => {
   expect(() => parseClusterName(name)).toThrow("must be at most 63");
+});
+
+test("an unnamed cluster of another directory is not stopped because it is the only one running", () => {
+  expect(inferToStop([plain], undefined, "/installed")).toBeUndefined();
+  expect(inferToStop([plain], undefined, plain.path)).toBe(plain);
+  expect(inferToStop([plain], context(contextName(plain.path), "https://127.0.0.1:6445"), "/installed")).toBe(plain);
+  expect(inferToStop([dev], undefined, "/installed")).toBe(dev);
+  expect(() => inferToStop([dev, plain], undefined, "/installed")).toThrow("2 clusters are running");
 });

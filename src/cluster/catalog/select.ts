@@ -3,11 +3,14 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { shellWord } from "../../platform/shell-word.ts";
 import { contextName } from "../kubeconfig/kubeconfig.ts";
 import type { CurrentContext } from "../kubeconfig/user-config.ts";
+import { startRemedy } from "../model/remedy.ts";
 import type { KnownCluster } from "./catalog.ts";
 
 /** The flag that selects a cluster from anywhere. */
 export const flagFor = ({ name, path, state, id }: KnownCluster): string =>
   name ? `--name ${name}` : state === "orphaned" ? `--name ${id}` : `--data-dir ${shellWord(path)}`;
+
+const isUp = ({ state }: KnownCluster): boolean => state === "running" || state === "orphaned";
 
 /** An orphan gives way to a later cluster of its name. */
 export function byName(known: readonly KnownCluster[], name: string): KnownCluster | undefined {
@@ -33,13 +36,24 @@ export function byContext(known: readonly KnownCluster[], context: CurrentContex
 export function infer(known: readonly KnownCluster[], context: CurrentContext | undefined, preferred?: string): KnownCluster | undefined {
   const found = byContext(known, context) ?? known.find((c) => c.path === preferred);
   if (found) return found;
-  const running = known.filter((c) => c.state === "running" || c.state === "orphaned");
+  const running = known.filter(isUp);
   if (running.length < 2) return running[0];
   throw new UsageError(`${running.length} clusters are running; choose one with ${running.map(flagFor).join(" or ")}`);
 }
 
+/** As `infer`, for a command that stops the cluster. An unnamed cluster belongs to its project's directory, even if no other runs. */
+export function inferToStop(
+  known: readonly KnownCluster[],
+  context: CurrentContext | undefined,
+  installed: string,
+): KnownCluster | undefined {
+  const belongsToMachine = ({ name, path, cluster }: KnownCluster) =>
+    name || path === installed || cluster?.worker || cluster?.joinedControlPlane;
+  return known.filter(isUp).some(belongsToMachine) ? infer(known, context) : byContext(known, context);
+}
+
 /** @param missing such as "no cluster in /tmp/x" */
 export function noClusterMessage(missing: string, known: readonly KnownCluster[]): string {
-  if (known.length === 0) return `${missing}: 'kubun up' creates one`;
+  if (known.length === 0) return `${missing}: ${startRemedy()} creates one`;
   return `${missing}: ${known.length > 3 ? "'kubun list' shows those that exist" : `select another with ${known.map(flagFor).join(" or ")}`}`;
 }

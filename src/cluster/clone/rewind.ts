@@ -5,6 +5,7 @@ import { type Block, isErased } from "../../apiserver/history/format.ts";
 import { newestBlock, readBlocks } from "../../apiserver/history/segments.ts";
 import { hasHistory } from "../../apiserver/storage/author.ts";
 import { pathOf, type StoredObject } from "../backup/state.ts";
+import { remedy } from "../model/remedy.ts";
 
 /** Milliseconds that a running control plane gets to write its last block. */
 const CATCH_UP = 10_000;
@@ -74,6 +75,6 @@ export async function rewind(snapshot: Snapshot, time: number, dirs: readonly st
     }
     if (performance.now() >= deadline) break;
   }
-  const remedy = isRunning ? "'kubun logs' shows why" : "start the cluster, which records them, and try again";
-  throw refusal ?? new UsageError(`the history lacks the cluster's last changes: ${remedy}`);
+  const advice = isRunning ? `${remedy("logs")} shows why` : "start the cluster, which records them, and try again";
+  throw refusal ?? new UsageError(`the history lacks the cluster's last changes: ${advice}`);
 }

@@ -28,9 +28,8 @@ const tableOf = ({ id }: Cluster): NftTableId => ({ family: "bridge", name: `kub
 
 export const readFaults = (cluster: Cluster): Faults => readJson<Faults>(faultsFile(cluster)) ?? none;
 
-/** A cluster and its hosts. Throws a UsageError where there are none to work with. */
+/** A cluster and its hosts. Needs root. */
 export function openHosts({ cluster }: { cluster: ClusterFile }): { cluster: ClusterFile; hosts: ClusterHost[] } {
-  if (process.getuid?.() !== 0) throw new UsageError("hosts are network namespaces, which only root can enter: run this with sudo");
   const further = furtherHosts(cluster.id);
   const net = cluster.hostCidr && further.length > 0 ? hostNetwork(cluster.hostCidr) : undefined;
   const name = (index: number) => (index < FIRST_PLANE ? nodeName(cluster, index) : `control-plane-${index - FIRST_PLANE + 1}`);

@@ -11,6 +11,7 @@ import { etcdClientTls } from "../control-plane/machines/store-member.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes, nodeName } from "../model/node-layout.ts";
+import { remedy } from "../model/remedy.ts";
 
 /** The other control plane machines. Rejects unless the cluster has a quorum. */
 export async function otherMachines(dir: DataDir, cluster: ClusterFile): Promise<MachineRecords> {
@@ -31,7 +32,7 @@ export async function leaveControlPlane(
   stop: () => Promise<unknown>,
 ): Promise<void> {
   const name = nodeName(cluster, 0);
-  if (others.size === 0) throw new UsageError(`${name} is the only control plane machine; 'kubun down --purge' deletes the cluster`);
+  if (others.size === 0) throw new UsageError(`${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`);
   const servers = Array.from(others.values(), ({ server }) => server);
   using api = adminApi(dir, cluster, servers);
   await readRecords(api).catch((error: Error) => {

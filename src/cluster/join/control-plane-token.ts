@@ -13,6 +13,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { isIPv6Only } from "../model/dual-stack.ts";
 import { nodeName } from "../model/node-layout.ts";
+import { remedy } from "../model/remedy.ts";
 import { type ClusterSpec, ENCRYPTION_FILE, type EtcdSettings } from "../model/spec.ts";
 import { settingRows } from "../spec/table.ts";
 
@@ -44,7 +45,7 @@ export async function prepareForPeers(dir: DataDir, cluster: ClusterFile, api: A
   while (!(await readRecords(api)).has(nodeName(cluster, 0))) {
     if (performance.now() > deadline) {
       throw new Error(
-        "the control plane did not get ready for more machines: see 'kubun logs', and restart it if an earlier version of kubun runs it",
+        `the control plane did not get ready for more machines: see ${remedy("logs")}, and restart it if an earlier version of kubun runs it`,
       );
     }
     await delay(POLL);

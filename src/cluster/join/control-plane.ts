@@ -81,7 +81,7 @@ export async function enrollControlPlane(
     const records = await readRecords(api);
     if (records.has(name) || (found.nodeName !== name && (await resource(api, nodes).get(name).catch(ignoreMissing)))) {
       throw new UsageError(
-        `the cluster already has a node named ${name}: choose another name with --node-name, or run 'kubun machines remove ${name}' if this machine replaces it`,
+        `the cluster already has a node named ${name}: choose another name with --node-name, or run 'kubun machines remove ${name}' on a control plane machine if this machine replaces it`,
       );
     }
     const endpoints = Array.from(records.values(), ({ etcd }) => etcd).filter((url) => url !== undefined);

@@ -15,6 +15,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import type { NodeFlags } from "../model/node-flags.ts";
 import { nodeHome } from "../model/node-layout.ts";
 import { orStored } from "../model/offline.ts";
+import { remedy, stopRemedy } from "../model/remedy.ts";
 import { createNode } from "../node/registration.ts";
 import { bearerOf, caHashOf, type JoinToken } from "../tokens/text.ts";
 import { type Discovered, discover } from "./discovery.ts";
@@ -30,10 +31,10 @@ export function networkProblem({ podCidr, serviceCidr }: ClusterSettings, claims
     cluster === undefined ? overlaps(cidr, pods) && cidr.prefix >= pods.prefix : overlaps(cidr, pods) || overlaps(cidr, services),
   );
   if (!clash) return undefined;
-  const remedy = clash.cluster
-    ? "stop that cluster with 'kubun down', or join from another machine"
+  const advice = clash.cluster
+    ? `stop that cluster with ${stopRemedy(clash.cluster, clash.dataDir)}, or join from another machine`
     : "create the cluster with another --pod-cidr";
-  return `the cluster's ${overlaps(clash.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${clash.by}: ${remedy}`;
+  return `the cluster's ${overlaps(clash.cidr, pods) ? `pod CIDR ${podCidr}` : `Service CIDR ${serviceCidr}`} overlaps ${clash.by}: ${advice}`;
 }
 
 export async function addressOf(server: string, nodeIp: string | undefined, family: Family = "IPv4"): Promise<string> {
@@ -81,7 +82,7 @@ export async function enroll(
 /** Throws a UsageError for the token of another cluster. */
 export function checkSameCluster({ worker, server }: WorkerFile, token: JoinToken): void {
   if (token.caHash !== caHashOf(worker.ca))
-    throw new UsageError(`this machine is a node of a cluster with another CA, at ${server}: run 'kubun leave' first`);
+    throw new UsageError(`this machine is a node of a cluster with another CA, at ${server}: run ${remedy("leave")} first`);
 }
 
 /**

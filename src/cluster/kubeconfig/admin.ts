@@ -4,6 +4,7 @@ import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
+import { startRemedy } from "../model/remedy.ts";
 import { type ClusterAccess, Entries } from "./entries.ts";
 import { addKubeconfig, adminAccess, contextName, kubeconfigText } from "./kubeconfig.ts";
 import { kubeconfigToExtend } from "./user-config.ts";
@@ -15,7 +16,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
       "this machine is a worker node, and has no admin credentials: run 'kubun kubeconfig' on a control plane's machine",
     );
   if (!cluster.server || !cluster.kubeconfig)
-    throw new UsageError(`the cluster in ${dir.path} has no kubeconfig yet: 'kubun up' writes it`);
+    throw new UsageError(`the cluster in ${dir.path} has no kubeconfig yet: ${startRemedy()} writes it`);
   const failures: string[] = [];
   for (const file of new Set([cluster.kubeconfig, ...(cluster.kubeconfigs ?? [])])) {
     try {
@@ -26,7 +27,7 @@ export async function readableKubeconfig(dir: DataDir, cluster: ClusterFile): Pr
       failures.push((error as Error).message);
     }
   }
-  throw new UsageError(`cannot read a kubeconfig of the cluster in ${dir.path} (${failures[0]}): 'kubun up' writes it again`);
+  throw new UsageError(`cannot read a kubeconfig of the cluster in ${dir.path} (${failures[0]}): ${startRemedy()} writes it again`);
 }
 
 /** From the cluster's keys, or, for an owner who can't read those, from a kubeconfig. */

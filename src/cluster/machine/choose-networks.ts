@@ -4,6 +4,7 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import { type Family, formatNetwork, type Network, nthSubnet, overlaps } from "../../api/rules/ip.ts";
 import { parseCidr } from "../model/cidr.ts";
+import { stopRemedy } from "../model/remedy.ts";
 import type { Claim } from "./claims.ts";
 
 export interface Networks {
@@ -167,7 +168,7 @@ export function checkNetworks(own: Networks, nodePodCidrs: readonly string[], cl
     );
     if (clash)
       throw new UsageError(
-        `the ${networkKinds[kind].what}' network ${own[kind]} of this cluster ${wordsOf(parseCidr(own[kind]), clash)}: only one of them can run, so 'kubun down' the other first`,
+        `the ${networkKinds[kind].what}' network ${own[kind]} of this cluster ${wordsOf(parseCidr(own[kind]), clash)}: only one of them can run, so stop the other first with ${stopRemedy(clash.cluster!, clash.dataDir)}`,
       );
   }
   return nodePodCidrs.flatMap((text) => {

@@ -15,6 +15,8 @@ export interface Claim {
   by: string;
   /** The id of the kubun cluster that it belongs to. */
   cluster?: string;
+  /** That cluster's data directory, if it is known. */
+  dataDir?: string | undefined;
 }
 
 /** As `ip -json route show table all` prints it; what is left out is of no use here. */
@@ -60,7 +62,7 @@ export function claimsOfNeighbours(clusters: readonly Neighbour[]): Claim[] {
       { cidr: serviceCidr, by: `the services' network of ${where}` },
       { cidr: ipv6?.podCidr, by: `the pods' network of ${where}` },
       { cidr: ipv6?.serviceCidr, by: `the services' network of ${where}` },
-    ].flatMap(({ cidr, by }) => (cidr ? [{ cidr: parseNetwork(cidr), link: "", by, cluster: id }] : []));
+    ].flatMap(({ cidr, by }) => (cidr ? [{ cidr: parseNetwork(cidr), link: "", by, cluster: id, dataDir }] : []));
   });
 }
 

@@ -7,6 +7,7 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasIPv6 } from "../model/dual-stack.ts";
 import { nodeHome, proxyTable } from "../model/node-layout.ts";
+import { remedy } from "../model/remedy.ts";
 import type { Progress } from "../progress/progress.ts";
 import { type BridgedNode, mendNetwork } from "./bridge.ts";
 import { delegateCgroupRoot } from "./cgroup-root.ts";
@@ -19,7 +20,7 @@ export async function prepareForPods(dir: DataDir, cluster: ClusterFile, network
   for (const [key, value] of Object.entries(network.sysctls)) if (key.startsWith("net/bridge/")) setSysctl(key, value);
   delegateCgroupRoot();
   const inMemory = await mountRuntimeFs(dir);
-  if (inMemory) progress.step({ name: "image storage", state: "ready", note: `in memory until 'kubun down': ${inMemory}`, took: 0 });
+  if (inMemory) progress.step({ name: "image storage", state: "ready", note: `in memory until ${remedy("down")}: ${inMemory}`, took: 0 });
   // `down` finds a node, and what was made for it, by its directory.
   mkdirSync(nodeHome(dir, cluster, 0).dir, { recursive: true, mode: 0o700 });
 }

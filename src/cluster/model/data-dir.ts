@@ -28,6 +28,7 @@ import type { ClusterConfig, ClusterFile, RunState } from "./cluster-file.ts";
 import { rangesOf } from "./dual-stack.ts";
 import { nodeName } from "./node-layout.ts";
 import { Access, isMachineRoot, isRoot, makeDirectories, share, shareOpenFile } from "./owner.ts";
+import { recreateRemedy } from "./remedy.ts";
 import { StateSubdir, SYSTEM_STATE_DIR } from "./state-dir.ts";
 import { addToIndex, removeFromIndex } from "./state-index.ts";
 import { openStored } from "./store-choice.ts";
@@ -141,7 +142,7 @@ export class DataDir {
         const [has, asked] = [stored, wanted].map((c) => (key === "clusterDomain" ? c[key] : rangesOf(c, key).join()));
         if (given.has(flag) && has !== asked) {
           throw new UsageError(
-            `--${flag} ${asked}: ${this.path} holds a cluster made with ${has}, which can't change: leave the flag out, choose another --data-dir, or 'kubun down --purge' first`,
+            `--${flag} ${asked}: ${this.path} holds a cluster made with ${has}, which can't change: ${recreateRemedy(this)}`,
           );
         }
       }
@@ -149,7 +150,7 @@ export class DataDir {
       const more = given.has("control-planes") ? (wanted.controlPlanes ?? 1) : planes;
       if (more < planes) {
         throw new UsageError(
-          `--control-planes ${more}: ${this.path} holds a cluster of ${planes}, which can grow and not shrink: leave the flag out, choose another --data-dir, or 'kubun down --purge' first`,
+          `--control-planes ${more}: ${this.path} holds a cluster of ${planes}, which can grow and not shrink: ${recreateRemedy(this)}`,
         );
       }
       const { storageMediaType = stored.storageMediaType, featureGates = stored.featureGates } = wanted;

@@ -3,6 +3,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { isIPv6Only } from "./dual-stack.ts";
+import { recreateRemedy } from "./remedy.ts";
 import type { UpOptions } from "./up-options.ts";
 
 type Options = Pick<UpOptions, "podCidr" | "controlPlanes" | "controlPlaneOnly" | "simulatedNodes" | "settings">;
@@ -20,7 +21,7 @@ export function checkFamily(
   const cluster = stored ?? options;
   if (ipv6Only !== undefined && ipv6Only !== isIPv6Only(cluster))
     throw new UsageError(
-      `--ipv6-only=${ipv6Only}: the cluster's pod CIDR is ${cluster.podCidr}${stored ? ", which can't change: leave the flag out, choose another --data-dir, or 'kubun down --purge' first" : ""}`,
+      `--ipv6-only=${ipv6Only}: the cluster's pod CIDR is ${cluster.podCidr}${stored ? `, which can't change: ${recreateRemedy()}` : ""}`,
     );
   const [nodeIp, family] = [options.settings?.nodeIp, familyOf(cluster.podCidr)];
   if (nodeIp && familyOf(nodeIp) !== family)

@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import type { GivenGates } from "../../api/features/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile } from "./cluster-file.ts";
+import { remedy } from "./remedy.ts";
 import type { UpOptions } from "./up-options.ts";
 
 type Given = ReadonlySet<string>;
@@ -61,8 +62,6 @@ export function keepSettings(options: UpOptions, stored: ClusterFile | undefined
   };
 }
 
-const DOWN = "run 'kubun down' first";
-
 /** Throws a UsageError for what can't become another while containers of the cluster run, or may still run after a crash. */
 export function checkRuntime(options: UpOptions, stored: ClusterFile | undefined, given: Given): void {
   if (stored?.pid === undefined || stored.runtime === undefined || stored.runtime === "none") return;
@@ -71,7 +70,7 @@ export function checkRuntime(options: UpOptions, stored: ClusterFile | undefined
   if (wanted === "auto" || wanted === stored.runtime) return;
   const flag = given.has("runtime") ? `--runtime ${options.runtime}` : `--container-runtime-endpoint ${options.containerRuntimeEndpoint}`;
   throw new UsageError(
-    `${flag}: containers of this cluster run in ${stored.runtime === "external" ? stored.runtimeEndpoint : `the ${stored.runtime} runtime`}: ${DOWN}`,
+    `${flag}: containers of this cluster run in ${stored.runtime === "external" ? stored.runtimeEndpoint : `the ${stored.runtime} runtime`}: run ${remedy("down")} first`,
   );
 }
 
@@ -79,10 +78,10 @@ export function checkRuntime(options: UpOptions, stored: ClusterFile | undefined
 export function checkRunning(options: UpOptions, stored: ClusterFile, given: Given, dir: string): void {
   const { port, controlPlaneOnly } = options;
   const differs = (flag: string, has: string) => {
-    throw new UsageError(`--${flag}: the cluster in ${dir} runs ${has}: ${DOWN}`);
+    throw new UsageError(`--${flag}: the cluster in ${dir} runs ${has}: run ${remedy("down")} first`);
   };
   if (given.has("port") && portOf(stored) !== port) {
-    throw new UsageError(`--port ${port}: the cluster in ${dir} already runs at ${stored.server}; 'kubun down' stops it`);
+    throw new UsageError(`--port ${port}: the cluster in ${dir} already runs at ${stored.server}; ${remedy("down")} stops it`);
   }
   const nodes = stored.runtime === "none" ? 0 : stored.nodes;
   if (given.has("control-plane-only") && controlPlaneOnly !== (nodes === 0))

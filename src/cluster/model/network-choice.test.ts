@@ -28,7 +28,8 @@ test.each<[string, NetworkChoice | "released" | undefined, NetworkChoice]>([
   expect(settings(flags, stored)).toEqual(expected);
 });
 
-const CHANGE = "which can't change: leave the flag out, choose another --data-dir, or 'kubun down --purge' first";
+const CHANGE =
+  "which can't change: leave the flag out, choose another --name or --data-dir, or delete the cluster first with 'kubun down --purge'";
 test.each<[string, NetworkChoice | "released" | undefined, string]>([
   ["--flannel-backend udp", undefined, "--flannel-backend has no effect without --network flannel"],
   ["--network bridge --flannel-backend udp", flannel("udp"), "--flannel-backend has no effect without --network flannel"],

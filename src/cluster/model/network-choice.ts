@@ -4,6 +4,7 @@
 import { choice } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
+import { recreateRemedy } from "./remedy.ts";
 import type { ClusterSpec, NetworkChoice } from "./spec.ts";
 
 const backends = ["vxlan", "host-gw", "udp"] as const;
@@ -40,13 +41,13 @@ export function networkSettings(
   if (name !== "flannel" && given.has("flannel-backend"))
     throw new UsageError(
       has?.name === name
-        ? `--flannel-backend: ${dir} holds a cluster made with --network ${name}, which has no flannel: ${OTHERWISE}`
+        ? `--flannel-backend: ${dir} holds a cluster made with --network ${name}, which has no flannel: ${recreateRemedy()}`
         : "--flannel-backend has no effect without --network flannel",
     );
   const kept = has?.name === "flannel" && !given.has("flannel-backend") ? has.backend : values["flannel-backend"];
   const wanted: NetworkChoice = name === "flannel" ? { name, backend: kept } : { name };
   if (has && flagsOf(has) !== flagsOf(wanted))
-    throw new UsageError(`${flagsOf(wanted)}: ${dir} holds a cluster made with ${flagsOf(has)}, which can't change: ${OTHERWISE}`);
+    throw new UsageError(`${flagsOf(wanted)}: ${dir} holds a cluster made with ${flagsOf(has)}, which can't change: ${recreateRemedy()}`);
   return wanted;
 }
 
@@ -55,8 +56,6 @@ export function checkWireGuard({ network = bridge, wireguard }: Pick<ClusterSpec
   if (wireguard && network.name !== "flannel" && network.name !== "calico")
     throw new UsageError(`--wireguard needs a cluster made with --network flannel or --network calico, not ${flagsOf(network)}`);
 }
-
-const OTHERWISE = "leave the flag out, choose another --data-dir, or 'kubun down --purge' first";
 
 const flagsOf = (network: NetworkChoice) =>
   `--network ${network.name}${network.name === "flannel" ? ` --flannel-backend ${network.backend}` : ""}`;

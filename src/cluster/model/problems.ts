@@ -1,4 +1,5 @@
 // What can be wrong with a cluster. `status`, `doctor` and `up` all report from this table.
+import { remedy, startRemedy } from "./remedy.ts";
 
 interface ProblemKind {
   /** An error makes the cluster not ready. A warning does not. */
@@ -10,31 +11,32 @@ interface ProblemKind {
   remedy(subject: string): string;
 }
 
-const FREE_SPACE = "delete files on that file system, or pods and images that you do not need ('kubun image list')";
+const freeSpace = (): string => `delete files on that file system, or pods and images that you do not need (${remedy("image list")})`;
 const NEW_CLUSTER = "create a new cluster: the CA can't be renewed";
-const RENEWAL_FAILED = "'kubun logs' shows why it was not renewed; fix that, or run 'kubun down' and 'kubun up'";
-const rewrite = (file: string): string => `run 'kubun up --kubeconfig ${file}' to write it again`;
+const renewalFailed = (): string =>
+  `${remedy("logs")} shows why it was not renewed; fix that, or run ${remedy("down")} and ${startRemedy()}`;
+const rewrite = (file: string): string => `run ${remedy(["up", "--detach", "--kubeconfig", file])} to write it again`;
 
 export const problemKinds = {
   NotResponding: {
     severity: "error",
     message: (pid) => `process ${pid} of the cluster does not respond; it may be starting or stopping`,
-    remedy: () => "see 'kubun logs'; if it stays so, run 'kubun down' and 'kubun up'",
+    remedy: () => `see ${remedy("logs")}; if it stays so, run ${remedy("down")} and ${startRemedy()}`,
   },
   ComponentUnhealthy: {
     severity: "error",
     message: (name, why) => `${name} is not healthy: ${why}`,
-    remedy: () => "see 'kubun logs'",
+    remedy: () => `see ${remedy("logs")}`,
   },
   Restarting: {
     severity: "error",
     message: (pid) => `process ${pid} of the cluster has exited, and is being restarted`,
-    remedy: () => "wait a moment; 'kubun logs' shows why it exited",
+    remedy: () => `wait a moment; ${remedy("logs")} shows why it exited`,
   },
   CrashLoop: {
     severity: "warning",
     message: (what) => `a process is in a crash loop: ${what}`,
-    remedy: () => "see 'kubun logs'; it is restarted with a delay of up to 30 s",
+    remedy: () => `see ${remedy("logs")}; it is restarted with a delay of up to 30 s`,
   },
   QuorumLost: {
     severity: "error",
@@ -45,17 +47,17 @@ export const problemKinds = {
   ControlPlaneDown: {
     severity: "warning",
     message: (name, why) => `the control plane machine ${name} does not respond: ${why}`,
-    remedy: (name) => `start it; if it is lost for good, run 'kubun machines remove ${name}' and join another`,
+    remedy: (name) => `start it; if it is lost for good, run ${remedy(`machines remove ${name}`)} and join another`,
   },
   TwoEtcdMembers: {
     severity: "warning",
     message: (names) => `etcd has two members (${names}), so the failure of either stops the API`,
-    remedy: () => "join a third machine with 'kubun token create --control-plane'",
+    remedy: () => `join a third machine with ${remedy("token create --control-plane")}`,
   },
   JoinIncomplete: {
     severity: "warning",
     message: (name) => `${name} has not finished joining the control plane, and its etcd member has no vote`,
-    remedy: (name) => `run 'kubun join' there again, or give it up with 'kubun machines remove ${name}'`,
+    remedy: (name) => `run 'kubun join' there again, or give it up with ${remedy(`machines remove ${name}`)}`,
   },
   KubeconfigUnusable: {
     severity: "error",
@@ -70,12 +72,12 @@ export const problemKinds = {
   CertificateExpiring: {
     severity: "warning",
     message: (file, date) => `the certificate ${file} expires on ${date}, and has not been renewed`,
-    remedy: () => RENEWAL_FAILED,
+    remedy: renewalFailed,
   },
   CertificateExpired: {
     severity: "error",
     message: (file, date) => `the certificate ${file} expired on ${date}`,
-    remedy: () => RENEWAL_FAILED,
+    remedy: renewalFailed,
   },
   CAExpiring: {
     severity: "warning",
@@ -106,15 +108,15 @@ export const problemKinds = {
     severity: "error",
     preventsStart: true,
     message: (dir) => `etcd's write-ahead log in ${dir} is missing, and the cluster's objects can't be loaded without it`,
-    remedy: (dir) =>
-      `if the cluster still runs, export its objects with kubectl first; then put the files back, or keep the last snapshot's objects with 'kubun etcd repair --data-dir=${dir}', or create a cluster from a backup with 'kubun restore', or delete the cluster and its volumes with 'kubun down --purge'`,
+    remedy: () =>
+      `if the cluster still runs, export its objects with kubectl first; then put the files back, or keep the last snapshot's objects with ${remedy("etcd repair")}, or create a cluster from a backup with 'kubun restore FILE --name NEW', or delete the cluster and its volumes with ${remedy("down --purge")}`,
   },
   StoreDamaged: {
     severity: "error",
     preventsStart: true,
     message: (dir, where) => `etcd's files in ${dir} are damaged: ${where}`,
-    remedy: (dir) =>
-      `keep what is readable with 'kubun etcd repair --data-dir=${dir}', or create a cluster from a backup with 'kubun restore'`,
+    remedy: () =>
+      `keep what is readable with ${remedy("etcd repair")}, or create a cluster from a backup with 'kubun restore FILE --name NEW'`,
   },
   BackupFailing: {
     severity: "warning",
@@ -124,37 +126,37 @@ export const problemKinds = {
   DiskNearlyFull: {
     severity: "warning",
     message: (dir, free) => `the file system of ${dir} has only ${free} free`,
-    remedy: () => FREE_SPACE,
+    remedy: freeSpace,
   },
   DiskFull: {
     severity: "error",
     message: (dir, free) => `the file system of ${dir} is full (${free} free): writes fail and pods can't start`,
-    remedy: () => FREE_SPACE,
+    remedy: freeSpace,
   },
   InodesLow: {
     severity: "warning",
     message: (dir, free) => `the file system of ${dir} has only ${free} free inodes`,
-    remedy: () => FREE_SPACE,
+    remedy: freeSpace,
   },
   InodesExhausted: {
     severity: "error",
     message: (dir, free) => `the file system of ${dir} is out of inodes (${free} free): pods can't start`,
-    remedy: () => FREE_SPACE,
+    remedy: freeSpace,
   },
   NodeNotReady: {
     severity: "error",
     message: (node, why) => `node ${node} is not ready: ${why}`,
-    remedy: (node) => `see 'kubectl describe node ${node}' and 'kubun logs kubelet'`,
+    remedy: (node) => `see ${remedy(`kubectl describe node ${node}`)} and ${remedy("logs kubelet")}`,
   },
   NodeCannotStartPods: {
     severity: "error",
     message: (node, why) => `node ${node} can start no pod: ${why}`,
-    remedy: (node) => `see 'kubectl describe node ${node}', and run 'kubun doctor' as root to check the machine`,
+    remedy: (node) => `see ${remedy(`kubectl describe node ${node}`)}, and run ${remedy("doctor")} to check the machine`,
   },
   PodSandboxFailing: {
     severity: "warning",
     message: (node, why) => `node ${node} fails to create the sandbox of ${why}`,
-    remedy: () => "check the pod's spec, and run 'kubun doctor' as root to check the machine",
+    remedy: () => `check the pod's spec, and run ${remedy("doctor")} to check the machine`,
   },
   NodeFull: {
     severity: "warning",
@@ -164,7 +166,7 @@ export const problemKinds = {
   AllNodesCordoned: {
     severity: "warning",
     message: () => "every node is cordoned, so new pods stay Pending",
-    remedy: (node) => `kubectl uncordon ${node}`,
+    remedy: (node) => `run ${remedy(`kubectl uncordon ${node}`)}`,
   },
 } as const satisfies Record<string, ProblemKind>;
 
@@ -178,8 +180,8 @@ export interface Problem {
 }
 
 export function problem(code: ProblemCode, subject: string, detail = ""): Problem {
-  const { severity, message, remedy }: ProblemKind = problemKinds[code];
-  return { code, severity, message: message(subject, detail), remedy: remedy(subject) };
+  const kind: ProblemKind = problemKinds[code];
+  return { code, severity: kind.severity, message: kind.message(subject, detail), remedy: kind.remedy(subject) };
 }
 
 export const isError = ({ severity }: Problem): boolean => severity === "error";

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { dashed } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { recreateRemedy, remedy } from "./remedy.ts";
 import type { Setting } from "./setting.ts";
 
 export type SettingTable = Readonly<Record<string, Setting<unknown>>>;
@@ -29,9 +30,9 @@ export function checkChanges(table: SettingTable, wanted: object, stored: object
     if (isDeepStrictEqual(inOrder(value ?? fallback), inOrder(current))) continue;
     if (change === "never")
       throw new UsageError(
-        `--${flag}: ${dir} holds a cluster made with ${shown(current)}, which can't change: leave the flag out, choose another --data-dir, or 'kubun down --purge' first`,
+        `--${flag}: ${dir} holds a cluster made with ${shown(current)}, which can't change: ${recreateRemedy({ path: dir })}`,
       );
-    if (isRunning) throw new UsageError(`--${flag}: the cluster in ${dir} runs with ${shown(current)}: run 'kubun down' first`);
+    if (isRunning) throw new UsageError(`--${flag}: the cluster in ${dir} runs with ${shown(current)}: run ${remedy("down")} first`);
   }
 }
 

@@ -8,6 +8,7 @@ import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
 import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { ClusterFile } from "./cluster-file.ts";
+import { recreateRemedy } from "./remedy.ts";
 import type { EtcdSettings } from "./spec.ts";
 
 /** Without it an etcd gets upstream's own form, since upstream's apiserver may use the same etcd one day. */
@@ -77,14 +78,19 @@ export function etcdTls(etcd: EtcdSettings): TlsClientOptions {
  * UsageError where its objects would not be where it has them.
  */
 export function openStored(stored: ClusterFile, etcd: EtcdSettings | undefined, given: ReadonlySet<string>, dir: string): ClusterFile {
-  const otherwise = "leave the flag out, choose another --data-dir, or 'kubun down --purge' first";
   const where = stored.etcd && `the etcd at ${stored.etcd.servers.join(",")}`;
   if (!stored.etcd && etcd)
-    throw new UsageError(`--etcd-servers: ${dir} keeps its objects in the built-in etcd, and they would be missing there: ${otherwise}`);
+    throw new UsageError(
+      `--etcd-servers: ${dir} keeps its objects in the built-in etcd, and they would be missing there: ${recreateRemedy({ path: dir })}`,
+    );
   if (stored.etcd && !etcd && given.has("etcd-servers"))
-    throw new UsageError(`--etcd-servers: ${dir} keeps its objects in ${where}, not in the built-in etcd: ${otherwise}`);
+    throw new UsageError(
+      `--etcd-servers: ${dir} keeps its objects in ${where}, not in the built-in etcd: ${recreateRemedy({ path: dir })}`,
+    );
   if (stored.etcd && given.has("etcd-prefix") && etcd && etcd.prefix !== stored.etcd.prefix)
-    throw new UsageError(`--etcd-prefix ${etcd.prefix}: ${dir} keeps its objects in ${where} below ${stored.etcd.prefix}: ${otherwise}`);
+    throw new UsageError(
+      `--etcd-prefix ${etcd.prefix}: ${dir} keeps its objects in ${where} below ${stored.etcd.prefix}: ${recreateRemedy({ path: dir })}`,
+    );
   // Its members may have other addresses by now.
   return stored.etcd && etcd ? { ...stored, etcd: { ...etcd, prefix: stored.etcd.prefix } } : stored;
 }

@@ -11,6 +11,7 @@ import { readJson, writeDurable } from "../../platform/files.ts";
 import { procFile } from "../machine/sysctls.ts";
 import type { NodeSettings } from "../model/node-settings.ts";
 import { orStored } from "../model/offline.ts";
+import { remedy } from "../model/remedy.ts";
 import type { NodeCredentials } from "./credentials.ts";
 import type { Host } from "./host.ts";
 
@@ -56,9 +57,12 @@ export async function registerNode(api: ApiTransport, reader: ApiTransport, regi
   const isAssigned = (node: core.Node) => podCidrsOf(node).length > 0;
   if (isAssigned(node)) return podCidrsOf(node);
   const assigned = await waitFor(api, nodes, name, isAssigned, { timeout: ASSIGN_TIMEOUT }).catch((cause: unknown) => {
-    throw new Error(`node ${name} got no pod CIDR: the cluster's --pod-cidr may have none left ('kubectl describe node ${name}')`, {
-      cause,
-    });
+    throw new Error(
+      `node ${name} got no pod CIDR: the cluster's --pod-cidr may have none left (${remedy(`kubectl describe node ${name}`)})`,
+      {
+        cause,
+      },
+    );
   });
   return podCidrsOf(assigned);
 }
@@ -78,7 +82,9 @@ export async function obtainPodCidrs(
   const podCidrs = await orStored(registerNode(kubelet, agent, { name, labels, taints, podCidrs: before }), before);
   if (podCidrs.join() === before?.join()) return podCidrs;
   if (before && existsSync(procFile(`net/ipv4/conf/${bridgeName(host.id)}`)))
-    throw new Error(`node ${name} now has the pod CIDR ${podCidrs}, and its pods use ${before}: run 'kubun down', then start it again`);
+    throw new Error(
+      `node ${name} now has the pod CIDR ${podCidrs}, and its pods use ${before}: run ${remedy("down")}, then start it again`,
+    );
   writeDurable(fileOf(host), JSON.stringify(podCidrs));
   return podCidrs;
 }

@@ -1,5 +1,6 @@
 // Follows a start, and reports the steps that take long with the last problem that was logged.
 import type { Clock } from "../../client/clock.ts";
+import { remedy } from "../model/remedy.ts";
 import { Progress, type StepEvent } from "./progress.ts";
 
 /** Milliseconds after which a step is reported as waiting. */
@@ -51,7 +52,7 @@ export class StartMonitor extends Progress {
       if ((event.state !== "starting" && event.state !== "waiting") || now - since < SLOW) continue;
       if (this.#interrupt.aborted) return this.#interrupted.reject(this.#interrupt.reason);
       const problem = this.#problem && this.#problem.at >= since ? this.#problem.text : undefined;
-      const note = `still waiting; ${problem ? `last logged problem: ${problem}` : "see 'kubun logs'"}`;
+      const note = `still waiting; ${problem ? `last logged problem: ${problem}` : `see ${remedy("logs")}`}`;
       if (note !== event.note) this.step({ name: event.name, state: "waiting", note, took: now - since });
     }
   }

@@ -1,5 +1,6 @@
 // `kubun fault list`
 import { ruleOfMessage } from "../../client/fault-rule.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { command } from "../model/flags.ts";
 import { clusterConfig, output } from "../model/shared-flags.ts";
 import { withTestServices } from "../model/test-services.ts";
@@ -14,7 +15,7 @@ export default command({
     const listed = await withTestServices(o.kubeconfig, ({ faults }) => faults.list({}));
     const faults = listed.faults.map(({ id, rule, hits }) => ({ id, rule: ruleOfMessage(rule!), hits }));
     if (o.output === "json") return void process.stdout.write(`${JSON.stringify(faults, null, 2)}\n`);
-    if (faults.length === 0) return void process.stderr.write("no faults: 'kubun fault add' adds one\n");
+    if (faults.length === 0) return void process.stderr.write(`no faults: ${remedy("fault add TYPE")} adds one\n`);
     const rows = faults.map(({ id, rule: { type, times, ...rest }, hits }) => [
       String(id),
       type,

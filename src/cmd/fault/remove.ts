@@ -1,4 +1,6 @@
 // `kubun fault remove`
+
+import { remedy } from "../../cluster/model/remedy.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
 import { clusterConfig } from "../model/shared-flags.ts";
 import { withTestServices } from "../model/test-services.ts";
@@ -14,9 +16,9 @@ export default command({
   ],
   flags: { kubeconfig: clusterConfig, all: bool(false, "remove all faults") },
   async run({ kubeconfig, all }, ids) {
-    if (all === ids.length > 0) throw new UsageError("give either IDs or --all: 'kubun fault list' shows the IDs");
+    if (all === ids.length > 0) throw new UsageError(`give either IDs or --all: ${remedy("fault list")} shows the IDs`);
     const wrong = ids.find((id) => !/^\d{1,9}$/.test(id));
-    if (wrong !== undefined) throw new UsageError(`${JSON.stringify(wrong)} is not the ID of a fault: 'kubun fault list' shows them`);
+    if (wrong !== undefined) throw new UsageError(`${JSON.stringify(wrong)} is not the ID of a fault: ${remedy("fault list")} shows them`);
     await withTestServices(kubeconfig, async ({ faults }) => {
       if (all) await faults.clear({});
       for (const id of ids) await faults.remove({ id: Number(id) });

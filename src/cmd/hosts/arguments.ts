@@ -1,14 +1,23 @@
 // What the commands of `kubun hosts` share.
 import { type ClusterHost, hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
-import { findCluster } from "../model/find-cluster.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
+import { isRoot } from "../../cluster/model/user.ts";
+import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
+import { needsRoot } from "../model/sudo.ts";
 
 /** "vm-2,vm-3" as hosts, each once. Throws a UsageError for one that there is not. */
 export function hostsOf(list: string, hosts: readonly ClusterHost[]): ClusterHost[] {
   const names = new Set(list.split(",").filter((name) => name !== ""));
-  if (names.size === 0) throw new UsageError("a host name is required: 'kubun hosts list' shows them");
+  if (names.size === 0) throw new UsageError(`a host name is required: ${remedy("hosts list")} shows them`);
   return [...names].map((name) => hostCalled(name, hosts));
 }
 
 /** For shells, which complete them. */
-export const hostNames = async (): Promise<string[]> => openHosts(await findCluster({})).hosts.map(({ name }) => name);
+export const hostNames = async (): Promise<string[]> => (await findHosts({})).hosts.map(({ name }) => name);
+
+export async function findHosts(choice: ClusterChoice): Promise<ReturnType<typeof openHosts>> {
+  const found = await findCluster(choice);
+  if (!isRoot()) throw needsRoot("hosts are network namespaces, which only root can enter");
+  return openHosts(found);
+}

@@ -2,12 +2,12 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { constants } from "node:os";
-import { hostCalled, openHosts } from "../../cluster/hosts/hosts.ts";
+import { hostCalled } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
 import { which } from "../../platform/runtime/which.ts";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
-import { hostNames } from "./arguments.ts";
+import { findHosts, hostNames } from "./arguments.ts";
 
 export default command({
   name: "hosts exec",
@@ -19,7 +19,7 @@ export default command({
   words: hostNames,
   async run(values, [name, ...program]) {
     if (name === undefined || program.length === 0) throw new UsageError("a command is required: kubun hosts exec HOST -- COMMAND");
-    const { cluster, hosts } = openHosts(await findCluster(values));
+    const { cluster, hosts } = await findHosts(values);
     const { index } = hostCalled(name, hosts);
     // Unlike nsenter, it shows the host's links in /sys.
     const inside = index === 0 ? [] : ["ip", "netns", "exec", hostNamespace(cluster.id, index)];

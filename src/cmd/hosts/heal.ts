@@ -1,7 +1,8 @@
 // `kubun hosts heal`: undoes what 'hosts partition' and 'hosts netem' did.
-import { heal, openHosts } from "../../cluster/hosts/hosts.ts";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { heal } from "../../cluster/hosts/hosts.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
+import { findHosts } from "./arguments.ts";
 
 export default command({
   name: "hosts heal",
@@ -9,6 +10,6 @@ export default command({
   examples: [["kubun hosts heal", "Restore the network between all hosts"]],
   flags: clusterFlags,
   async run(values) {
-    await heal(openHosts(await findCluster(values)).cluster);
+    await heal((await findHosts(values)).cluster);
   },
 });

@@ -1,12 +1,13 @@
 // `kubun hosts list`: the hosts of a cluster, and what is wrong between them on
 // purpose.
 import { describeFaults } from "../../cluster/hosts/faults.ts";
-import { openHosts, readFaults } from "../../cluster/hosts/hosts.ts";
+import { readFaults } from "../../cluster/hosts/hosts.ts";
 import { hostNamespace } from "../../cluster/hosts/namespaces.ts";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
 import { output } from "../model/shared-flags.ts";
 import { columns } from "../model/text-table.ts";
+import { findHosts } from "./arguments.ts";
 
 export default command({
   name: "hosts list",
@@ -14,7 +15,7 @@ export default command({
   examples: [["kubun hosts list", "List the hosts and their injected faults"]],
   flags: { ...clusterFlags, output },
   async run(values) {
-    const { cluster, hosts } = openHosts(await findCluster(values));
+    const { cluster, hosts } = await findHosts(values);
     const faults = readFaults(cluster);
     const nameOf = (index: number) => hosts.find((h) => h.index === index)?.name ?? String(index);
     const rows = hosts.map(({ index, name, address }) => ({

@@ -1,9 +1,9 @@
 // `kubun hosts netem`: what hosts send is late, lost or slow, as with tc's netem.
 import { type Shaping, shape } from "../../cluster/hosts/faults.ts";
-import { changeFaults, openHosts } from "../../cluster/hosts/hosts.ts";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { changeFaults } from "../../cluster/hosts/hosts.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { command, duration, type Flag, UsageError } from "../model/flags.ts";
-import { hostNames, hostsOf } from "./arguments.ts";
+import { findHosts, hostNames, hostsOf } from "./arguments.ts";
 
 const percent: Flag<number> = {
   placeholder: "PERCENT",
@@ -50,7 +50,7 @@ export default command({
   async run(values, [list = ""]) {
     const { delay, jitter, loss, rate } = values;
     const shaping: Shaping = { delay, jitter, loss, rate };
-    const { cluster, hosts } = openHosts(await findCluster(values));
+    const { cluster, hosts } = await findHosts(values);
     const affected = hostsOf(list, hosts);
     if (jitter > 0 && delay === 0) throw new UsageError("--jitter has no effect without --delay");
     if (delay + loss + rate === 0) throw new UsageError("at least one of --delay, --loss and --rate is required");

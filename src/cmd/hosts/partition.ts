@@ -1,9 +1,9 @@
 // `kubun hosts partition`: no packet gets from some hosts to others.
 import { partition } from "../../cluster/hosts/faults.ts";
-import { changeFaults, openHosts } from "../../cluster/hosts/hosts.ts";
-import { clusterFlags, findCluster } from "../model/find-cluster.ts";
+import { changeFaults } from "../../cluster/hosts/hosts.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
-import { hostNames, hostsOf } from "./arguments.ts";
+import { findHosts, hostNames, hostsOf } from "./arguments.ts";
 
 export default command({
   name: "hosts partition",
@@ -17,12 +17,12 @@ export default command({
   maxArguments: 2,
   words: hostNames,
   async run(values, [first = "", second]) {
-    const { cluster, hosts } = openHosts(await findCluster(values));
+    const { cluster, hosts } = await findHosts(values);
     const from = hostsOf(first, hosts);
     const to = second === undefined ? hosts.filter((h) => !from.includes(h)) : hostsOf(second, hosts);
     const both = to.find((h) => from.includes(h));
     if (both) throw new UsageError(`${both.name} can't be on both sides`);
-    if (to.length === 0) throw new UsageError("there is no other host: 'kubun up --nodes 3' adds some");
+    if (to.length === 0) throw new UsageError("there is no other host: restart the cluster with --nodes 3 to add some");
     const indexes = (list: typeof hosts) => list.map((h) => h.index);
     await changeFaults(cluster, (faults) => partition(faults, indexes(from), indexes(to), values["one-way"]));
   },

@@ -9,6 +9,7 @@ import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
 import { type NodeHome, nodeHome, nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
+import { startRemedy } from "../../cluster/model/remedy.ts";
 import { embeddedPaths, runtimeSocket } from "../../cluster/node/runtime.ts";
 import { shareNewFiles } from "../../platform/files.ts";
 import type { ImageTarget, NodeImages } from "../../runtime/targets/target.ts";
@@ -31,7 +32,7 @@ async function openNode(dir: DataDir, cluster: ClusterFile, home: NodeHome): Pro
   const isStoreClosed =
     home.runtimeDir !== home.dir || cluster.rootless !== undefined || (cluster.owner !== undefined && process.getuid?.() !== 0);
   if (isStoreClosed || (cluster.runtime !== undefined && cluster.runtime !== "embedded")) {
-    throw new UsageError(`the cluster in ${dir.path} is not running; start it with 'kubun ${cluster.worker ? "join" : "up"}'`);
+    throw new UsageError(`the cluster in ${dir.path} is not running; start it with ${startRemedy(dir)}`);
   }
   shareNewFiles();
   return await localTarget(embeddedPaths(home).root);

@@ -1,6 +1,7 @@
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { type ClusterStatus, fetchStatus } from "../../cluster/processes/status-socket.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 
@@ -16,6 +17,6 @@ export async function runningControlPlane(
   if (!isRunning(cluster))
     throw new UsageError(`the cluster in ${dir.path} is not running: start it, or use another control plane machine`);
   const status = await fetchStatus(cluster.runDir, STATUS_TIMEOUT);
-  if (status.starting) throw new UsageError("this machine is still starting: 'kubun status' shows what it is waiting for");
+  if (status.starting) throw new UsageError(`this machine is still starting: ${remedy("status")} shows what it is waiting for`);
   return { dir, cluster, status };
 }

@@ -3,8 +3,9 @@
 import { hasQuorum } from "../../cluster/control-plane/machines/admin.ts";
 import { readMembership } from "../../cluster/control-plane/machines/membership.ts";
 import { BEFORE_RECOVERY, recoverStore } from "../../cluster/control-plane/machines/recover.ts";
+import { remedy, startRemedy } from "../../cluster/model/remedy.ts";
 import { endMainProcess } from "../../cluster/processes/supervisor.ts";
-import { clusterFlags, findCluster, locateCluster, upCommand } from "../model/find-cluster.ts";
+import { clusterFlags, findCluster } from "../model/find-cluster.ts";
 import { bool, command, UsageError } from "../model/flags.ts";
 import { checkMayChange } from "../model/sudo.ts";
 
@@ -23,7 +24,9 @@ export default command({
     if (cluster.etcd) throw new UsageError("this cluster uses an external etcd: restore its quorum with etcd's own tools");
     if (!readMembership(dir)?.ports) throw new UsageError(`the cluster in ${dir.path} does not have several control plane machines`);
     if (await hasQuorum(dir, cluster))
-      throw new UsageError("etcd has a quorum, so there is nothing to recover: remove dead machines with 'kubun machines remove'");
+      throw new UsageError(
+        `etcd has a quorum, so there is nothing to recover: remove dead machines with ${remedy("machines remove MACHINE")}`,
+      );
     if (!values.force) {
       throw new UsageError(
         "this drops all other control plane machines from the cluster, and loses the writes that this machine did not receive; if they are lost for good, run it again with --force",
@@ -31,14 +34,11 @@ export default command({
     }
     await endMainProcess(dir, cluster);
     await recoverStore(dir);
-    const up =
-      upCommand(await locateCluster(values), cluster) +
-      (values["data-dir"] === undefined || cluster.joinedControlPlane ? "" : ` --data-dir ${dir.path}`);
     process.stdout.write(`This machine is now the only etcd member; its former data is in ${dir.file(BEFORE_RECOVERY)}.
 
-1. Start it with '${up} --detach', or start its service.
-2. Remove each lost machine with 'kubun machines remove MACHINE'.
-3. Join new ones with 'kubun token create --control-plane'.
+1. Start it with ${startRemedy()}, or start its service.
+2. Remove each lost machine with ${remedy("machines remove MACHINE")}.
+3. Join new ones with ${remedy("token create --control-plane")}.
 `);
   },
 });

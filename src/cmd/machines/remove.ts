@@ -3,6 +3,7 @@ import { adminApi, etcdMembersOf } from "../../cluster/control-plane/machines/ad
 import { deleteRecord, readRecords } from "../../cluster/control-plane/machines/records.ts";
 import { removeMember } from "../../cluster/control-plane/machines/removal.ts";
 import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command, UsageError } from "../model/flags.ts";
@@ -18,17 +19,17 @@ export default command({
   maxArguments: 1,
   flags: clusterFlags,
   async run(values, [name]) {
-    if (name === undefined) throw new UsageError("expected the name of the machine, as 'kubun machines list' shows it");
+    if (name === undefined) throw new UsageError(`expected the name of the machine, as ${remedy("machines list")} shows it`);
     const { dir, cluster, status } = await runningControlPlane(values);
     checkMayChange(cluster);
-    if (name === nodeName(cluster, 0)) throw new UsageError(`${name} is this machine: run 'kubun leave'`);
+    if (name === nodeName(cluster, 0)) throw new UsageError(`${name} is this machine: run ${remedy("leave")}`);
     if (nodeHomes(dir, cluster).some(({ index }) => nodeName(cluster, index) === name))
       throw new UsageError(`${name} is a node on this machine: restart the cluster with fewer --nodes`);
     const noQuorum = status.problems?.find(({ code }) => code === "QuorumLost");
     if (noQuorum) throw new UsageError(`${noQuorum.message}: ${noQuorum.remedy}`);
     const member = status.members?.find((m) => m.name === name);
     if (!member && !status.nodes.some((node) => node.name === name))
-      throw new UsageError(`the cluster has no machine named ${name}: see 'kubun machines list'`);
+      throw new UsageError(`the cluster has no machine named ${name}: see ${remedy("machines list")}`);
     if (member?.healthy) throw new UsageError(`the control plane on ${name} is running: run 'kubun leave' there, or stop it first`);
     using api = adminApi(dir, cluster, [cluster.server]);
     if (member) {

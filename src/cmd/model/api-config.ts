@@ -3,6 +3,7 @@ import type { RestConfig } from "../../client/http.ts";
 import { defaultConfig, loadKubeconfig } from "../../client/kubeconfig.ts";
 import { readableKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import { isRunning } from "../../cluster/model/data-dir.ts";
+import { startRemedy } from "../../cluster/model/remedy.ts";
 import { type ClusterChoice, chosenCluster, locateCluster } from "./find-cluster.ts";
 import { text, UsageError } from "./flags.ts";
 
@@ -19,9 +20,11 @@ export async function apiConfig(kubeconfig: string, choice: ClusterChoice): Prom
     return loadKubeconfig(file, { context });
   }
   const notRunning = `no cluster is running in ${dir.path}`;
-  if (isDirGiven) throw new Error(`${notRunning}; start it with 'kubun up'`);
+  if (isDirGiven) throw new Error(`${notRunning}; start it with ${startRemedy()}`);
   return defaultConfig().catch((error: Error) => {
-    throw new Error(`${notRunning}, and ${error.message}; start a cluster with 'kubun up', or choose one with --data-dir or --kubeconfig`);
+    throw new Error(
+      `${notRunning}, and ${error.message}; start a cluster with ${startRemedy()}, or choose one with --data-dir or --kubeconfig`,
+    );
   });
 }
 

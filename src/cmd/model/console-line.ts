@@ -1,2 +1,3 @@
+import { remedy } from "../../cluster/model/remedy.ts";
 /** Where a cluster's web console is, as `up` and `status` print it. */
-export const consoleLine = (server: string): string => `Web console: ${server}/console/ ('kubun console' opens it signed in)\n`;
+export const consoleLine = (server: string): string => `Web console: ${server}/console/ (${remedy("console")} opens it signed in)\n`;

@@ -1,15 +1,17 @@
 // How every command finds its cluster.
 import { existsSync } from "node:fs";
 import { INSTALLED_CLUSTER, type KnownCluster, knownClusters } from "../../cluster/catalog/catalog.ts";
-import { byName, flagFor, infer, noClusterMessage } from "../../cluster/catalog/select.ts";
+import { byName, flagFor, infer, inferToStop, noClusterMessage } from "../../cluster/catalog/select.ts";
 import { currentContext } from "../../cluster/kubeconfig/user-config.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { isMachineRoot } from "../../cluster/model/owner.ts";
+import { remedy, setSubject, startRemedy, storedCluster } from "../../cluster/model/remedy.ts";
 import { namedDir, parseClusterName } from "../../cluster/model/state-dir.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { type Flag, optionalText, UsageError } from "./flags.ts";
 import { dataDir } from "./shared-flags.ts";
+import { isUsersCluster } from "./sudo.ts";
 
 export const clusterName = (help: string): Flag<string | undefined> => ({ ...optionalText("NAME", help), parse: parseClusterName });
 
@@ -58,9 +60,8 @@ function atPath(path: string): Located {
   return { dir, orphan: knownClusters().find((c) => c.state === "orphaned" && c.path === dir.path)?.cluster };
 }
 
-/** The cluster that the user chose, or ./.kubun: never a guess. With both flags, the directory must not be another name's. */
-export function chosenCluster(choice: ClusterChoice): Located {
-  const { name, "data-dir": path } = withEnvironment(choice);
+/** With both flags, the directory must not be another name's. */
+function resolveChoice({ name, "data-dir": path }: ClusterChoice): Located {
   if (name === undefined) return atPath(path ?? dataDir.fallback);
   const known = byName(knownClusters(), name);
   if (path === undefined) return { ...(known ? locatedAt(known) : atPath(namedDir(name))), name: known ? known.name : name };
@@ -73,10 +74,22 @@ export function chosenCluster(choice: ClusterChoice): Located {
   return { ...located, name: known ? known.name : name };
 }
 
+/** Makes it the cluster that printed commands name. */
+function selected(located: Located, isImplicit: boolean): Located {
+  setSubject({ path: located.dir.path, name: located.orphan?.id ?? (storedCluster(located.dir) ? undefined : located.name), isImplicit });
+  return located;
+}
+
+/** The cluster that the user chose, or ./.kubun: never a guess. */
+export function chosenCluster(choice: ClusterChoice): Located {
+  const effective = withEnvironment(choice);
+  return selected(resolveChoice(effective), effective !== choice);
+}
+
 /**
  * In this order: the flags, KUBUN_CLUSTER, ./.kubun, kubectl's current context, the installed cluster, the only one running.
  *
- * @param stops the command stops the cluster, so the installed one is not preferred to another that runs
+ * @param stops the command stops the cluster, so it guesses less
  * @throws UsageError if that leaves several
  */
 export async function locateCluster(choice: ClusterChoice, { stops = false } = {}): Promise<Located> {
@@ -84,14 +97,15 @@ export async function locateCluster(choice: ClusterChoice, { stops = false } = {
   const chosen = chosenCluster(choice);
   if (name !== undefined || path !== undefined || chosen.orphan || chosen.dir.read()) return chosen;
   const known = knownClusters();
-  const found = known.length > 0 ? infer(known, await currentContext(), stops ? undefined : realPath(INSTALLED_CLUSTER)) : undefined;
-  return found ? { ...locatedAt(found), inferred: flagFor(found) } : chosen;
+  if (known.length === 0) return chosen;
+  const found = (stops ? inferToStop : infer)(known, await currentContext(), realPath(INSTALLED_CLUSTER));
+  return found ? selected({ ...locatedAt(found), inferred: flagFor(found) }, true) : chosen;
 }
 
 /** Why there is no usable cluster at what was located, and what to do. */
 export function whyMissing({ dir, name, orphan }: Located): string {
   if (!orphan) return noClusterMessage(name ? `no cluster named ${name}` : `no cluster in ${dir.path}`, knownClusters());
-  const down = `'kubun down --name ${orphan.name ?? orphan.id}'`;
+  const down = remedy("down");
   return `the data directory ${dir.path} was deleted or moved while its cluster was running: stop the cluster with ${down}`;
 }
 
@@ -103,20 +117,15 @@ export async function findCluster(choice: ClusterChoice): Promise<{ dir: DataDir
   return { dir: located.dir, cluster };
 }
 
-/** `up` never guesses, so it may need a flag that this command did not. */
-export function upCommand({ dir, inferred }: Located, { name, worker, joinedControlPlane }: ClusterFile): string {
-  if (worker || joinedControlPlane) return `kubun join --data-dir ${dir.path}`;
-  return ["kubun up", name ? `--name ${name}` : inferred].filter((word) => word !== undefined).join(" ");
-}
-
 /** Where `up` creates or finds its cluster. Throws UsageError if it must not start there. */
 export function clusterToStart(choice: ClusterChoice): Located {
   const located = chosenCluster(choice);
   if (isRunning(located.orphan)) throw new UsageError(whyMissing(located));
   const { dir, name } = located;
-  if (dir.read()?.worker)
-    throw new UsageError(`${dir.path} holds a worker node of another cluster: 'kubun join --data-dir ${dir.path}' starts it`);
-  if (isMachineRoot() && name && dir.read()?.runDir.startsWith("/run/kubun/") === false)
-    throw new UsageError(`the cluster ${name} was created without root: start it without sudo, or choose another --name`);
+  if (dir.read()?.worker) throw new UsageError(`${dir.path} holds a worker node of another cluster: ${startRemedy()} starts it`);
+  if (isMachineRoot() && name && isUsersCluster(dir.read()))
+    throw new UsageError(
+      `the cluster ${name} was created without root: start it without sudo (${startRemedy()}), or choose another --name`,
+    );
   return located;
 }

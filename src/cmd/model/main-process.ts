@@ -8,6 +8,7 @@ import { keepRotatingLogs } from "../../cluster/log-rotation.ts";
 import { leaveSession } from "../../cluster/machine/systemd.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { fetchStatus } from "../../cluster/processes/status-socket.ts";
 import { supervise } from "../../cluster/processes/supervisor.ts";
 import { Checklist } from "../../cluster/progress/checklist.ts";
@@ -43,9 +44,9 @@ export async function answers(cluster: ClusterFile): Promise<boolean> {
     const status = await fetchStatus(cluster.runDir, 1000).catch(() => undefined);
     if (status && !status.starting) return true;
     if (status && performance.now() > deadline)
-      throw new Error(`process ${cluster.pid} is still starting the cluster: 'kubun status' shows what it is waiting for`);
+      throw new Error(`process ${cluster.pid} is still starting the cluster: ${remedy("status")} shows what it is waiting for`);
     if (performance.now() > deadline)
-      throw new Error(`process ${cluster.pid} holds ${cluster.runDir} and does not respond: 'kubun down' stops it`);
+      throw new Error(`process ${cluster.pid} holds ${cluster.runDir} and does not respond: ${remedy("down")} stops it`);
     await delay(20);
   }
   return false;
@@ -122,13 +123,13 @@ export async function detach({ dir, hint }: MainProcess, argv: readonly string[]
   }
   if (outcome?.type === "step") {
     process.stdout.write(
-      "\nNot ready yet: etcd has no quorum. The start continues in the background once enough other control plane machines are up; 'kubun status' shows when.\n",
+      `\nNot ready yet: etcd has no quorum. The start continues in the background once enough other control plane machines are up; ${remedy("status")} shows when.\n`,
     );
     return 0;
   }
   if (outcome?.type === "failed" && outcome.usage) throw new UsageError(outcome.message);
   throw new Error(
-    `${outcome?.type === "failed" ? outcome.message : "kubun exited or was stopped during the start"} (log: ${logFile}; 'kubun doctor' checks the machine)`,
+    `${outcome?.type === "failed" ? outcome.message : "kubun exited or was stopped during the start"} (log: ${logFile}; ${remedy("doctor")} checks the machine)`,
   );
 }
 
@@ -180,7 +181,7 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   await running?.stop();
   // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
-    process.stdout.write("\nstopping ...\n");
+    process.stdout.write(`\nstopping the ${main.what} in ${dir.path} ...\n`);
     const [{ takeDown }, { impatient }] = await Promise.all([
       import("../../cluster/take-down.ts"),
       import("../../cluster/node/end-programs.ts"),

@@ -2,21 +2,37 @@
 
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { isMachineRoot, isRoot } from "../../cluster/model/owner.ts";
-import { isExecutable, sourceFile } from "../../platform/program.ts";
-import { shellWord } from "../../platform/shell-word.ts";
+import { commandLine, currentSubject, runsAsRoot, selectorOf, storedCluster } from "../../cluster/model/remedy.ts";
 import { UsageError } from "./flags.ts";
+import { nameLength, typedWords } from "./typed-words.ts";
 
-/** With the program's full path, because sudo resets PATH. */
-export const sudoCommand = (args: readonly string[] = process.argv.slice(2)): string =>
-  ["sudo", isExecutable ? process.execPath : sourceFile("../bin/kubun"), ...args].map(shellWord).join(" ");
+/** What the user typed, with the cluster that it was taken to mean. */
+function explicitWords(): readonly string[] {
+  const [words, subject] = [typedWords(), currentSubject()];
+  if (!subject?.isImplicit) return words;
+  return words.toSpliced(nameLength(), 0, ...selectorOf(subject));
+}
+
+export const sudoCommand = (): string => commandLine(explicitWords(), true);
+
+/** Whether root refuses to start this cluster, whose files are a user's. */
+export const isUsersCluster = (cluster: ClusterFile | undefined): boolean =>
+  cluster !== undefined && !runsAsRoot(cluster) && Boolean(cluster.name ?? cluster.rootless);
 
 /** @param reason such as "a node needs root" */
-export const needsRoot = (reason: string): UsageError => new UsageError(`${reason}. Run:\n  ${sudoCommand()}`);
+export function needsRoot(reason: string): UsageError {
+  const subject = currentSubject();
+  if (typedWords()[0] === "up" && subject && isUsersCluster(storedCluster(subject)))
+    return new UsageError(`${reason}. This cluster was created without root, and stays so: use sudo with another --name`);
+  return new UsageError(`${reason}. Run:\n  ${sudoCommand()}`);
+}
 
 /** Throws UsageError if root runs the cluster and this user is not root. Its owner can read it, but not start or stop it. */
 export function checkMayChange(cluster: ClusterFile | undefined): void {
   if (cluster?.owner && !isRoot()) throw needsRoot("this cluster runs as root");
   // Its images and volumes belong to that user's subordinate IDs.
   if (cluster?.rootless && isMachineRoot())
-    throw new UsageError("this cluster runs without root: run this command as its user, without sudo");
+    throw new UsageError(
+      `this cluster runs without root: run this command as its user, without sudo:\n  ${commandLine(explicitWords(), false)}`,
+    );
 }

@@ -1,5 +1,6 @@
 // `kubun store repair`: keeps what is readable of a damaged store.
 import { repairStore } from "../../cluster/backup/repair.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { DirectoryLocked } from "../../store/wal/lock.ts";
 import { chosenCluster, clusterName, whyMissing } from "../model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "../model/flags.ts";
@@ -26,7 +27,7 @@ export default command({
     checkMayChange(cluster);
     const options = { forceNewCluster: values["force-new-cluster"], walDir: values["wal-dir"] };
     const repaired = await repairStore(located.dir.path, options).catch((error: unknown) => {
-      throw error instanceof DirectoryLocked ? new UsageError(`${error.message}: stop it first, a cluster with 'kubun down'`) : error;
+      throw error instanceof DirectoryLocked ? new UsageError(`${error.message}: stop it first, a cluster with ${remedy("down")}`) : error;
     });
     if (!repaired) return void process.stdout.write(`No damage found in ${located.dir.path}; nothing was changed.\n`);
     const { keys, losses, copies } = repaired;

@@ -3,6 +3,7 @@ import { parseKubeconfig } from "../../client/kubeconfig.ts";
 import { adminKubeconfig } from "../../cluster/kubeconfig/admin.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
+import { startRemedy } from "../../cluster/model/remedy.ts";
 import { type ClusterChoice, findCluster } from "../model/find-cluster.ts";
 import { UsageError } from "../model/flags.ts";
 
@@ -17,7 +18,7 @@ export interface AdminSession {
 export async function openAdmin(choice: ClusterChoice): Promise<AdminSession> {
   const { dir, cluster } = await findCluster(choice);
   if (cluster.worker) throw new UsageError("this machine is a worker node: tokens are managed on the control plane's machine");
-  if (!isRunning(cluster)) throw new UsageError(`the cluster in ${dir.path} is not running: start it with 'kubun up'`);
+  if (!isRunning(cluster)) throw new UsageError(`the cluster in ${dir.path} is not running: start it with ${startRemedy()}`);
   const config = await parseKubeconfig(await adminKubeconfig(dir, cluster), dir.path);
   return { dir, cluster, config, api: new HttpTransport(config) };
 }

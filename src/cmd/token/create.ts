@@ -14,6 +14,7 @@ import { boundAddress } from "../../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { machinesProblem } from "../../cluster/model/cluster-settings.ts";
 import { isRoot } from "../../cluster/model/owner.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { fetchSettings, publishClusterInfo } from "../../cluster/tokens/published.ts";
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
@@ -51,7 +52,9 @@ async function untilAnswering(config: RestConfig, server: string): Promise<void>
   const deadline = performance.now() + LISTEN_TIMEOUT;
   while (!(await answers(config, server))) {
     if (performance.now() > deadline)
-      throw new Error(`the API server does not answer at ${server}: see 'kubun logs', or start the cluster with --bind-address 0.0.0.0`);
+      throw new Error(
+        `the API server does not answer at ${server}: see ${remedy("logs")}, or start the cluster with --bind-address 0.0.0.0`,
+      );
     await delay(POLL);
   }
 }

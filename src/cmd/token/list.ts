@@ -1,5 +1,6 @@
 // `kubun token list`
 import { CONTROL_PLANE_GROUP } from "../../cluster/control-plane/machines/bundle.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import { listTokens } from "../../cluster/tokens/secrets.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { command } from "../model/flags.ts";
@@ -24,7 +25,7 @@ export default command({
         description,
       }));
     if (values.output === "json") return void process.stdout.write(`${JSON.stringify(tokens, null, 2)}\n`);
-    if (tokens.length === 0) return void process.stderr.write("no tokens: 'kubun token create' creates one\n");
+    if (tokens.length === 0) return void process.stderr.write(`no tokens: ${remedy("token create")} creates one\n`);
     const rows = tokens.map(({ id, expires, nodeName, role, description }) => [
       id,
       expires || "never",

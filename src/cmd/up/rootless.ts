@@ -6,6 +6,7 @@ import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
 import { chooseRuntime } from "../../cluster/model/kept-settings.ts";
 import { nodeHomes } from "../../cluster/model/node-layout.ts";
+import { remedy } from "../../cluster/model/remedy.ts";
 import type { UpOptions } from "../../cluster/model/up-options.ts";
 import { cancelRestart } from "../../cluster/processes/supervisor.ts";
 import { createNamespaces, hasNamespaces, inNamespaces, removeNamespaces } from "../../cluster/rootless/namespaces.ts";
@@ -33,7 +34,7 @@ export function checkRootless(options: UpOptions, stored: ClusterFile | undefine
   if (problems.length === 0) return;
   const list = renderChecks(problems);
   throw needsRoot(
-    `a node needs root for containers and their networks; --control-plane-only does not.\nTo run it without root, this machine needs:\n${list}With sudo it works as it is`,
+    `a node needs root for containers and their networks; --control-plane-only does not.\nTo run it without root, this machine needs:\n${list}A cluster that root runs needs none of this`,
   );
 }
 
@@ -52,7 +53,7 @@ function lockCreation(dir: DataDir): Disposable {
   const fd = openSync(dir.path, "r");
   if (tryLock(fd) && !hasNamespaces(dir.read()!)) return { [Symbol.dispose]: () => closeSync(fd) };
   closeSync(fd);
-  throw new UsageError(`another 'kubun up' is starting the cluster in ${dir.path}; 'kubun status' shows when it is ready`);
+  throw new UsageError(`another 'kubun up' is starting the cluster in ${dir.path}; ${remedy("status")} shows when it is ready`);
 }
 
 /** After a start that failed before it had a node, `sudo kubun up` can still take the directory. */

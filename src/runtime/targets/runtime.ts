@@ -18,7 +18,7 @@ import type { ImageTarget } from "./target.ts";
 /** Minutes would be too short for a big archive on a slow disk, or a big image on a slow line. */
 const TIMEOUT = 3_600_000;
 
-const OUTDATED = "the cluster was started by an older kubun: 'kubun down' and 'kubun up' renew it";
+const OUTDATED = "the cluster was started by an older kubun: stop it and start it again";
 
 /** Whether every node makes the image itself. containerd does not report these as pinned. */
 export const isBuiltIn = (name: string): boolean => /^kubun\.dev\/(bun|pause):/.test(name);
@@ -132,7 +132,7 @@ export async function localTarget(root: string): Promise<ImageTarget> {
   const remove = async (name: string) => {
     // Containers of a runtime that is down may stand on its layers, so only a running one removes them.
     if (existsSync(layout.containers({ root, runDir: "" })))
-      throw new Error("images can be removed only while the cluster runs, or after 'kubun down'");
+      throw new Error("images can be removed only while the cluster runs, or after it was stopped cleanly");
     return await store.remove(name);
   };
   return {
@@ -176,7 +176,7 @@ export async function localTarget(root: string): Promise<ImageTarget> {
     },
     async unused() {
       // Without containers, nothing shows which images the cluster's pods need.
-      throw new Error("which images are in use is known only while the cluster runs; start it with 'kubun up'");
+      throw new Error("which images are in use is known only while the cluster runs; start it first");
     },
     transfers: async () => store.transfers.list(),
     async [Symbol.asyncDispose]() {

@@ -6,6 +6,7 @@ import { readJson, writeDurable } from "../../../platform/files.ts";
 import type { ClusterFile } from "../../model/cluster-file.ts";
 import type { DataDir } from "../../model/data-dir.ts";
 import { portOf } from "../../model/kept-settings.ts";
+import { remedy } from "../../model/remedy.ts";
 import type { UpOptions } from "../../model/up-options.ts";
 
 export const MEMBERSHIP_FILE = "membership.json";
@@ -43,11 +44,12 @@ export function writeMembership(dir: DataDir, membership: Membership): void {
 /** Throws UsageError for what `up` cannot do on one of several control plane machines. */
 export function checkMemberOptions(dir: DataDir, stored: ClusterFile, { port, nodes, controlPlanes, controlPlaneOnly }: UpOptions): void {
   const isMember = readMembership(dir) !== undefined;
-  if (stored.joinedControlPlane && !isMember) throw new UsageError(`the join in ${dir.path} was interrupted: run 'kubun join' again`);
+  if (stored.joinedControlPlane && !isMember)
+    throw new UsageError(`the join in ${dir.path} was interrupted: run the same 'kubun join' line again`);
   if (!isMember) return;
   const refuse = (flag: string, why: string) =>
     new UsageError(`${flag}: this cluster has or expects several control plane machines, ${why}`);
-  if (controlPlanes > 1) throw refuse(`--control-planes ${controlPlanes}`, "which 'kubun token create --control-plane' adds");
+  if (controlPlanes > 1) throw refuse(`--control-planes ${controlPlanes}`, `which ${remedy("token create --control-plane")} adds`);
   if (port !== portOf(stored)) throw refuse(`--port ${port}`, `whose API servers all use port ${portOf(stored)}`);
   if (stored.joinedControlPlane && (nodes > 1 || controlPlaneOnly))
     throw refuse(controlPlaneOnly ? "--control-plane-only" : `--nodes ${nodes}`, "and one that joined has exactly one node");

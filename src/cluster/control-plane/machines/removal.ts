@@ -1,5 +1,6 @@
 // Takes a machine out of the control plane, for `kubun leave` and `kubun machines remove`.
 import { UsageError } from "../../../api/options/usage-error.ts";
+import { remedy } from "../../model/remedy.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { nameOfMember } from "./learner.ts";
 
@@ -16,12 +17,12 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
   if (!member) return false;
   if (!member.isLearner) {
     const rest = members.filter((m) => m !== member && !m.isLearner);
-    if (rest.length === 0) throw new UsageError(`${name} is the only control plane machine; 'kubun down --purge' deletes the cluster`);
+    if (rest.length === 0) throw new UsageError(`${name} is the only control plane machine; ${remedy("down --purge")} deletes the cluster`);
     const problems = await Promise.all(rest.map((m) => api.problemOf(m)));
     const down = rest.filter((_, i) => problems[i] !== undefined).map(nameOfMember);
     if (down.length * 2 >= rest.length) {
       throw new UsageError(
-        `without ${name}, etcd would have no quorum, because there is no response from ${down.join(", ")}; start that first, or run 'kubun machines remove ${down[0]}'`,
+        `without ${name}, etcd would have no quorum, because there is no response from ${down.join(", ")}; start that first, or run ${remedy(`machines remove ${down[0]}`)}`,
       );
     }
   }

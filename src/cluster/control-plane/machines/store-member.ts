@@ -14,6 +14,7 @@ import { Pki } from "../../certificates/pki.ts";
 import type { Certificate, Renewal } from "../../certificates/renewal.ts";
 import { freePort } from "../../machine/free-port.ts";
 import type { DataDir } from "../../model/data-dir.ts";
+import { remedy } from "../../model/remedy.ts";
 import type { Progress } from "../../progress/progress.ts";
 import { EtcdMembers } from "./etcd-members.ts";
 import { addLearner } from "./learner.ts";
@@ -31,7 +32,8 @@ const QUIET_PERIOD = 2000;
 /** Milliseconds within which a learner has to hear from the leader. */
 const CONTACT_TIMEOUT = 30_000;
 
-const WAS_REMOVED = "this machine was removed from the cluster; run 'kubun leave' here, and join it again with a new token";
+const wasRemoved = (): string =>
+  `this machine was removed from the cluster; run ${remedy("leave")} here, and join it again with a new token`;
 
 export interface MemberPlace {
   dir: DataDir;
@@ -115,7 +117,7 @@ export class StoreMember implements Component {
 
   notReady(): string | undefined {
     if (!this.#store) return "not started";
-    return this.#store.member.removed ? WAS_REMOVED : this.#store.notReady();
+    return this.#store.member.removed ? wasRemoved() : this.#store.notReady();
   }
 
   async stop(): Promise<void> {
@@ -164,13 +166,13 @@ export class StoreMember implements Component {
       if (entries) Object.assign(options, { initialCluster: entries.join(), initialClusterState: "existing" });
     } else if (!existsSync(join(dataDir, "wal"))) {
       throw new UsageError(
-        `${dataDir} is missing: run 'kubun machines remove ${name}' on another control plane machine and 'kubun leave' here, and join again`,
+        `${dataDir} is missing: run 'kubun machines remove ${name}' on another control plane machine and ${remedy("leave")} here, and join again`,
       );
     }
     this.#stop.signal.throwIfAborted();
     this.#store = new Store(options);
     await this.#store.start().catch((error: Error) => {
-      throw error.message === REMOVED ? new UsageError(WAS_REMOVED) : error;
+      throw error.message === REMOVED ? new UsageError(wasRemoved()) : error;
     });
   }
 
@@ -217,7 +219,7 @@ export class StoreMember implements Component {
     const quietUntil = performance.now() + QUIET_PERIOD;
     for (let logged: string | undefined; ; await delay(RETRY_INTERVAL)) {
       this.#stop.signal.throwIfAborted();
-      if (this.store.member.removed) throw new UsageError(WAS_REMOVED);
+      if (this.store.member.removed) throw new UsageError(wasRemoved());
       try {
         return await work();
       } catch (error) {

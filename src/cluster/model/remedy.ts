@@ -1,0 +1,108 @@
+// The kubun commands that messages tell a user to run. Each works as printed, from any directory and
+// with any kubectl context: it names its cluster, and has sudo and the program's path where they are needed.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { isExecutable, selfCommand, sourceFile } from "../../platform/program.ts";
+import { realPath } from "../../platform/real-path.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
+import { which } from "../../platform/runtime/which.ts";
+import { shellWord } from "../../platform/shell-word.ts";
+import type { ClusterFile } from "./cluster-file.ts";
+import { namedDir, readableJson, stateDirs } from "./state-dir.ts";
+import { isMachineRoot, sudoUser } from "./user.ts";
+
+const launcher = (): string => (isExecutable ? process.execPath : sourceFile("../bin/kubun"));
+
+/** The cluster that a command is about. */
+export interface Subject {
+  /** Its data directory. */
+  readonly path: string;
+  /** Its name or ID, if the directory does not hold it yet, or any more. */
+  readonly name?: string | undefined;
+  /** Set if the command line did not name it, so that the same line under sudo could find another. */
+  readonly isImplicit?: boolean;
+}
+
+/** What the owner of a cluster that root runs can do without sudo. */
+const OWNER_MAY = /^(status|logs|image|console|config|kubeconfig|kubectl|history|flows|fault|clock|(token|machines) list)\b/;
+/** These have no --name. */
+const BY_DIRECTORY = /^(join|leave)\b/;
+
+let current: Subject | undefined;
+
+/** A process of kubun works on one cluster. Whatever selects that cluster calls this, so that no message can leave it out. */
+export function setSubject(subject: Subject): void {
+  current = subject;
+}
+
+export const currentSubject = (): Subject | undefined => current;
+
+export const storedCluster = ({ path }: Subject): ClusterFile | undefined => readableJson<ClusterFile>(join(path, "cluster.json"));
+
+export const runsAsRoot = ({ runDir }: ClusterFile): boolean => runDir.startsWith("/run/kubun/");
+
+/** The flag that selects a cluster from anywhere. */
+export function selectorOf(subject: Subject): [flag: string, value: string] {
+  const name = subject.name ?? storedCluster(subject)?.name;
+  if (name === undefined) return ["--data-dir", subject.path];
+  // Root and a user can each have a cluster of this name.
+  const hasNamesake = stateDirs()
+    .map((state) => namedDir(name, state))
+    .some((path) => existsSync(path) && realPath(path) !== subject.path);
+  return hasNamesake ? ["--data-dir", subject.path] : ["--name", name];
+}
+
+function program(withSudo: boolean): string[] {
+  if (isDeno) return selfCommand();
+  // sudo has a PATH of its own, and npm adds node_modules/.bin only while it runs a script.
+  const found = withSudo && !sudoUser() ? undefined : which("kubun");
+  return [found && !found.includes("/node_modules/") && realPath(found) === realPath(launcher()) ? "kubun" : launcher()];
+}
+
+/** A shell line that runs this copy of kubun. */
+export function commandLine(args: readonly string[], withSudo: boolean): string {
+  const hasDirectory = args.some((arg) => arg.startsWith("--data-dir"));
+  const variables = [...(hasDirectory ? [] : ["KUBUN_HOME"]), ...(args[0] === "join" ? ["KUBUN_TOKEN"] : [])].filter(
+    (name) => process.env[name],
+  );
+  const sudo = withSudo ? ["sudo", ...variables.map((name) => `--preserve-env=${name}`)] : [];
+  return [...sudo, ...program(withSudo), ...args].map(shellWord).join(" ");
+}
+
+function needsSudo(command: string, cluster: ClusterFile | undefined): boolean {
+  // A service has no SUDO_UID, but its owner reads its messages.
+  const readerIsRoot = isMachineRoot() && !sudoUser() && !(cluster?.owner && which("sudo"));
+  if (readerIsRoot) return false;
+  if (!cluster) return isMachineRoot();
+  return runsAsRoot(cluster) && !(cluster.owner && OWNER_MAY.test(command));
+}
+
+/**
+ * A command for a message, in single quotes: `remedy("down --purge")` is `'sudo kubun down --purge --name dev'`.
+ *
+ * @param command its words, as a list if one can contain a space
+ * @param subject by default the cluster of this process. A component that runs alone has none
+ */
+export function remedy(command: string | readonly string[], subject: Subject | undefined = current): string {
+  const words = typeof command === "string" ? command.split(" ") : command;
+  const text = words.map(shellWord).join(" ");
+  if (!subject) return `'kubun ${text}'`;
+  const selector = BY_DIRECTORY.test(text) ? ["--data-dir", subject.path] : selectorOf(subject);
+  // What follows the first of kubectl's own arguments is passed on to it.
+  const args = words.toSpliced(words[0] === "kubectl" ? 1 : words.length, 0, ...selector);
+  return `'${commandLine(args, needsSudo(text, storedCluster(subject)))}'`;
+}
+
+/** The command that starts a cluster, or this machine's part of one that it joined. */
+export function startRemedy(subject: Subject | undefined = current): string {
+  const cluster = subject && storedCluster(subject);
+  return remedy(cluster?.worker || cluster?.joinedControlPlane ? "join --detach" : "up --detach", subject);
+}
+
+/** The command that stops another cluster, which is in the way. */
+export const stopRemedy = (id: string, dataDir: string | undefined): string =>
+  remedy("down", dataDir === undefined ? { path: `/run/kubun/${id}`, name: id } : { path: dataDir });
+
+/** The ways out for a setting that is fixed when a cluster is created. */
+export const recreateRemedy = (subject: Subject | undefined = current): string =>
+  `leave the flag out, choose another --name or --data-dir, or delete the cluster first with ${remedy("down --purge", subject)}`;

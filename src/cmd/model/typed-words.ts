@@ -1,0 +1,23 @@
+// The command that the user typed, for messages that ask to repeat it. It differs from `process.argv`
+// behind a link such as `kubelet`, and in a process that another command runs as one of its steps.
+
+const VARIABLE = "KUBUN_TYPED_WORDS";
+
+let typed: readonly string[] = process.argv.slice(2);
+let commandName = "";
+
+export const typedWords = (): readonly string[] => typed;
+
+/** How many of them are the command's name. A flag that is inserted there is never passed on to another program. */
+export const nameLength = (): number => commandName.split(" ").length;
+
+/** @param own the words of this process, which begin with the command `name` */
+export function recordTypedWords(own: readonly string[], name: string): void {
+  commandName = name;
+  const inherited = process.env[VARIABLE];
+  delete process.env[VARIABLE];
+  typed = inherited ? (JSON.parse(inherited) as string[]) : own;
+}
+
+/** The environment for a step of the command `words`. */
+export const stepEnvironment = (words: readonly string[]): NodeJS.ProcessEnv => ({ ...process.env, [VARIABLE]: JSON.stringify(words) });
