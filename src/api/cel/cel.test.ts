@@ -157,3 +157,10 @@ test.each([
   expect(compileExpression(source, { variables: {}, isNew: true })).toEqual({ error: expect.stringContaining(why) });
   expect(compileExpression(source, { variables: {} })).toHaveProperty("program");
 });
+
+test.each(["namespace", "package", "if"])("a field named %s needs no escape", (word) => {
+  const schema: Schema = { type: "object", properties: { [word]: { type: "string" } } };
+  const rule = `has(self.${word}) && self.${word} == 'x' && self.?${word}.value() == self.__${word}__`;
+  const compiled = compileExpression(rule, { variables: { self: typeOfSchema(schema)! } });
+  expect("error" in compiled ? compiled.error : compiled.program(() => fromJson({ [word]: "x" }, schema), new Meter())).toBe(true);
+});

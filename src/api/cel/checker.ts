@@ -7,6 +7,7 @@ import {
   boolType,
   dynType,
   errorType,
+  fieldType,
   formatType,
   intType,
   isOptional,
@@ -163,7 +164,7 @@ class Checker {
       case "map":
         return target.params[1]!;
       case "object":
-        return (target.fields ? target.fields.get(name) : dynType) ?? this.#issue(at, `undefined field '${name}'`);
+        return fieldType(target, name) ?? this.#issue(at, `undefined field '${name}'`);
       case "param":
         this.#bindings.accept([dynType], [target]);
         return dynType;
@@ -275,7 +276,7 @@ class Checker {
     if (type.kind !== "object") return this.#issue(e.at, `'${type.name}' is not a message type`);
     for (const field of e.fields) {
       const given = this.#element(field.value, field.optional);
-      const wanted = type.fields ? type.fields.get(field.name) : dynType;
+      const wanted = fieldType(type, field.name);
       if (!wanted) this.#issue(field.at, `undefined field '${field.name}'`);
       else if (!this.#bindings.accept([wanted], [given]))
         this.#issue(

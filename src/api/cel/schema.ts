@@ -12,6 +12,7 @@ import {
   list,
   map,
   object,
+  reservedWords,
   stringType,
   type Type,
   timestampType,
@@ -41,14 +42,12 @@ export interface Schema {
 
 /** Bytes of the largest request that upstream reckons with. */
 const REQUEST = 3 * 1024 * 1024;
-const WORDS = "true false null in as break const continue else for function if import let loop package namespace return var void while";
-const reserved: ReadonlySet<string> = new Set(WORDS.split(" "));
 const escapes: Readonly<Record<string, string>> = { __: "underscores", ".": "dot", "-": "dash", "/": "slash" };
 
 /** A field's name as expressions write it; undefined where they can't. */
 export function escapeName(name: string): string | undefined {
   if (!/^[A-Za-z_./-][A-Za-z0-9_./-]*$/.test(name)) return undefined;
-  if (reserved.has(name)) return `__${name}__`;
+  if (reservedWords.has(name)) return `__${name}__`;
   return name.replace(/__|[-./]/g, (part) => `__${escapes[part]}__`);
 }
 

@@ -57,6 +57,15 @@ export const isOptional = (t: Type): boolean => t.kind === "opaque" && t.name ==
 export const unwrapOptional = (t: Type): Type => (isOptional(t) ? t.params[0]! : t);
 const isAny = (t: Type): boolean => t.kind === "dyn" || t.kind === "error";
 
+const WORDS = "true false null in as break const continue else for function if import let loop package namespace return var void while";
+export const reservedWords: ReadonlySet<string> = new Set(WORDS.split(" "));
+
+/** The type of an object's field. One that is named by a reserved word can be written with or without its escape. */
+export function fieldType({ fields }: Type, name: string): Type | undefined {
+  if (!fields) return dynType;
+  return fields.get(name) ?? (reservedWords.has(name) ? fields.get(`__${name}__`) : undefined);
+}
+
 /** As error messages name a type. */
 export function formatType(t: Type): string {
   switch (t.kind) {
