@@ -1,4 +1,5 @@
 // How much work a request seems to be (k8s.io/apiserver/pkg/util/flowcontrol/request).
+import { decodeParameters } from "../../api/codec/query.ts";
 
 const OBJECTS_PER_SEAT = 100;
 const WATCHES_PER_SEAT = 10;
@@ -22,7 +23,8 @@ const writes = new Set(["create", "update", "patch", "delete"]);
  * @param watches that hear of a change
  */
 export function workOf(verb: string, query: URLSearchParams, objects: number, watches: number): Work {
-  if (verb === "list" || (verb === "watch" && query.get("sendInitialEvents") === "true")) {
+  if (verb === "list" || (verb === "watch" && decodeParameters(query, ["sendInitialEvents"]).sendInitialEvents)) {
+    // An invalid limit is rejected later, after authorization.
     const limit = Number(query.get("limit") ?? 0);
     return { seats: Math.max(1, Math.ceil((limit > 0 ? Math.min(limit, objects) : objects) / OBJECTS_PER_SEAT)), after: 0 };
   }

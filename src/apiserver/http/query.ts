@@ -3,6 +3,7 @@
 // and .../internalversion/validation): 400 for what can't be read, 422 for what
 // can't be meant.
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
+import { decodeParameters } from "../../api/codec/query.ts";
 import { messageSchema } from "../../api/schema.ts";
 import { badRequest, invalid } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
@@ -11,81 +12,54 @@ import type { RequestContext } from "../model/request.ts";
 import type { Body } from "../registry/body.ts";
 import { checkDryRun, type DeleteOptions } from "../registry/delete.ts";
 
-/** As Go's URL conversion has it: whatever is there and does not say no. */
-const isTrue = (value: string | null): boolean => value !== null && value !== "0" && value.toLowerCase() !== "false";
-
-function integer(q: URLSearchParams, name: string): number | undefined {
-  const text = q.get(name);
-  if (text === null || text === "") return undefined;
-  if (!/^[+-]?\d+$/.test(text)) throw badRequest(`strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax`);
-  return Number(text);
-}
-
-const optional = <K extends string, V>(key: K, value: V | undefined | null) =>
-  value === undefined || value === null ? {} : ({ [key]: value } as Record<K, V>);
-
 function refuse(kind: string, errors: Errors): void {
   if (errors.list.length) throw invalid({ group: "meta.k8s.io", kind }, "", errors.list);
 }
 
-export const wantsWatch = (q: URLSearchParams): boolean => isTrue(q.get("watch"));
+export const wantsWatch = (q: URLSearchParams): boolean => decodeParameters(q, ["watch"]).watch === true;
 
 const EXACT = "Exact";
 const NOT_OLDER = "NotOlderThan";
 const MATCH_FIELD = "resourceVersionMatch";
 
-/** What a list and a watch are asked alike. */
-function selection(q: URLSearchParams): Pick<ListOptions, "labelSelector" | "fieldSelector" | "shardSelector" | "resourceVersion"> {
-  return {
-    ...optional("labelSelector", q.get("labelSelector")),
-    ...optional("fieldSelector", q.get("fieldSelector")),
-    ...optional("shardSelector", q.get("shardSelector")),
-    ...optional("resourceVersion", q.get("resourceVersion")),
-  };
-}
+const selection = ["labelSelector", "fieldSelector", "shardSelector", "resourceVersion"] as const;
+const listing = ["allowWatchBookmarks", MATCH_FIELD, "timeoutSeconds", "limit", "continue", "sendInitialEvents"] as const;
 
 export function listOptions(q: URLSearchParams): ListOptions {
   if (q.size === 0) return {};
   const errors = new Errors();
-  const match = q.get(MATCH_FIELD);
+  const selected = decodeParameters(q, selection);
+  const { resourceVersionMatch: match, continue: token, limit = 0, sendInitialEvents } = decodeParameters(q, listing);
   if (match) {
-    if (!q.get("resourceVersion")) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden unless resourceVersion is provided");
-    if (q.get("continue")) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
-    if (match !== EXACT && match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [EXACT, NOT_OLDER, ""]);
-    if (match === EXACT && q.get("resourceVersion") === "0")
+    if (!selected.resourceVersion) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden unless resourceVersion is provided");
+    if (token) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
+    if (match !== EXACT && match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [EXACT, NOT_OLDER, ""], true);
+    if (match === EXACT && selected.resourceVersion === "0")
       errors.forbidden(MATCH_FIELD, 'resourceVersionMatch "exact" is forbidden for resourceVersion "0"');
   }
-  if (q.has("sendInitialEvents")) errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list");
+  if (sendInitialEvents !== undefined) errors.forbidden("sendInitialEvents", "sendInitialEvents is forbidden for list");
   refuse("ListOptions", errors);
-  integer(q, "timeoutSeconds");
   return {
-    ...selection(q),
-    ...optional("resourceVersionMatch", (match || undefined) as ListOptions["resourceVersionMatch"]),
-    ...optional("limit", Math.max(integer(q, "limit") ?? 0, 0) || undefined),
-    ...optional("continue", q.get("continue")),
+    ...selected,
+    ...(match && { resourceVersionMatch: match as ListOptions["resourceVersionMatch"] }),
+    ...(limit > 0 && { limit }),
+    ...(token && { continue: token }),
   };
 }
 
 export function watchOptions(q: URLSearchParams): WatchOptions {
   const errors = new Errors();
-  const match = q.get(MATCH_FIELD);
-  const initial = q.get("sendInitialEvents");
-  if (initial !== null && match !== NOT_OLDER)
+  const { resourceVersionMatch: match, continue: token, limit: _, ...options } = decodeParameters(q, listing);
+  const hasInitial = options.sendInitialEvents !== undefined;
+  if (hasInitial && match !== NOT_OLDER)
     errors.forbidden(MATCH_FIELD, `sendInitialEvents requires setting resourceVersionMatch to ${NOT_OLDER}`);
   if (match) {
-    if (initial === null) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
+    if (!hasInitial) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided");
     if (match !== NOT_OLDER) errors.notSupported(MATCH_FIELD, match, [NOT_OLDER]);
-    if (q.get("continue")) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
+    if (token) errors.forbidden(MATCH_FIELD, "resourceVersionMatch is forbidden when continue is provided");
   }
   refuse("ListOptions", errors);
-  integer(q, "limit");
-  return {
-    ...selection(q),
-    ...optional("resourceVersionMatch", (match || undefined) as WatchOptions["resourceVersionMatch"]),
-    ...optional("timeoutSeconds", integer(q, "timeoutSeconds")),
-    ...(isTrue(q.get("allowWatchBookmarks")) ? { allowWatchBookmarks: true } : {}),
-    ...(initial === null ? {} : { sendInitialEvents: isTrue(initial) }),
-  };
+  return { ...decodeParameters(q, selection), ...options, ...(match && { resourceVersionMatch: NOT_OLDER }) };
 }
 
 const validations = ["", "Ignore", "Strict", "Warn"];
@@ -119,11 +93,10 @@ export function writeOptions(
   patch?: PatchType,
 ): WriteOptions {
   const errors = new Errors();
-  const manager = q.get("fieldManager") ?? "";
-  const dryRun = q.getAll("dryRun");
-  const validation = q.get("fieldValidation") ?? "";
+  const options = decodeParameters(q, ["fieldManager", "dryRun", "fieldValidation", "force"]);
+  const { fieldManager: manager = "", dryRun = [], fieldValidation: validation = "", force } = options;
   if (patch === "apply" && !manager) errors.required("fieldManager", "is required for apply patch");
-  if (patch && patch !== "apply" && q.has("force")) errors.forbidden("force", "may not be specified for non-apply patch");
+  if (patch && patch !== "apply" && force !== undefined) errors.forbidden("force", "may not be specified for non-apply patch");
   if (manager) checkManager(manager, errors);
   checkDryRun(dryRun, errors);
   if (!validations.includes(validation)) errors.notSupported("fieldValidation", validation, validations);
@@ -132,7 +105,7 @@ export function writeOptions(
     dryRun: dryRun.length > 0,
     fieldManager: manager || agentName(userAgent) || "unknown",
     fieldValidation: (validation || "Warn") as WriteOptions["fieldValidation"],
-    ...(patch === "apply" ? { force: isTrue(q.get("force")) } : {}),
+    ...(patch === "apply" ? { force: force === true } : {}),
   };
 }
 
@@ -157,14 +130,17 @@ export function deleteOptions(q: URLSearchParams, body?: Body): DeleteOptions {
 }
 
 function queryDeleteOptions(q: URLSearchParams): DeleteOptions {
-  const orphan = q.get("orphanDependents");
-  const unsafe = q.get("ignoreStoreReadErrorWithClusterBreakingPotential");
-  return {
-    ...optional("gracePeriodSeconds", integer(q, "gracePeriodSeconds")),
-    ...optional("propagationPolicy", q.get("propagationPolicy")),
-    ...(orphan === null ? {} : { orphanDependents: isTrue(orphan) }),
-    ...(unsafe === null ? {} : { ignoreStoreReadErrorWithClusterBreakingPotential: isTrue(unsafe) }),
-  };
+  const { uid, resourceVersion, ...options } = decodeParameters(q, [
+    "gracePeriodSeconds",
+    "propagationPolicy",
+    "orphanDependents",
+    "ignoreStoreReadErrorWithClusterBreakingPotential",
+    "uid",
+    "resourceVersion",
+  ]);
+  return uid || resourceVersion
+    ? { ...options, preconditions: { ...(uid && { uid }), ...(resourceVersion && { resourceVersion }) } }
+    : options;
 }
 
 function decodeDeleteOptions({ value, duplicates }: Body): DeleteOptions {

@@ -1,6 +1,7 @@
 // The REST API on resources: HTTP in, the verbs of api.ts, HTTP out.
 
 import { mediaTypes, metaTransforms, negotiate, patchMediaTypes, streamTypes } from "../../api/codec/media.ts";
+import { decodeParameters } from "../../api/codec/query.ts";
 import { allFormats, type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import { badRequest, methodNotAllowed, notAcceptable, type Status, StatusError } from "../../api/status.ts";
 import type { PatchType } from "../../client/transport.ts";
@@ -21,6 +22,8 @@ import type { Warnings } from "./warnings.ts";
 
 /** A watch that names no end gets one between this and twice this, so that clients spread over servers. */
 const MIN_WATCH_SECONDS = 1800;
+/** A longer timer would fire at once. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Events that are encoded before their reader has taken those before: thousands may wait for a slow one. */
 const FRAMES_AT_ONCE = 100;
 
@@ -45,11 +48,10 @@ async function formOf(api: Api, { incoming, query, target }: ResourceRequest, ki
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
   const negotiated = negotiate(incoming.header("accept"), { formats, transformed: allFormats, transforms, stream });
   if (!negotiated) throw notAcceptable(formats.map((f) => mediaTypes[f]));
-  const pretty = query.get("pretty");
-  if (pretty !== null) negotiated.pretty = pretty !== "false" && pretty !== "0";
+  const { pretty, includeObject: include = "" } = decodeParameters(query, ["pretty", "includeObject"]);
+  if (pretty !== undefined) negotiated.pretty ||= pretty;
   else if (/^(curl|Wget|Mozilla)/.test(incoming.header("user-agent") ?? "")) negotiated.pretty = true;
   if (stream) negotiated.pretty = false;
-  const include = query.get("includeObject") ?? "";
   if (!["", "None", "Metadata", "Object"].includes(include))
     throw badRequest(`unrecognized includeObject value: ${JSON.stringify(include)}`);
   const encoder = await encoderOf(negotiated.format, negotiated.pretty);
@@ -232,7 +234,7 @@ async function startWatch(api: Api, request: ResourceRequest, context: RequestCo
         return;
       }
       const stop = () => watcher.close();
-      const timer = setTimeout(stop, seconds * 1000);
+      const timer = setTimeout(stop, Math.max(0, Math.min(seconds * 1000, MAX_TIMER_MS)));
       sink.signal.addEventListener("abort", stop);
       const undo = sink.whenEnding(stop);
       try {

@@ -36,6 +36,8 @@ describe("podLocation", () => {
     ["log", "", "/containerLogs/ns/p/a"],
     ["log", "follow=true&tailLines=0&container=a", "/containerLogs/ns/p/a?follow=true&tailLines=0"],
     ["exec", "command=sh&command=-c&stdin=true&stdout=true", "/exec/ns/p/a?input=1&output=1&command=sh&command=-c"],
+    ["exec", "command=ls&stdin=False&stdout=True&stderr=True&tty=False", "/exec/ns/p/a?output=1&error=1&command=ls"],
+    ["log", "follow&previous=False&timestamps=yes", "/containerLogs/ns/p/a?follow=true&timestamps=true"],
     ["attach", "stdout=true&tty=true&stderr=false", "/attach/ns/p/a?output=1&tty=1"],
     ["portforward", "ports=80&ports=81", "/portForward/ns/p?port=80&port=81"],
   ];

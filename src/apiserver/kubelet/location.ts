@@ -1,8 +1,11 @@
 // Where on which kubelet a pod's subresource is, as upstream's pod strategy
 // works it out. A pure function of the objects and the query.
+
+import { decodeParameters } from "../../api/codec/query.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "../../api/rules/well-known.ts";
 import { badRequest, invalid } from "../../api/status.ts";
+import { Errors } from "../../api/validation/errors.ts";
 
 export type PodStream = "log" | "exec" | "attach" | "portforward";
 
@@ -52,41 +55,31 @@ export function containerOf(pod: core.Pod, asked: string | null): string {
   throw badRequest(message);
 }
 
-const logOptions = ["follow", "previous", "timestamps", "sinceSeconds", "sinceTime", "tailLines", "limitBytes"];
-const numbers: Record<string, number> = { sinceSeconds: 1, tailLines: 0, limitBytes: 1 };
-/** The API's names of streams, and the kubelet's. */
-const streams: Record<string, string> = { stdin: "input", stdout: "output", stderr: "error", tty: "tty" };
-const on = (value: string | null) => value !== null && value !== "false" && value !== "0";
+const logParameters = ["follow", "previous", "timestamps", "sinceSeconds", "sinceTime", "tailLines", "limitBytes", "stream"] as const;
+const attachParameters = ["stdin", "stdout", "stderr", "tty", "container"] as const;
+const connectParameters = { attach: attachParameters, exec: [...attachParameters, "command"], portforward: ["ports"] } as const;
 
 function logQuery(query: URLSearchParams, pod: string): URLSearchParams {
+  const options = decodeParameters(query, logParameters);
+  const { tailLines, limitBytes, sinceSeconds, sinceTime, stream } = options;
+  const errors = new Errors();
+  errors.nonNegative("tailLines", tailLines);
+  if (limitBytes !== undefined && limitBytes < 1) errors.invalid("limitBytes", limitBytes, "must be greater than 0");
+  if (sinceSeconds !== undefined && sinceTime) errors.forbidden("[]", "at most one of `sinceTime` or `sinceSeconds` may be specified");
+  else if (sinceSeconds !== undefined && sinceSeconds < 1) errors.invalid("sinceSeconds", sinceSeconds, "must be greater than 0");
   // Alpha, and off: the log has both.
-  if (query.has("stream"))
-    throw invalid({ kind: "PodLogOptions" }, pod, [
-      { reason: "FieldValueForbidden", field: "stream", message: "Forbidden: may not be specified" },
-    ]);
-  const out = new URLSearchParams();
-  for (const key of logOptions) {
-    const value = query.get(key);
-    if (value === null || value === "") continue;
-    if (key in numbers && !(Number.isInteger(Number(value)) && Number(value) >= numbers[key]!)) {
-      throw badRequest(`PodLogOptions "" is invalid: ${key}: Invalid value: ${value}: must be greater than or equal to ${numbers[key]}`);
-    }
-    out.set(key, value);
-  }
-  if (out.has("sinceSeconds") && out.has("sinceTime")) throw badRequest("at most one of `sinceTime` or `sinceSeconds` may be specified");
-  return out;
+  if (stream !== undefined) errors.forbidden("stream", "may not be specified");
+  if (errors.list.length > 0) throw invalid({ kind: "PodLogOptions" }, pod, errors.list);
+  return new URLSearchParams(Object.entries(options).flatMap(([name, value]) => (value === false ? [] : [[name, String(value)]])));
 }
 
-function streamQuery(query: URLSearchParams, kind: PodStream): URLSearchParams {
-  const out = new URLSearchParams();
-  for (const [api, kubelet] of Object.entries(streams)) if (on(query.get(api))) out.set(kubelet, "1");
-  if (![...out.keys()].some((k) => k !== "tty")) throw badRequest("you must specify at least 1 of stdin, stdout, stderr");
-  if (kind === "exec") {
-    const command = query.getAll("command");
-    if (command.length === 0) throw badRequest("command is required");
-    for (const word of command) out.append("command", word);
-  }
-  return out;
+function streamQuery(query: URLSearchParams, kind: Exclude<PodStream, "log">): URLSearchParams {
+  const { stdin, stdout, stderr, tty, command = [], ports = [] } = decodeParameters(query, connectParameters[kind]);
+  if (kind === "portforward") return new URLSearchParams(ports.map((port) => ["port", String(port)]));
+  if (!stdin && !stdout && !stderr) throw badRequest("you must specify at least 1 of stdin, stdout, stderr");
+  if (kind === "exec" && command.length === 0) throw badRequest("command is required");
+  const streams = Object.entries({ input: stdin, output: stdout, error: stderr, tty }).flatMap(([name, on]) => (on ? [[name, "1"]] : []));
+  return new URLSearchParams([...streams, ...command.map((word) => ["command", word])]);
 }
 
 /**
@@ -100,12 +93,7 @@ export function podLocation(
   query: URLSearchParams,
 ): KubeletLocation | undefined {
   const container = kind === "portforward" ? "" : `/${containerOf(pod, query.get("container"))}`;
-  const options =
-    kind === "log"
-      ? logQuery(query, pod.metadata.name ?? "")
-      : kind === "portforward"
-        ? new URLSearchParams(query.getAll("ports").map((p) => ["port", p]))
-        : streamQuery(query, kind);
+  const options = kind === "log" ? logQuery(query, pod.metadata.name ?? "") : streamQuery(query, kind);
   if (!node) {
     if (kind === "log") return undefined;
     throw badRequest(`pod ${pod.metadata.name} does not have a host assigned`);
@@ -113,7 +101,7 @@ export function podLocation(
   const root = { log: "containerLogs", exec: "exec", attach: "attach", portforward: "portForward" }[kind];
   const text = options.toString();
   return {
-    ...(kind === "log" && on(query.get("insecureSkipTLSVerifyBackend")) && { insecure: true }),
+    ...(kind === "log" && decodeParameters(query, ["insecureSkipTLSVerifyBackend"]).insecureSkipTLSVerifyBackend && { insecure: true }),
     origin: kubeletOrigin(node),
     node: node.metadata.name,
     path: `/${root}/${pod.metadata.namespace}/${pod.metadata.name}${container}${text ? `?${text}` : ""}`,
@@ -121,18 +109,5 @@ export function podLocation(
 }
 
 /** What a request for a stream asks for, as the fields of upstream's options: PodExecOptions and the like. */
-export function connectOptions(kind: PodStream, query: URLSearchParams): object {
-  if (kind === "portforward")
-    return {
-      ports: query
-        .getAll("ports")
-        .flatMap((p) => p.split(","))
-        .map(Number),
-    };
-  const container = query.get("container");
-  return {
-    ...Object.fromEntries(Object.keys(streams).flatMap((name) => (on(query.get(name)) ? [[name, true]] : []))),
-    ...(container && { container }),
-    ...(kind === "exec" && { command: query.getAll("command") }),
-  };
-}
+export const connectOptions = (kind: Exclude<PodStream, "log">, query: URLSearchParams): object =>
+  Object.fromEntries(Object.entries(decodeParameters(query, connectParameters[kind])).filter(([, value]) => value));

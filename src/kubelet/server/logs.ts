@@ -1,11 +1,11 @@
 // GET /containerLogs/{namespace}/{pod}/{container}
+
+import { decodeParameters } from "../../api/codec/query.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type Reply } from "./http.ts";
 import { type LogOptions, readLog } from "./log-reader.ts";
-
-const flag = (q: URLSearchParams, name: string) => /^(1|true)$/i.test(q.get(name) ?? "");
 
 function count(q: URLSearchParams, name: string): number | undefined {
   const text = q.get(name);
@@ -23,10 +23,11 @@ export function logOptions(q: URLSearchParams, now: number): LogOptions & { prev
   if (since !== undefined && Number.isNaN(since)) throw new HttpError(422, `invalid sinceTime: ${JSON.stringify(time)}`);
   const tail = q.get("tailLines") ?? q.get("tail");
   const stream = q.get("stream")?.toLowerCase();
+  const { previous = false, follow = false, timestamps = false } = decodeParameters(q, ["previous", "follow", "timestamps"]);
   return {
-    previous: flag(q, "previous"),
-    follow: flag(q, "follow"),
-    timestamps: flag(q, "timestamps"),
+    previous,
+    follow,
+    timestamps,
     ...(tail && tail !== "all" ? { tail: count(q, q.has("tailLines") ? "tailLines" : "tail") } : {}),
     ...(since === undefined ? {} : { since }),
     limitBytes: count(q, "limitBytes"),

@@ -4,13 +4,12 @@
 import { connect } from "node:net";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { Upgrade } from "../../rpc/remotecommand/mod.ts";
+import { execStreams } from "../../rpc/remotecommand/protocol.ts";
 import { rpcMessage } from "../cri/client.ts";
 import { findContainer, type RuntimeContainer, type RuntimePod } from "../model/runtime-pod.ts";
 import type { PodContext } from "../pod/context.ts";
 import type { PodManager } from "../pod/manager.ts";
 import { HttpError, type RequestHead } from "./http.ts";
-
-const flag = (q: URLSearchParams, ...names: string[]) => names.some((n) => /^(1|true)$/i.test(q.get(n) ?? ""));
 
 /** The pod and what follows it: /verb/{namespace}/{pod}[/{uid}][/{container}]. */
 function podOf(pods: PodManager, parts: string[], withContainer: boolean): { pod: coreV1.Pod; container: string } {
@@ -44,7 +43,7 @@ export async function serveStream(
   query: URLSearchParams,
   upgrade: Upgrade<RequestHead>,
 ): Promise<void> {
-  if (verb === "attach" && flag(query, "input", "stdin")) {
+  if (verb === "attach" && execStreams(query).stdin) {
     const { pod, container: name } = podOf(pods, parts.slice(), true);
     const container = findContainer(context.pleg.get(pod.metadata.uid!), name);
     const { attachesFromStart, attachFromStart } = await import("./attach.ts");
@@ -57,18 +56,15 @@ export async function serveStream(
 /** Where the runtime wants a request's stream. */
 async function streamUrl(context: PodContext, pods: PodManager, verb: string, parts: string[], q: URLSearchParams): Promise<URL> {
   const { runtime } = context.cri;
-  const stdin = flag(q, "input", "stdin");
-  const stdout = flag(q, "output", "stdout");
-  const stderr = flag(q, "error", "stderr");
-  const tty = flag(q, "tty");
+  const streams = execStreams(q);
   try {
     if (verb === "exec") {
       const { id } = await runningContainer(context, pods, parts);
-      return new URL((await runtime.exec({ containerId: id, cmd: q.getAll("command"), stdin, stdout, stderr: stderr && !tty, tty })).url);
+      return new URL((await runtime.exec({ containerId: id, cmd: q.getAll("command"), ...streams })).url);
     }
     if (verb === "attach") {
       const { id } = await runningContainer(context, pods, parts);
-      return new URL((await runtime.attach({ containerId: id, stdin, stdout, stderr: stderr && !tty, tty })).url);
+      return new URL((await runtime.attach({ containerId: id, ...streams })).url);
     }
     const { pod } = podOf(pods, parts, false);
     const sandbox = context.pleg.get(pod.metadata.uid!).sandboxes.find((s) => s.ready);
