@@ -59,16 +59,15 @@ export function acceptSpdy(upgrade: Upgrade, protocols: readonly string[]): { ch
   return { channel: new NodeChannel(upgrade.socket, upgrade.head), protocol };
 }
 
-/** The first of the client's protocols that is among `protocols`; the last of those where it names none. */
+/** The first of the client's protocols that is among `protocols`; a client that names none asks for "". */
 export function websocketProtocol(upgrade: Upgrade, protocols: readonly string[]): string | undefined {
   const wanted = requestedProtocols(upgrade.request);
-  return wanted.length === 0 ? protocols.find((name) => name === "channel.k8s.io") : wanted.find((name) => protocols.includes(name));
+  return (wanted.length === 0 ? [""] : wanted).find((name) => protocols.includes(name));
 }
 
 /** Answers 101 for `protocol`. Undefined when it has answered 400 because the request is not right. */
 export function acceptWebSocket(upgrade: Upgrade, protocol: string): WebSocketConnection | undefined {
-  const named = requestedProtocols(upgrade.request).length > 0 ? protocol : undefined;
-  const answer = handshake(upgrade.request, named);
+  const answer = handshake(upgrade.request, protocol);
   if (!answer) {
     refuse(upgrade, 400, "bad WebSocket handshake");
     return undefined;

@@ -8,6 +8,8 @@ import { CloseCode } from "../websocket/frames.ts";
 
 /** In v5: the client has no more for the channel that the second byte names. */
 const CLOSE_CHANNEL = 255;
+/** Upstream copies with Go's io.Copy, and some clients reject much larger messages. */
+const MAX_PAYLOAD = 32 * 1024;
 const HIGH_WATER = 256 * 1024;
 const LOW_WATER = 64 * 1024;
 
@@ -71,11 +73,21 @@ export class WebSocketChannels {
     return this.#streams.get(number);
   }
 
+  /** Discards what the client sends on a channel. */
+  ignoreInput(number: number): void {
+    void this.#streams.get(number)?.readable.return();
+  }
+
   /** @internal */
   send(number: number, data: Uint8Array): Promise<void> | undefined {
-    const room = this.#base64
-      ? this.#socket.send(new TextEncoder().encode(number + Buffer.from(data).toString("base64")), true)
-      : this.#socket.send(Buffer.concat([Uint8Array.of(number), data]));
+    let room = true;
+    // Empty data is a message too.
+    for (let at = 0; at === 0 || at < data.length; at += MAX_PAYLOAD) {
+      const part = data.subarray(at, at + MAX_PAYLOAD);
+      room = this.#base64
+        ? this.#socket.send(new TextEncoder().encode(number + Buffer.from(part).toString("base64")), true)
+        : this.#socket.send(Buffer.concat([Uint8Array.of(number), part]));
+    }
     if (room) return undefined;
     this.#drain ??= Promise.withResolvers<void>();
     return this.#drain.promise;

@@ -139,8 +139,10 @@ function read(socket: Duplex, before: Uint8Array, enough: (bytes: Buffer) => boo
 
 async function readHead(socket: Duplex): Promise<{ head: Head; rest: Uint8Array }> {
   const bytes = await read(socket, new Uint8Array(0), (all) => {
+    // The first output can arrive together with the header.
+    if (all.subarray(0, MAX_HEAD).includes("\r\n\r\n")) return true;
     if (all.length > MAX_HEAD) throw new Error("the response header is too long");
-    return all.includes("\r\n\r\n");
+    return false;
   });
   const end = bytes.indexOf("\r\n\r\n") + 4;
   const [first = "", ...lines] = bytes.toString("latin1", 0, end - 4).split("\r\n");

@@ -5,6 +5,7 @@ import { SpdyConnection, type SpdyStream } from "../spdy/connection.ts";
 import { acceptSpdy, acceptWebSocket, kindOf, refuse, type Upgrade, websocketProtocol } from "./accept.ts";
 import { WebSocketChannels } from "./channels.ts";
 import {
+  EXEC_V5,
   type ExecStreams,
   encodeStatus,
   STREAM_TIMEOUT,
@@ -73,9 +74,10 @@ export async function acceptCarrier(upgrade: Upgrade, streams: ExecStreams): Pro
 }
 
 function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): Carrier | undefined {
-  const protocol = websocketProtocol(upgrade, websocketExecProtocols);
-  if (!protocol) {
-    refuse(upgrade, 403, `unable to upgrade: the server accepts ${websocketExecProtocols.join(", ")}`);
+  // Upstream takes v5 wherever it stands in the client's list.
+  const protocol = websocketProtocol(upgrade, [EXEC_V5]) ?? websocketProtocol(upgrade, websocketExecProtocols);
+  if (protocol === undefined) {
+    refuse(upgrade, 403, `unable to upgrade: the server accepts ${websocketExecProtocols.filter(Boolean).join(", ")}`);
     return undefined;
   }
   const socket = acceptWebSocket(upgrade, protocol);
@@ -84,6 +86,9 @@ function overWebSocket(upgrade: Upgrade, wanted: ExecStreams): Carrier | undefin
   const channels = new WebSocketChannels(socket, protocol, [0, 1, 2, 3, 4], () => resolve());
   const types = channelTypes.filter((type) => type === "error" || (type === "resize" ? wanted.tty : wanted[type]));
   const streams = Object.fromEntries(types.map((type) => [type, channels.get(channelTypes.indexOf(type))!]));
+  // Input that nobody reads would fill the buffer and stall the other channels.
+  for (const [number, type] of channelTypes.entries())
+    if (!streams[type] || (type !== "stdin" && type !== "resize")) channels.ignoreInput(number);
   // An empty message tells the client that it is connected before there is output.
   (streams.stdout ?? streams.stderr ?? streams.error!).write(new Uint8Array(0));
   return { protocol, streams, closed, close: () => channels.close() };

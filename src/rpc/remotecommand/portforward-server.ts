@@ -28,8 +28,12 @@ export async function acceptPortForward(upgrade: Upgrade, handle: PortHandler): 
     const { TunnelChannel } = await import("./tunnel.ts");
     return servePairs(new TunnelChannel(socket), handle);
   }
-  if (!protocol)
-    return refuse(upgrade, 403, `unable to upgrade: the server accepts ${[PORT_FORWARD_TUNNEL, ...portForwardChannels].join(", ")}`);
+  if (protocol === undefined)
+    return refuse(
+      upgrade,
+      403,
+      `unable to upgrade: the server accepts ${[PORT_FORWARD_TUNNEL, ...portForwardChannels].filter(Boolean).join(", ")}`,
+    );
   return serveChannels(upgrade, protocol, handle);
 }
 
@@ -120,6 +124,7 @@ function serveChannels(upgrade: Upgrade, protocol: string, handle: PortHandler):
   const forwards = ports.map((port, i) => {
     const [data, error] = [channels.get(2 * i)!, channels.get(2 * i + 1)!];
     const name = Uint8Array.of(port & 0xff, port >>> 8);
+    channels.ignoreInput(2 * i + 1);
     data.write(name);
     error.write(name);
     return report(handle(port, undivided(data)), port, error);

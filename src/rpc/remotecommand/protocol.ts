@@ -1,23 +1,28 @@
 // What both sides of exec, attach and port-forward agree on
 // (k8s.io/apimachinery/pkg/util/remotecommand, KEP-4006).
+
+import { decodeParameters } from "../../api/codec/query.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 
 export type Status = metaV1.Status;
 
 /** Over SPDY, the newest first. v5 exists over WebSocket only. */
 export const spdyExecProtocols = ["v4.channel.k8s.io", "v3.channel.k8s.io", "v2.channel.k8s.io", "channel.k8s.io"];
+export const EXEC_V5 = "v5.channel.k8s.io";
+/** "" stands for a client that names no protocol. */
 export const websocketExecProtocols = [
-  "v5.channel.k8s.io",
+  EXEC_V5,
   "v4.channel.k8s.io",
   "v4.base64.channel.k8s.io",
   "channel.k8s.io",
   "base64.channel.k8s.io",
+  "",
 ];
 export const PORT_FORWARD_PROTOCOL = "portforward.k8s.io";
 /** SPDY in the binary messages of a WebSocket. */
 export const PORT_FORWARD_TUNNEL = "SPDY/3.1+portforward.k8s.io";
 /** A pair of channels for each port of the query. */
-export const portForwardChannels = ["v4.channel.k8s.io", "v4.base64.channel.k8s.io"];
+export const portForwardChannels = ["v4.channel.k8s.io", "v4.base64.channel.k8s.io", ""];
 
 /** Milliseconds that a client has to open its streams. */
 export const STREAM_TIMEOUT = 30_000;
@@ -37,7 +42,8 @@ export interface ExecStreams {
 
 /** Reads the query of exec and attach, in the apiserver's spelling or the kubelet's (`input`, `output`, `error`). */
 export function execStreams(query: URLSearchParams): ExecStreams {
-  const on = (...names: string[]) => names.some((name) => !["false", "0"].includes((query.get(name) ?? "0").toLowerCase()));
+  const on = (...names: (keyof ExecStreams | "input" | "output" | "error")[]): boolean =>
+    Object.values(decodeParameters(query, names)).includes(true);
   const tty = on("tty");
   return { stdin: on("stdin", "input"), stdout: on("stdout", "output"), stderr: on("stderr", "error") && !tty, tty };
 }
@@ -50,14 +56,21 @@ export function exitStatus(code: number): Status {
   return {
     metadata: {},
     status: "Failure",
-    message: `command terminated with non-zero exit code: exit status ${code}`,
+    message: `command terminated with non-zero exit code: command terminated with exit code ${code}`,
     reason: "NonZeroExitCode" as Status["reason"],
     details: { causes: [{ reason: "ExitCode" as metaV1.CauseType, message: String(code) }] },
   };
 }
 
 export function failureStatus(message: string): Status {
-  return { metadata: {}, status: "Failure", message, reason: "InternalError" as Status["reason"], code: 500 };
+  return {
+    metadata: {},
+    status: "Failure",
+    message: `Internal error occurred: ${message}`,
+    reason: "InternalError" as Status["reason"],
+    details: { causes: [{ message }] },
+    code: 500,
+  };
 }
 
 /** The exit code in a status; undefined where it says that the command did not run to its end. */
@@ -104,9 +117,10 @@ export async function* terminalSizes(readable: AsyncIterable<Uint8Array>): Async
   for await (const chunk of readable) {
     text += decoder.decode(chunk, { stream: true });
     for (let end = text.indexOf("}"); end >= 0; end = text.indexOf("}")) {
-      const size = JSON.parse(text.slice(0, end + 1)) as { Width?: number; Height?: number };
+      // Go ignores the case of field names, and clients differ in it.
+      const size = JSON.parse(text.slice(0, end + 1).toLowerCase()) as Partial<TerminalSize>;
       text = text.slice(end + 1);
-      yield { width: size.Width ?? 0, height: size.Height ?? 0 };
+      yield { width: size.width ?? 0, height: size.height ?? 0 };
     }
   }
 }

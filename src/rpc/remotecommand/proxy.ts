@@ -14,6 +14,8 @@ import {
   PORT_FORWARD_TUNNEL,
   portForwardChannels,
   readStatus,
+  STREAM_TIMEOUT,
+  type Status,
 } from "./protocol.ts";
 
 /**
@@ -33,17 +35,29 @@ export async function proxyExec(upgrade: Upgrade, target: DialTarget, streams: E
   const pump = (from: ByteStream | undefined, to: ByteStream | undefined) =>
     // Where one side breaks off, `closed` of that side ends the other.
     from && to ? copy(from.readable, to).catch(() => to.end()) : Promise.resolve();
-  pump(near.streams.stdin, far.streams.stdin);
+  const input = pump(near.streams.stdin, far.streams.stdin);
   pump(near.streams.resize, far.streams.resize);
   const output = (["stdout", "stderr"] as const).map((type) => pump(far.streams[type], near.streams[type]));
-  await Promise.race([Promise.all([...output, passStatus(far, near)]), near.closed]);
+  // Clients stop reading at the status, so it must follow all output.
+  const finished = Promise.all([readStatus(far.protocol, far.streams.error!.readable), ...output]).then(([status]) =>
+    sendStatus(near, status),
+  );
+  await Promise.race([finished, near.closed.then(() => flushed(input))]);
   near.close();
   far.close();
 }
 
+/** Waits for the copy of what a client sent before it closed, but not forever: the pod may never read it. */
+async function flushed(input: Promise<unknown>): Promise<void> {
+  const { promise: timeout, resolve } = Promise.withResolvers<void>();
+  const timer = setTimeout(resolve, STREAM_TIMEOUT);
+  await Promise.race([input, timeout]);
+  clearTimeout(timer);
+}
+
 /** Tells the client how the command ended, in the form of the protocol that it speaks. */
-async function passStatus(far: Carrier, near: Carrier): Promise<void> {
-  const told = encodeStatus(near.protocol, await readStatus(far.protocol, far.streams.error!.readable));
+async function sendStatus(near: Carrier, status: Status): Promise<void> {
+  const told = encodeStatus(near.protocol, status);
   if (told.length > 0) await near.streams.error!.write(told);
   near.streams.error!.end();
 }
@@ -66,13 +80,17 @@ async function proxyChannels(upgrade: Upgrade, target: DialTarget): Promise<void
   const far = await dialled(upgrade, target, () => dialPortForward(target));
   if (!far) return;
   const { acceptPortForward } = await import("./portforward-server.ts");
+  const inputs: Promise<void>[] = [];
   await acceptPortForward(upgrade, async (port, stream) => {
-    const connection = await far.connect(port);
-    await Promise.all([copy(stream.readable, connection), copy(connection.readable, stream)]);
-    const error = await connection.error;
+    const connecting = far.connect(port);
+    const input = connecting.then((connection) => copy(stream.readable, connection));
+    inputs.push(input);
+    await Promise.all([input, connecting.then((connection) => copy(connection.readable, stream))]);
+    const error = await (await connecting).error;
     // Whoever told it has put the same words before it.
     if (error) throw new Error(error.replace(`error forwarding port ${port}: `, ""));
   });
+  await flushed(Promise.allSettled(inputs));
   far.close();
 }
 

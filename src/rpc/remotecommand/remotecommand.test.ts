@@ -3,6 +3,8 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { lacks } from "../../testing/needs.ts";
 import { type TestApiserver, testApiserver } from "../testing/apiserver.ts";
+import { WebSocketConnection } from "../websocket/connection.ts";
+import { dialUpgrade } from "./dial.ts";
 import {
   acceptExec,
   acceptPortForward,
@@ -43,6 +45,14 @@ const commands: Record<string, (session: ExecSession, ...args: string[]) => Prom
     for (let left = Number(size); left > 0; left -= 32768) await session.stdout!.write(new Uint8Array(Math.min(left, 32768)).fill(97));
     session.finish(exitStatus(0));
   },
+  async burst(session, size = "0") {
+    session.stdout!.write(new Uint8Array(Number(size)));
+    session.finish(exitStatus(0));
+  },
+  async count(session) {
+    received.resolve((await text(session.stdin!)).length);
+    session.finish(exitStatus(0));
+  },
   async sizes(session) {
     for await (const { width, height } of session.resize!) {
       await session.stdout!.write(bytes(`${width}x${height}\n`));
@@ -59,6 +69,8 @@ const commands: Record<string, (session: ExecSession, ...args: string[]) => Prom
     gone?.();
   },
 };
+/** How many bytes `count` or port 83 got. */
+let received = Promise.withResolvers<number>();
 let gone: (() => void) | undefined;
 
 async function serve(upgrade: Upgrade, url: URL): Promise<void> {
@@ -70,9 +82,10 @@ async function serve(upgrade: Upgrade, url: URL): Promise<void> {
   else if (session) await commands[name]!(session, ...args);
 }
 
-/** Port 81 is closed, 82 greets and hangs up, and any other goes to a server that turns a line round. */
+/** Port 81 is closed, 82 greets and hangs up, 83 counts, and any other goes to a server that turns a line round. */
 async function forward(port: number, stream: ByteStream): Promise<void> {
   if (port === 81) throw new Error("connection refused");
+  if (port === 83) return received.resolve((await text(stream.readable)).length);
   if (port === 82) {
     await stream.write(bytes("bye"));
     stream.end();
@@ -229,7 +242,7 @@ describe("our client", () => {
     ]);
     const broken = await dialExec(target("command=broken&stdout=1&stderr=1"), streams);
     const status = await broken.status;
-    expect([exitCode(status), status.message]).toEqual([undefined, "the runtime is on fire"]);
+    expect([exitCode(status), status.message]).toEqual([undefined, "Internal error occurred: the runtime is on fire"]);
   });
 
   test("takes an end that nobody tells for a failure", async () => {
@@ -325,7 +338,65 @@ test.each(["directly", "through the proxy"])("the oldest protocol tells of failu
     return channels.slice(1);
   };
   expect(await said(0)).toEqual(["to stdout\n", "to stderr\n", ""]);
-  expect(await said(3)).toEqual(["to stdout\n", "to stderr\n", "command terminated with non-zero exit code: exit status 3"]);
+  expect(await said(3)).toEqual([
+    "to stdout\n",
+    "to stderr\n",
+    "command terminated with non-zero exit code: command terminated with exit code 3",
+  ]);
+});
+
+describe("a WebSocket through the proxy", () => {
+  const V4 = "v4.channel.k8s.io";
+  const message = (channel: number, data: Uint8Array): Uint8Array => Buffer.concat([Uint8Array.of(channel), data]);
+
+  async function open(path: string, ...protocols: string[]) {
+    const url = `${proxied.url}/api/v1/namespaces/default/pods/p/${path}`;
+    const { head, channel } = await dialUpgrade({ url, method: "GET", tls: { ca: proxied.cert } }, [
+      ["Upgrade", "websocket"],
+      ["Sec-WebSocket-Version", "13"],
+      ["Sec-WebSocket-Key", Buffer.alloc(16).toString("base64")],
+      ...protocols.map((name) => ["Sec-WebSocket-Protocol", name] as const),
+    ]);
+    const socket = new WebSocketConnection("client", channel);
+    const all: Buffer[] = [];
+    const messages = new Promise<Buffer[]>((resolve) =>
+      socket.start({ message: (data) => void all.push(Buffer.from(data)), drain() {}, closed: () => resolve(all) }),
+    );
+    return { socket, messages, protocol: head.headers["sec-websocket-protocol"] };
+  }
+
+  test("gets all output in messages of at most 32 KiB, and then the status", async () => {
+    for (let round = 0; round < 5; round++) {
+      const messages = await (await open("exec?command=burst&command=5000000&stdout=True&stdin=False", V4)).messages;
+      expect(messages.pop()!.subarray(0, 50).toString()).toBe('\x03{"metadata":{},"status":"Success"}');
+      expect(messages.reduce((sum, { length }) => sum + length - 1, 0)).toBe(5_000_000);
+      expect(Math.max(...messages.map(({ length }) => length))).toBeLessThanOrEqual(1 + 32 * 1024);
+    }
+  });
+
+  test.each(["exec?command=count&stdin=1", "portforward?ports=83"])(
+    "delivers input that is followed at once by a close: %s",
+    async (path) => {
+      received = Promise.withResolvers();
+      const { socket } = await open(path, V4);
+      socket.send(message(0, new Uint8Array(20e6)));
+      for (let i = 0; i < 100; i++) socket.send(message(0, new Uint8Array(10_000)));
+      socket.close();
+      expect(await received.promise).toBe(21e6);
+    },
+  );
+
+  test("needs no subprotocol for port-forward", async () => {
+    const { messages, protocol } = await open("portforward?ports=82");
+    expect([protocol, (await messages).map(String)]).toEqual([undefined, ["\0R\0", "\x01R\0", "\0bye"]]);
+  });
+
+  test("prefers v5, ignores input on unused channels, and reads sizes in lower case", async () => {
+    const { socket, messages, protocol } = await open("exec?command=sizes&stdout=1&tty=1", V4, "v5.channel.k8s.io");
+    for (const channel of [0, 1, 2]) socket.send(message(channel, new Uint8Array(1e6)));
+    socket.send(message(4, bytes('{"height":2,"width":1}')));
+    expect([protocol, String((await messages)[1])]).toEqual(["v5.channel.k8s.io", "\x011x2\n"]);
+  });
 });
 
 test("copy ends what it writes to when the source ends", async () => {

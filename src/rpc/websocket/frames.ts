@@ -71,7 +71,7 @@ export class FrameParser {
    * @param masked whether frames have to be masked: true for those of a client
    * @param maxSize most bytes of a message
    */
-  constructor(events: FrameEvents, masked: boolean, maxSize = 16 * 1024 * 1024) {
+  constructor(events: FrameEvents, masked: boolean, maxSize = 32 * 1024 * 1024) {
     this.#events = events;
     this.#masked = masked;
     this.#maxSize = maxSize;
