@@ -35,6 +35,7 @@ export const testPackages: readonly SystemPackage[] = [
     files: ["/usr/lib/postgresql", "pg_ctlcluster"],
     services: ["postgresql.service"],
   },
+  { name: "python3-pip", why: "installs the Python client", files: ["pip3"] },
   { name: "fish", why: "completion in another shell than bash", files: ["fish"] },
   { name: "libfaketime", why: "a clock that jumps", files: fakeClocks },
   { name: "apparmor", why: "reads the profile of containers", files: ["apparmor_parser"] },

@@ -68,7 +68,7 @@ const runtimeIndependent: readonly string[] = [
 /** End-to-end files that also run on containerd and on other stores in `test:e2e`. `test:all` runs the rest too. */
 const onContainerd: readonly string[] = ["hello"];
 const onOtherStores: readonly string[] = ["hello"];
-const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "client-node", "resilience"];
+const onOtherStoresInAll: readonly string[] = ["hello", "kubectl", "helm", "clients", "resilience"];
 
 /** These run several control planes, whose elections and health checks time out after a second. */
 const highlyAvailable: readonly string[] = ["certificates", "console", "control-planes", "control-plane-machines"];

@@ -8,7 +8,7 @@ import { ok } from "../../test/e2e/support/cluster.ts";
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
 import { prepareClients } from "../../test/e2e/support/go-clients.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
-import { helm, kubectl135, onDeno, root } from "../../test/e2e/support/tools.ts";
+import { helm, kubectl135, onDeno, pythonClient, root } from "../../test/e2e/support/tools.ts";
 import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
 import { machinePackages, testPackages } from "../debian.ts";
 import type { Job } from "./plan.ts";
@@ -44,6 +44,7 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (e2e.length === 0) return;
   helm();
   onDeno();
+  if (e2e.includes("test/e2e/clients.test.ts")) pythonClient();
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchMinio();

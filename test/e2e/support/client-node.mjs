@@ -1,7 +1,8 @@
 // Run by Node: uses @kubernetes/client-node as a program would. Bun's fetch does
 // not take the certificate authority that the library passes in an agent.
 import assert from "node:assert/strict";
-import { PassThrough } from "node:stream";
+import { randomBytes } from "node:crypto";
+import { PassThrough, Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as k8s from "@kubernetes/client-node";
 
@@ -22,7 +23,45 @@ async function until(what, probe, timeout = 30_000) {
 
 const configMap = (name, value) => ({ metadata: { name, labels: { test: "client-node" } }, data: { value } });
 
+const payload = randomBytes(5_000_000);
+
+/** The output that has arrived when the status does. */
+async function shell(script, stdin = null) {
+  const chunks = [];
+  const out = new PassThrough().on("data", (chunk) => chunks.push(chunk));
+  const status = await new Promise((done, fail) => {
+    new k8s.Exec(config).exec(namespace, "echo", "echo", ["sh", "-c", script], out, null, stdin, false, done).catch(fail);
+  });
+  assert.equal(status.status, "Success");
+  return Buffer.concat(chunks);
+}
+
 const parts = {
+  async copy() {
+    await shell("cat >/tmp/node", Readable.from([payload]));
+    for (let i = 0; i < 3; i++) assert.ok(payload.equals(await shell("cat /tmp/node")));
+  },
+
+  async portForward() {
+    const chunks = [];
+    const [input, output] = [new PassThrough(), new PassThrough().on("data", (chunk) => chunks.push(chunk))];
+    await new k8s.PortForward(config).portForward(namespace, "echo", [7], output, null, input);
+    input.write(payload);
+    await until("the echo", () => chunks.reduce((sum, { length }) => sum + length, 0) >= payload.length);
+    assert.ok(payload.equals(Buffer.concat(chunks)));
+  },
+
+  async apply() {
+    const objects = k8s.KubernetesObjectApi.makeApiClient(config);
+    const apply = (manager, force) => {
+      const body = { apiVersion: "v1", kind: "ConfigMap", metadata: { name: "applied", namespace }, data: { manager } };
+      return objects.patch(body, undefined, undefined, manager, force, k8s.PatchStrategy.ServerSideApply);
+    };
+    assert.deepEqual((await apply("one", false)).data, { manager: "one" });
+    await assert.rejects(apply("two", false), { code: 409 });
+    assert.deepEqual((await apply("two", true)).data, { manager: "two" });
+  },
+
   async crud() {
     await core.createNamespacedConfigMap({ namespace, body: configMap("a", "1") });
     const read = await core.readNamespacedConfigMap({ namespace, name: "a" });

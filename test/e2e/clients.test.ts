@@ -1,0 +1,49 @@
+// The published JavaScript and Python clients, run by Node.js and Python.
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { join } from "node:path";
+import { lacks } from "../../src/testing/needs.ts";
+import { run, TestCluster } from "./support/cluster.ts";
+import { BOX, buildBox } from "./support/images.ts";
+import { pythonClient } from "./support/tools.ts";
+
+const node = Bun.which("node");
+
+let cluster: TestCluster;
+beforeAll(async () => {
+  cluster = await TestCluster.up();
+  await buildBox(cluster);
+  // Port 7 echoes.
+  await cluster.kubectl(["run", "echo", `--image=${BOX}`, "--command", "--", "sh", "-c", "trap exit TERM; nc -ll -p 7 -e cat & wait"]);
+  await cluster.kubectl(["wait", "--for=condition=Ready", "pod/echo", "--timeout=120s"]);
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+const parts: [part: string, title: string][] = [
+  ["crud", "create, read, list, replace, patch and delete"],
+  ["watch", "watch sees each change in order"],
+  ["informer", "an informer keeps up"],
+  ["exec", "exec, and logs read and followed"],
+  ["copy", "5 MB are copied to a pod and back"],
+  ["portForward", "5 MB pass through port-forward"],
+  ["apply", "server-side apply creates, conflicts and forces"],
+];
+for (const [part, title] of parts) {
+  test.skipIf(lacks("node"))(`JavaScript: ${title}`, async () => {
+    const r = await run([node!, join(import.meta.dirname, "support/client-node.mjs"), part], {
+      env: { ...cluster.env(), BOX },
+      timeout: 60_000,
+    });
+    expect(r.code, r.stderr).toBe(0);
+  });
+}
+
+for (const part of ["exec", "copy", "port_forward", "watch", "apply"]) {
+  test.skipIf(lacks("python3"))(`Python: ${part}`, async () => {
+    const r = await run(["python3", join(import.meta.dirname, "support/client-python.py"), `Client.test_${part}`], {
+      // The dynamic client caches discovery in the temporary directory.
+      env: { ...cluster.env(), PYTHONPATH: pythonClient(), TMPDIR: cluster.dir },
+      timeout: 120_000,
+    });
+    expect(r.code, r.stderr).toBe(0);
+  });
+}
