@@ -25,12 +25,15 @@ export async function filesOf(bundle: HTMLBundle, source: string): Promise<PageF
         type: file.type,
         file,
       }));
+  const names = new Set(made.map(({ path }) => basename(path)));
+  // In an executable, the page and its scripts refer to each other from the server's root.
+  const withRelativePaths = (text: string): string =>
+    text.replace(/"\/([\w.-]+)"/g, (all, name: string) => (names.has(name) ? `"./${name}"` : all));
   return Promise.all(
     made.map(async ({ path, type, file }) => {
       const isPage = path.endsWith(".html");
-      // In an executable the page looks for its files at the server's root.
-      const bytes = isPage
-        ? Buffer.from((await file.text()).replace(/(src|href)="\/(?!\/)/g, '$1="./'))
+      const bytes = /\.(html|js|css)$/.test(path)
+        ? Buffer.from(withRelativePaths(await file.text()))
         : new Uint8Array(await file.arrayBuffer());
       return { path: isPage ? "" : basename(path), type, bytes, etag: `"${Bun.hash(bytes).toString(36)}"` };
     }),
