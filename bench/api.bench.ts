@@ -5,7 +5,7 @@ import { availableParallelism } from "node:os";
 import { Client } from "./api/client.ts";
 import { createPods } from "./api/fill.ts";
 import { configMap, databaseDefinition } from "./api/objects.ts";
-import { compiled, OURS, type Programs, Server } from "./api/servers.ts";
+import { OURS, ours, type Programs, Server } from "./api/servers.ts";
 import { type Sizes, updateConfigMap, type Workload, workloads } from "./api/workloads.ts";
 import { Lines } from "./lines.ts";
 import { findPeer } from "./peers.ts";
@@ -107,7 +107,6 @@ async function large(programs: Programs, lines: Lines): Promise<void> {
 }
 
 export default async function api({ quick, only }: BenchOptions): Promise<Row[]> {
-  using ours = await compiled();
   const theirs = upstream();
   const sides = theirs ? [ours, theirs] : [ours];
   const all = ["cold", "warm", "one CPU", "large"].map((name) => new Lines(`api, ${name}`));

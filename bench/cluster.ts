@@ -1,7 +1,9 @@
 // What benchmarks of a whole cluster share.
+
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { findProcesses } from "../src/cluster/processes/find.ts";
+import { executable } from "../src/testing/executable.ts";
 import { memoryOf } from "./processes.ts";
 
 export const root = join(import.meta.dirname, "..");
@@ -14,7 +16,7 @@ export async function ok(command: string[], env: Record<string, string> = {}): P
   return out;
 }
 
-export const kubun = (...args: string[]): Promise<string> => ok([process.execPath, join(root, "src/main.ts"), ...args]);
+export const kubun = (...args: string[]): Promise<string> => ok([executable, ...args]);
 
 /** The process of the cluster in a data folder. */
 export const pidOf = (data: string): number => JSON.parse(readFileSync(join(data, "cluster.json"), "utf8")).pid;

@@ -1,13 +1,13 @@
 // How fast controllers bring a cluster to what its objects say, and what they cost when
 // nothing changes. Upstream's controller manager, if it is found, runs beside ours on the
 // same apiserver.
-import { join } from "node:path";
+import { executable } from "../src/testing/executable.ts";
 import { Manager } from "./controllers/manager.ts";
 import { Lines } from "./lines.ts";
 import { findPeer, withoutRateLimit } from "./peers.ts";
 import type { BenchOptions, Row } from "./report.ts";
 
-const ours = [process.execPath, join(import.meta.dirname, "../src/main.ts"), "controller-manager"];
+const ours = [executable, "controller-manager"];
 
 export default async function controllers({ quick }: BenchOptions): Promise<Row[]> {
   const peer = findPeer("kube-controller-manager");

@@ -1,5 +1,6 @@
 // Answers about Services' names, beside name servers that have the same names. Each
 // server has one CPU, and dnsperf another.
+
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,8 +8,8 @@ import { services } from "../src/client/resources.ts";
 import { installPackages } from "../src/cmd/doctor/packages.ts";
 import { mustRun } from "../src/platform/process.ts";
 import { startApiServer } from "../src/testing/api-server.ts";
+import { executable } from "../src/testing/executable.ts";
 import { freePorts } from "../src/testing/ports.ts";
-import { root } from "./cluster.ts";
 import { Lines } from "./lines.ts";
 import { findPeer } from "./peers.ts";
 import { cpuSecondsOf, memoryOf, until } from "./processes.ts";
@@ -120,7 +121,7 @@ export default async function dns({ quick }: BenchOptions): Promise<Row[]> {
   const newPlace = (): Place => ({ dir, kubeconfig, port: freePorts(1)[0]! });
 
   const own = newPlace();
-  const command = [process.execPath, join(root, "src/main.ts"), "dns", `--kubeconfig=${kubeconfig}`, `--listen=127.0.0.1:${own.port}`];
+  const command = [executable, "dns", `--kubeconfig=${kubeconfig}`, `--listen=127.0.0.1:${own.port}`];
   const ours = await start(parts, "kubun", command, own);
   const compare = async (peer?: Running) => {
     const lines = new Lines("dns");

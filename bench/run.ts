@@ -4,6 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { benchPackages } from "../scripts/debian.ts";
 import { installPackages } from "../src/cmd/doctor/packages.ts";
+import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { bool, parseFlags, text, UsageError } from "../src/cmd/model/flags.ts";
 import { type Benchmark, type Row, table } from "./report.ts";
 
@@ -27,6 +28,7 @@ try {
   const unknown = args.find((a) => !names.includes(a));
   if (unknown !== undefined) throw new UsageError(`no benchmark ${JSON.stringify(unknown)}; there are: ${names.join(", ")}`);
   installPackages(benchPackages);
+  await new ExecutableCache(join(import.meta.dirname, "..")).build();
   const rows: Row[] = [];
   for (const name of args.length > 0 ? args : names) {
     console.error(`bench ${name} ...`);

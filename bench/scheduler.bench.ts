@@ -1,14 +1,16 @@
 // How many pods a second find a node: by the scheduler's cycle without an apiserver,
 // for workloads of upstream's scheduler_perf, and by the scheduler as a process on an
 // apiserver. Upstream's scheduler, if it is found, runs beside the latter.
+
 import { join } from "node:path";
+import { executable } from "../src/testing/executable.ts";
 import { Lines } from "./lines.ts";
 import { findPeer, withoutRateLimit } from "./peers.ts";
 import { type BenchOptions, quantile, type Row, spread } from "./report.ts";
 import { bind } from "./scheduler/whole.ts";
 import { type Workload, workloads } from "./scheduler/workloads.ts";
 
-const ours = [process.execPath, join(import.meta.dirname, "../src/main.ts"), "scheduler"];
+const ours = [executable, "scheduler"];
 
 /** Pods that are measured, of a workload on an apiserver. */
 const MOST = 5000;

@@ -1,6 +1,6 @@
 // Whole tasks of users, each on a new cluster: kubun as `up` and `envtest` start it, and
 // upstream's components if they are found.
-import { compiled } from "./api/servers.ts";
+import { executable } from "../src/testing/executable.ts";
 import { Lines } from "./lines.ts";
 import type { BenchOptions, Row } from "./report.ts";
 import { chart } from "./tasks/chart.ts";
@@ -15,12 +15,10 @@ import { Upstream } from "./tasks/upstream.ts";
 const tasks: readonly Task[] = [envtest, crds, chart, firstAnswer, deployment];
 
 export default async function wholeTasks({ quick, only }: BenchOptions): Promise<Row[]> {
-  using executable = await compiled();
-  const program = executable.store[0]!;
-  const ours = new Kubun(program);
+  const ours = new Kubun(executable);
   const chosen = tasks.filter(({ name }) => only.test(name));
   // A minute is enough for only one of upstream's tasks.
-  const upstream = quick && chosen.length > 1 ? undefined : Upstream.find(program);
+  const upstream = quick && chosen.length > 1 ? undefined : Upstream.find(executable);
   const rows: Row[] = [];
   for (const task of chosen) {
     const lines = new Lines("tasks");

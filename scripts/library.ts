@@ -2,7 +2,6 @@
 // type declarations into `dist/types`. Bun imports the sources. npm runs this as part of `prepare`.
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { withoutPages } from "./without-pages.ts";
 
 const root = join(import.meta.dirname, "..");
 
@@ -20,6 +19,15 @@ const exported = [
 const WITH_RESOLVERS =
   "const __withResolvers = () => { const r = {}; r.promise = new Promise((a, b) => { r.resolve = a; r.reject = b; }); return r; };";
 
+/** Leaves HTML pages out of a build: the console's page is made from the sources when it is first requested. */
+const withoutPages: Bun.BunPlugin = {
+  name: "without pages",
+  setup(build) {
+    build.onResolve({ filter: /\.html$/ }, ({ path }) => ({ path, namespace: "page" }));
+    build.onLoad({ filter: /./, namespace: "page" }, () => ({ loader: "js", contents: "default undefined" }));
+  },
+};
+
 /** Compiles the exports, and the child process that runs the clusters of a Node.js program, into `outdir`. */
 async function compileJavaScript(outdir: string): Promise<void> {
   await Bun.build({
@@ -32,7 +40,7 @@ async function compileJavaScript(outdir: string): Promise<void> {
     packages: "external",
     // Shared code lies directly in dist/lib, from where src/platform/program.ts finds the package.
     naming: { entry: "[dir]/[name].js", chunk: "[name]-[hash].js" },
-    define: { "globalThis.kubunBundleFolder": "__directory", "Promise.withResolvers": "__withResolvers" },
+    define: { "globalThis.kubunLibraryDirectory": "__directory", "Promise.withResolvers": "__withResolvers" },
     banner: `const __directory = import.meta.dirname;\n${WITH_RESOLVERS}`,
     plugins: [withoutPages],
   });

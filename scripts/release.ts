@@ -4,10 +4,9 @@ import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFile
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import lock from "../package-lock.json" with { type: "json" };
-import { compile } from "../src/cmd/install/program.ts";
+import { compile } from "../src/cmd/executable/compile.ts";
 import { mustRun } from "../src/platform/process.ts";
 import { VERSION } from "../src/platform/version.ts";
-import { removeSignature } from "./mach-o.ts";
 
 const root = join(import.meta.dirname, "..");
 const platforms = ["linux-x64", "linux-arm64", "linux-x64-musl", "linux-arm64-musl", "darwin-x64", "darwin-arm64"];
@@ -64,14 +63,8 @@ async function bunFor(platform: string): Promise<string> {
   return file;
 }
 
-async function buildExecutable(file: string, platform: string): Promise<void> {
-  await compile(file, { platform, bun: await bunFor(platform) });
-  if (platform !== "darwin-x64") return;
-  // Bun signs the result only for arm64. Here it leaves its own signature, which no longer matches, and x86-64 needs none.
-  const bytes = readFileSync(file);
-  removeSignature(bytes);
-  writeFileSync(file, bytes);
-}
+const buildExecutable = async (file: string, platform: string): Promise<void> =>
+  compile(file, { target: { platform, bun: await bunFor(platform) } });
 
 async function buildImage(out: string, name: string, base: string | undefined): Promise<void> {
   const flags = [

@@ -1,6 +1,8 @@
 // `bun run soak --minutes N --seed S`: a cluster of several hosts that works while
 // it is harmed. The seed decides what is done to it, and when.
+import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { soak } from "../test/soak/soak.ts";
 
 const USAGE = `A cluster of several hosts that works while it is harmed, and is watched from outside.
@@ -32,6 +34,7 @@ function read(): { minutes: number; seed: number; flags: string[] } {
 }
 
 const options = read();
+await new ExecutableCache(join(import.meta.dirname, "..")).build();
 const log = (line: string) => console.log(`${new Date().toISOString().slice(11, 23)}  ${line}`);
 try {
   await soak({ ...options, log });

@@ -1,6 +1,7 @@
 // The test runner behind `npm test`, `test:system`, `test:e2e` and `test:all`. See docs/testing.md.
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { type Outcome, root, runJob } from "./tests/job.ts";
 import { conflicts, type Job, plan, type Tier, tierOf, tiers } from "./tests/plan.ts";
 import { progressLine, summary } from "./tests/report.ts";
@@ -71,6 +72,8 @@ if (flags.strict || jobs.some(({ tier }) => tier !== "unit")) {
   const { prepare } = await import("./tests/prepare.ts");
   await prepare(jobs, flags.all);
 }
+// A few unit tests should not have to wait for the compiler.
+if (paths.length === 0 || jobs.some(({ tier }) => tier !== "unit")) await new ExecutableCache(root).build();
 
 const interrupted = new AbortController();
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => interrupted.abort());

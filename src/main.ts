@@ -1,16 +1,12 @@
 // The entry: `kubun <command>`.
-import { loadBundle, wasBundleChecked } from "./cmd/bundle.ts";
+import { isExecutable } from "./platform/program.ts";
 import { interpretTheStart } from "./platform/runtime/jit.ts";
 
+// A standalone executable is also the `bun` of the image kubun.dev/bun. The image sets the variable that
+// makes it behave as Bun, but a program in a pod can start a child without it.
+if (isExecutable && process.execPath.endsWith("/bun"))
+  process.execve!(process.execPath, [process.argv0, ...process.argv.slice(2)], { ...process.env, BUN_BE_BUN: "1" });
+
 interpretTheStart();
-// A process that kubun starts has no source but these few compiled, which saves it time and memory.
-if (wasBundleChecked()) loadBundle()(process.argv.slice(2));
-else {
-  const [{ commandOf, wordsOfProcess }, { currentBundle }] = await Promise.all([
-    import("./cmd/names.ts"),
-    import("./platform/program-files.ts"),
-  ]);
-  const words = wordsOfProcess();
-  const main = commandOf(words)?.isLarge && currentBundle() ? loadBundle() : (await import("./cmd/main.ts")).main;
-  main(words);
-}
+const [{ main }, { wordsOfProcess }] = await Promise.all([import("./cmd/main.ts"), import("./cmd/names.ts")]);
+main(wordsOfProcess());

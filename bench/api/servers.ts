@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
 import { Pki } from "../../src/cluster/certificates/pki.ts";
-import { compile } from "../../src/cmd/install/program.ts";
+import { executable } from "../../src/testing/executable.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { until } from "../processes.ts";
 
@@ -19,16 +19,7 @@ export interface Programs {
 export const OURS = "ours";
 
 /** The executable of `npm run build`, as upstream's programs are executables. */
-export async function compiled(): Promise<Programs & Disposable> {
-  const dir = mkdtempSync(join(tmpdir(), "kubun-bench-program-"));
-  const program = join(dir, "kubun");
-  const remove = () => rmSync(dir, { recursive: true, force: true });
-  await compile(program).catch((error: unknown) => {
-    remove();
-    throw error;
-  });
-  return { name: OURS, store: [program, "store"], apiserver: [program, "apiserver"], [Symbol.dispose]: remove };
-}
+export const ours: Programs = { name: OURS, store: [executable, "store"], apiserver: [executable, "apiserver"] };
 
 export class Server implements AsyncDisposable {
   readonly token = "bench-token";

@@ -1,8 +1,10 @@
 // The proxies that are compared. Each serves one host over HTTP and HTTPS, sets X-Forwarded-*,
 // keeps connections to the backend, and writes no access log.
+
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { issue } from "../../src/platform/crypto/certificate.ts";
+import { executable } from "../../src/testing/executable.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 
 /** Of the benchmark's network namespace. An EndpointSlice may not name a loopback address. */
@@ -10,7 +12,7 @@ export const IP = "198.51.100.2";
 export const HOST = "bench.localhost";
 export const BACKEND_PORT = 8080;
 
-export const kubun = [process.execPath, join(import.meta.dirname, "../../src/main.ts")];
+export const kubun = [executable];
 
 export interface Contender {
   name: string;

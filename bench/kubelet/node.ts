@@ -1,4 +1,5 @@
 // A node of kubun's: runtime and kubelet as processes of their own, and an apiserver in this one.
+
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -17,13 +18,14 @@ import { connect, createClient } from "../../src/rpc/client.ts";
 import { RuntimeService } from "../../src/rpc/gen/cri/runtime_pb.ts";
 import { Images } from "../../src/rpc/gen/kubun/runtime/images_pb.ts";
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
+import { executable } from "../../src/testing/executable.ts";
 import { freePorts } from "../../src/testing/ports.ts";
-import { ok, root } from "../cluster.ts";
+import { ok } from "../cluster.ts";
 import { until } from "../processes.ts";
 import { Account } from "./account.ts";
 import { untilAsked } from "./cri.ts";
 
-const program = [process.execPath, join(root, "src/main.ts")];
+const program = [executable];
 const NAMESPACE = "default";
 const isReady = (object: core.Pod | core.Node) => object.status?.conditions?.some((c) => c.type === "Ready" && c.status === "True");
 

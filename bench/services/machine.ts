@@ -1,11 +1,12 @@
 // A node in a network namespace, with an apiserver that it reaches, and proxies
 // as processes there.
+
 import { endpointSlices, nodes, services } from "../../src/client/resources.ts";
 import type { ApiTransport } from "../../src/client/transport.ts";
 import { sh, slice, TestNode } from "../../src/proxy/testing.ts";
 import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
+import { executable } from "../../src/testing/executable.ts";
 
-const main = new URL("../../src/main.ts", import.meta.url).pathname;
 const [HERE, THERE] = ["169.254.218.1", "169.254.218.2"];
 
 /** A proxy's command line up to the flags that all have. */
@@ -14,7 +15,7 @@ export interface ProxyProgram {
   command: readonly string[];
 }
 
-export const ours: ProxyProgram = { name: "ours", command: [process.execPath, main, "proxy", "--nftables-table=bench"] };
+export const ours: ProxyProgram = { name: "ours", command: [executable, "proxy", "--nftables-table=bench"] };
 const upstream = process.env.KUBUN_KUBE_PROXY ?? Bun.which("kube-proxy");
 /** Limits of connections are the machine's, which a namespace can't set. */
 const unlimited = [

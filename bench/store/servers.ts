@@ -1,14 +1,14 @@
 // The stores that are compared, each a process of its own on given CPUs.
+
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Subprocess } from "bun";
 import { connect, createClient } from "../../src/rpc/client.ts";
 import { KV, Maintenance } from "../../src/rpc/gen/etcd/rpc_pb.ts";
+import { executable } from "../../src/testing/executable.ts";
 import { freePort } from "../../src/testing/ports.ts";
 import { until } from "../processes.ts";
-
-const main = join(import.meta.dirname, "../../src/main.ts");
 
 export type Kind = "ours" | "etcd";
 
@@ -105,7 +105,7 @@ export class Cluster implements AsyncDisposable {
     const command =
       this.kind === "etcd"
         ? ["etcd", ...flags, ...clustered, "--logger=zap", "--log-level=error"]
-        : [process.execPath, main, "store", ...flags, ...clustered];
+        : [executable, "store", ...flags, ...clustered];
     const log = Bun.file(join(this.#dir, `${m.name}.log`));
     return Bun.spawn(["taskset", "-c", this.#cpus.server, ...command], { stdout: log, stderr: log });
   }

@@ -2,7 +2,6 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { installPackages } from "../../src/cmd/doctor/packages.ts";
-import { bundleOf } from "../../src/platform/program-files.ts";
 import { unmet } from "../../src/testing/needs.ts";
 import { ok } from "../../test/e2e/support/cluster.ts";
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
@@ -50,6 +49,4 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchMinio();
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();
   if (isExhaustive && e2e.includes("test/e2e/go-clients.test.ts")) await prepareClients();
-  // Users run the bundle, and each start from it takes a fraction of the CPU time.
-  if (!bundleOf(root)) await ok([process.execPath, "scripts/bundle.ts"], { timeout: 600_000 });
 }

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { kubernetesVersion } from "../api/features/option.ts";
 import { readText, writeAtomic } from "../platform/files.ts";
-import { selfCommand } from "../platform/program.ts";
+import { launcher } from "../platform/program.ts";
 import { shellWord } from "../platform/shell-word.ts";
 import { envtestMode } from "./envtest/mode.ts";
 import { cacheDir } from "./kubectl/find.ts";
@@ -14,10 +14,7 @@ const HEADER = "#!/bin/sh\n# Written by 'kubun envtest'.\n";
 
 /** Scripts and not links, because they carry the version and the mode. */
 function scriptsOf(version: string, mode: string): Record<string, string> {
-  const exec = (...args: string[]) =>
-    `exec ${selfCommand(...args)
-      .map(shellWord)
-      .join(" ")} "$@"\n`;
+  const exec = (...args: string[]) => `exec ${[launcher(), ...args].map(shellWord).join(" ")} "$@"\n`;
   return {
     "kube-apiserver": `${HEADER}export KUBUN_ENVTEST="\${KUBUN_ENVTEST:-${mode}}"\n${exec("kube-apiserver", `--kubernetes-version=${version}`)}`,
     etcd: HEADER + exec("etcd"),
@@ -41,7 +38,7 @@ export default command({
   async run({ "kubernetes-version": version, mode, dir: given }) {
     const scripts = Object.entries(scriptsOf(version, mode));
     // Each copy of kubun has its own, so that projects do not change each other's.
-    const copy = createHash("sha256").update(selfCommand().join("\0")).digest("hex").slice(0, 8);
+    const copy = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
     const dir = resolve(given ?? join(cacheDir(), "envtest", `${version}-${mode}-${copy}`));
     const foreign = scripts.find(([name]) => readText(join(dir, name))?.startsWith(HEADER) === false);
     if (foreign) throw new UsageError(`${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`);

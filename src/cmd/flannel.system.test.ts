@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestHost, TestNetwork } from "../flannel/testing.ts";
 import { run } from "../platform/process.ts";
+import { executable } from "../testing/executable.ts";
 import { hosts, lacks } from "../testing/needs.ts";
 
-const main = join(import.meta.dir, "../main.ts");
 /** As a link to the program is called, with flags as Go's programs take them. */
-const flanneld = (...args: string[]) => ["bash", "-c", 'exec -a flanneld "$0" "$@"', process.execPath, main, ...args];
+const flanneld = (...args: string[]) => ["bash", "-c", 'exec -a flanneld "$0" "$@"', executable, ...args];
 
 test("what flags and variables say wrongly is refused by name", async () => {
   const said = async (args: string[], env: Record<string, string> = {}) =>
@@ -65,7 +65,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("flanneld", () => {
     const [a, b] = network.hosts as [TestHost, TestHost];
     const store = "http://10.9.0.254:2379";
     const urls = [`--listen-client-urls=${store}`, `--advertise-client-urls=${store}`, "--listen-peer-urls=http://127.0.0.1:2380"];
-    spawn(network.netns, [process.execPath, main, "store", `--data-dir=${join(dir, "store")}`, ...urls]);
+    spawn(network.netns, [executable, "store", `--data-dir=${join(dir, "store")}`, ...urls]);
     const encoded = (text: string) => Buffer.from(text).toString("base64");
     const config = JSON.stringify({ Network: "10.244.0.0/16", Backend: { Type: "vxlan", VNI: 7, Port: 4789, DirectRouting: true } });
     const put = JSON.stringify({ key: encoded("/here/config"), value: encoded(config) });

@@ -1,5 +1,6 @@
 // `kubun image` as a user runs it, against a running embedded runtime, one
 // that is down, and containerd.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,11 +9,11 @@ import { removeCgroup } from "../platform/linux/cgroup.ts";
 import { run } from "../platform/process.ts";
 import { TestHost } from "../runtime/testing/host.ts";
 import { ended, logOf, runPod, startContainer } from "../runtime/testing/pods.ts";
+import { executable } from "../testing/executable.ts";
 import { containers, lacks } from "../testing/needs.ts";
 import { until } from "../testing/until.ts";
 
-const main = join(import.meta.dir, "../main.ts");
-const kubun = (...args: string[]) => run([process.execPath, main, "image", ...args]);
+const kubun = (...args: string[]) => run([executable, "image", ...args]);
 
 /** A data folder as `up` leaves it. */
 function dataDir(at: string, host: TestHost, runtime: string, endpoint = host.options.socketPath): string {

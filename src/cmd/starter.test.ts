@@ -68,7 +68,7 @@ async function start(script: string) {
     () => output.includes("Ready to serve"),
     () => output,
   );
-  const [store] = processes("src/main.ts\0", dir);
+  const [store] = processes("\0store\0", dir);
   return { npm, shells: processes("sh\0-c", dir), ended: () => until("the store's end", () => !alive(store!)) };
 }
 

@@ -6,17 +6,28 @@ import { join } from "node:path";
 import { startKubelet } from "../apiserver/grpc/testing/kubelet.ts";
 import { startApiServer, type TestApiServer } from "../testing/api-server.ts";
 import { type BrowserPage, openPage } from "../testing/chromium.ts";
+import { executable } from "../testing/executable.ts";
 import { lacks } from "../testing/needs.ts";
-import { startLocalConsole } from "./local/server.ts";
+import { type ConsoleCommand, startConsoleCommand } from "./testing/command.ts";
 import { type User, userOf } from "./testing/user.ts";
 
 setDefaultTimeout(60_000);
 
 const historyDir = mkdtempSync(join(tmpdir(), "kubun-history-"));
 let s: TestApiServer;
+let shipped: ConsoleCommand;
 let kubelet: AsyncDisposable;
+const startCommand = async (): Promise<ConsoleCommand> =>
+  startConsoleCommand([executable, "console", `--kubeconfig=${await s.kubeconfigFor("ann", "system:masters")}`]);
+
 beforeAll(async () => {
   s = await startApiServer({
+    // The API server has no controllers, so that tests can write statuses. The page is the executable's.
+    async console({ target }) {
+      const response = await fetch(new URL(target, shipped.signInUrl), { headers: { "accept-encoding": "identity" } });
+      const headers = Object.fromEntries([...response.headers].filter(([name]) => /^content-(type|security-policy)$/.test(name)));
+      return { status: response.status, headers, body: await response.bytes() };
+    },
     history: { dir: historyDir, maxBytes: 2 ** 24 },
     tokens: [
       { token: "ann-1", user: "ann", groups: ["system:masters"] },
@@ -24,8 +35,10 @@ beforeAll(async () => {
     ],
   });
   kubelet = await startKubelet(s);
+  shipped = await startCommand();
 });
 afterAll(async () => {
+  await shipped?.[Symbol.asyncDispose]();
   await kubelet?.[Symbol.asyncDispose]();
   await s?.[Symbol.asyncDispose]();
   rmSync(historyDir, { recursive: true });
@@ -448,8 +461,8 @@ describe.skipIf(lacks("chromium"))("in a browser", () => {
   });
 
   test("a link of kubun console signs in once, and logs work through it", async () => {
-    await using local = await startLocalConsole({ server: s.server, ca: s.ca, token: "ann-1" }, 0);
-    const url = local.signInUrl();
+    await using local = await startCommand();
+    const url = local.signInUrl;
     await page.send("Page.navigate", { url });
     await page.until("location.protocol === 'http:' && document.querySelector('.user')?.textContent === 'ann'");
     expect(await page.evaluate<string>("location.hash")).toBe("#/");

@@ -1,7 +1,9 @@
 // The process_* metrics of Prometheus' client libraries.
 // Components that share a process report the same values.
+
 import { readdirSync, readFileSync } from "node:fs";
 import { family } from "./metrics.ts";
+import { isLinux } from "./system.ts";
 
 /** A number in a file of /proc/self. Linux only. */
 export const processField = (file: string, name: string): string | undefined =>
@@ -48,4 +50,4 @@ const text = ([name, type, help, read]: Row): string => family(name, help, type,
 
 export const startTimeMetric = (): string => text(startTime);
 
-export const processMetrics = (): string => [...portable, ...(process.platform === "linux" ? onLinux : [])].map(text).join("");
+export const processMetrics = (): string => [...portable, ...(isLinux ? onLinux : [])].map(text).join("");

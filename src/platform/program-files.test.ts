@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
-import { cpSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { bundleOf, codeOnDisk } from "./program-files.ts";
+import { codeOnDisk } from "./program-files.ts";
 
 test("the code on the disk has another name once a source was edited, added or taken away", () => {
   const src = mkdtempSync(join(tmpdir(), "program-files-"));
@@ -24,36 +24,5 @@ test("the code on the disk has another name once a source was edited, added or t
     expect(new Set(seen).size).toBe(4);
   } finally {
     rmSync(src, { recursive: true });
-  }
-});
-
-test("the bundle is what starts until a source is newer", () => {
-  const root = mkdtempSync(join(tmpdir(), "kubun-bundle-"));
-  const write = (name: string) => {
-    mkdirSync(join(root, name, ".."), { recursive: true });
-    writeFileSync(join(root, name), "");
-  };
-  const bundle = join(root, "dist/bundle/main.js");
-  const made = (seconds: number) => utimesSync(bundle, new Date(), new Date(Date.now() + 1000 * seconds));
-  try {
-    for (const name of ["src/a/b.ts", "src/a/b.test.ts", "scripts/run", "package-lock.json"]) write(name);
-    expect(bundleOf(root)).toBeUndefined();
-    write("dist/bundle/main.js");
-    made(60);
-    expect(bundleOf(root)).toBe(bundle);
-    made(-60);
-    expect(bundleOf(root)).toBeUndefined();
-
-    // What is copied with its old times is new all the same.
-    const old = join(root, "old.ts");
-    writeFileSync(old, "other");
-    utimesSync(old, 0, 0);
-    cpSync(old, join(root, "src/a/b.ts"), { preserveTimestamps: true });
-    expect(bundleOf(root)).toBeUndefined();
-
-    rmSync(join(root, "scripts"), { recursive: true });
-    expect(bundleOf(root)).toBe(bundle);
-  } finally {
-    rmSync(root, { recursive: true });
   }
 });

@@ -1,2 +1,5 @@
+// The compiler replaces `process.platform` with a constant, which src/testing/as-macos.ts could not override.
+const { platform } = process;
+
 /** The other supported system is macOS, where only the control plane runs. */
-export const isLinux = process.platform === "linux";
+export const isLinux: boolean = platform === "linux";

@@ -1,8 +1,10 @@
 // What a user can do wrong, and what they are told.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { executable } from "../../src/testing/executable.ts";
 import { kubun, ok, run, TestCluster, until } from "./support/cluster.ts";
 
 describe("flags", () => {
@@ -252,18 +254,9 @@ test("--control-plane-only needs no root, and pods run on simulated nodes, of wh
   chmodSync(dir, 0o777);
   mkdirSync(join(dir, "home"), { mode: 0o777 });
   const asUser = (...args: string[]) =>
-    run(
-      [
-        "setpriv",
-        "--reuid=65534",
-        "--regid=65534",
-        "--clear-groups",
-        process.execPath,
-        join(import.meta.dirname, "../../src/main.ts"),
-        ...args,
-      ],
-      { env: { HOME: join(dir, "home"), XDG_RUNTIME_DIR: "" } },
-    );
+    run(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", executable, ...args], {
+      env: { HOME: join(dir, "home"), XDG_RUNTIME_DIR: "" },
+    });
   try {
     const start = ["up", "--control-plane-only", "--detach", "--port=0", `--data-dir=${dir}/data`];
     const up = await asUser(...start, "--simulated-nodes=2");

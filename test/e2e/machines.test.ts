@@ -1,6 +1,8 @@
 // Clusters on machines as people have them: each test boots one of its own.
+
 import { describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
+import { executable } from "../../src/testing/executable.ts";
 import { run, TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -41,7 +43,7 @@ describe("machines", () => {
   test("a company's network and a VPN that comes later stay within reach, of pods too", async () => {
     await using machine = await OwnMachine.boot();
     await connect(machine, { server: "10.100.1.9", own: "10.100.1.5", link: "vpn0" });
-    const asked = await machine.run([process.execPath, "src/main.ts", "up", "--data-dir=/run/x", "--service-cidr=10.96.0.0/12"]);
+    const asked = await machine.run([executable, "up", "--data-dir=/run/x", "--service-cidr=10.96.0.0/12"]);
     expect(asked.code).toBe(2);
     expect(asked.stderr).toContain("--service-cidr 10.96.0.0/12 holds 10.100.1.0/24, a network that vpn0 of this machine leads to");
 
@@ -164,7 +166,7 @@ describe("machines", () => {
   test("doctor tells what a machine lacks, what up will do there, and whether it can", async () => {
     await using machine = await OwnMachine.boot();
     await machine.ok(["sh", "-c", "iptables -P FORWARD DROP; ip route add 10.96.7.0/24 dev eth0"]);
-    const doctor = (...flags: string[]) => machine.run([process.execPath, "src/main.ts", "doctor", "--data-dir=/run/none", ...flags]);
+    const doctor = (...flags: string[]) => machine.run([executable, "doctor", "--data-dir=/run/none", ...flags]);
     const well = await doctor();
     expect(well, well.stderr).toMatchObject({ code: 0 });
     expect(well.stdout).toContain("services 172.16.0.0/20; services get 172.16.0.0/20, because 10.96.0.0/12 holds 10.96.7.0/24");

@@ -1,9 +1,11 @@
 // From a cluster's own store to three of Debian's etcd, as docs/external-etcd.md says.
+
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { KubeObject } from "../../src/api/object.ts";
+import { executable } from "../../src/testing/executable.ts";
 import { lacks } from "../../src/testing/needs.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { kubun, ok, TestCluster, until } from "./support/cluster.ts";
@@ -31,7 +33,7 @@ describe.skipIf(lacks("etcd", "etcdctl", ["a cluster with its own store", storeK
       await cluster.kubectl(["create", "secret", "generic", "kept", "--from-literal=a=b"]);
       await cluster.kubectl(["rollout", "status", "deployment/hello", "--timeout=60s"]);
       const before = (await cluster.json<{ items: KubeObject[] }>(["get", KINDS])).items;
-      await ok([process.execPath, join(root, "src/main.ts"), "down", `--data-dir=${cluster.dataDir}`]);
+      await ok([executable, "down", `--data-dir=${cluster.dataDir}`]);
 
       const snapshot = join(dir, "snapshot.db");
       const saved = await kubun(["store", "snapshot", "save", snapshot, `--data-dir=${cluster.dataDir}`]);

@@ -1,7 +1,9 @@
 // What is done to a cluster while it works, and how it is undone.
+
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { alive, identify, type ProcessId, signal } from "../../src/platform/process.ts";
+import { executable } from "../../src/testing/executable.ts";
 import type { TestCluster } from "../e2e/support/cluster.ts";
 import { expireCertificates } from "./certificates.ts";
 import type { Clock } from "./clock.ts";
@@ -38,7 +40,7 @@ function commandLines(): { id: ProcessId; args: string[] }[] {
 /** Processes of the cluster itself, none of its pods. */
 export function processesOf(cluster: TestCluster): ClusterProcess[] {
   return commandLines().flatMap(({ id, args }) => {
-    const at = args.findIndex((arg) => arg.endsWith("/src/main.ts"));
+    const at = args.indexOf(executable);
     if (at < 0 || !args.includes(`--data-dir=${cluster.dataDir}`)) return [];
     return [{ ...id, name: [args[at + 1], ...args.filter((a) => a.startsWith("--index="))].join(" ") }];
   });

@@ -1,6 +1,8 @@
 // The metrics that every Kubernetes component has (k8s.io/component-base/metrics).
+
 import { family, type Histogram } from "../../platform/metrics.ts";
 import { processField, processMetrics } from "../../platform/process-metrics.ts";
+import { isLinux } from "../../platform/system.ts";
 import { type KubernetesVersion, versionInfo } from "../version.ts";
 import type { FeatureGates } from "./gates.ts";
 
@@ -16,7 +18,7 @@ function runtimeMetrics(): string {
   const heap = family("go_memstats_heap_alloc_bytes", "Bytes in use on the JavaScript heap.", "gauge", [
     [{}, process.memoryUsage().heapUsed],
   ]);
-  if (process.platform !== "linux") return heap;
+  if (!isLinux) return heap;
   return heap + family("go_threads", "Number of OS threads.", "gauge", [[{}, Number(processField("status", "Threads:"))]]);
 }
 

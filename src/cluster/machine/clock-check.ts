@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { programFile } from "../../platform/program.ts";
+import { launcher } from "../../platform/program.ts";
 
 export interface Validity {
   /** Milliseconds since the epoch. */
@@ -40,7 +40,7 @@ export function validitiesOf(dir: string): Validity[] {
 }
 
 /** When this copy of kubun was written: no later moment can lie before it. */
-export const ownAge = (): number => statSync(programFile).mtimeMs;
+export const ownAge = (): number => statSync(launcher()).mtimeMs;
 
 const DAY = 86_400_000;
 

@@ -2,7 +2,7 @@
 // with any kubectl context: it names its cluster, and has sudo and the program's path where they are needed.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { isExecutable, selfCommand, sourceFile } from "../../platform/program.ts";
+import { launcher, selfCommand } from "../../platform/program.ts";
 import { realPath } from "../../platform/real-path.ts";
 import { isDeno } from "../../platform/runtime/name.ts";
 import { which } from "../../platform/runtime/which.ts";
@@ -10,8 +10,6 @@ import { shellWord } from "../../platform/shell-word.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { namedDir, readableJson, stateDirs } from "./state-dir.ts";
 import { isMachineRoot, sudoUser } from "./user.ts";
-
-const launcher = (): string => (isExecutable ? process.execPath : sourceFile("../bin/kubun"));
 
 /** The cluster that a command is about. */
 export interface Subject {

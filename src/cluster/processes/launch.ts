@@ -4,7 +4,6 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, readSync } from "node:fs";
 import { basename } from "node:path";
 import { selfCommand } from "../../platform/program.ts";
-import { selfEnvironment } from "../../platform/program-files.ts";
 import type { DataDir } from "../model/data-dir.ts";
 
 export const DATA_DIR = "--data-dir=";
@@ -37,7 +36,7 @@ function spawnWith(what: Launch, input: "pipe" | "ignore", ...flags: string[]): 
   const [program, ...args] = [...commandLine(what), ...flags];
   const output = what.dir.openLog(basename(what.logFile));
   try {
-    return spawn(program!, args, { cwd: "/", env: selfEnvironment(), stdio: [input, "pipe", output], detached: true });
+    return spawn(program!, args, { cwd: "/", stdio: [input, "pipe", output], detached: true });
   } finally {
     closeSync(output);
   }

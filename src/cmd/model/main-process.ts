@@ -16,7 +16,6 @@ import { type DetachedMessage, DetachedProgress, type Progress } from "../../clu
 import { notify } from "../../platform/linux/systemd.ts";
 import { logger, setLogWriter } from "../../platform/log.ts";
 import { selfCommand } from "../../platform/program.ts";
-import { selfEnvironment } from "../../platform/program-files.ts";
 import { interpretUntilReady, markReady } from "../../platform/runtime/jit.ts";
 import { UsageError } from "./flags.ts";
 
@@ -54,7 +53,7 @@ export async function answers(cluster: ClusterFile): Promise<boolean> {
 
 function spawnDetached(argv: readonly string[], input: "pipe" | "ignore", errors: number | "ignore"): ChildProcess {
   const [program, ...args] = selfCommand(...argv, "--detached-child");
-  return spawn(program!, args, { detached: true, env: selfEnvironment(), stdio: [input, "pipe", errors] });
+  return spawn(program!, args, { detached: true, stdio: [input, "pipe", errors] });
 }
 
 /**

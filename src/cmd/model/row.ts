@@ -8,7 +8,7 @@ export interface Row {
   readonly aliases?: readonly string[];
   /** It works with containers and the kernel's networks, through what only Bun has. */
   readonly needsBun?: true;
-  /** It loads most of kubun, and so starts sooner from the bundle, and has much code to let go of when idle. */
+  /** It loads most of kubun, and so has much code to let go of when idle. */
   readonly isLarge?: true;
   load(): Promise<AnyCommand>;
 }

@@ -14,7 +14,7 @@ const setPolicy = (reluctance: number): void => void ("Bun" in globalThis && Bun
 /** Most of what a process runs at its start it never runs again, and compiling that would take a third of the start's processor time. */
 export const interpretTheStart = (): void => setPolicy(RELUCTANCE);
 
-/** Ends `interpretTheStart`. The entry cannot do it, because the bundle has a copy of this module with a timer of its own. */
+/** Ends `interpretTheStart`. */
 export function compileSoon(milliseconds: number = START): void {
   clearTimeout(timer);
   if ("Bun" in globalThis) timer = setTimeout(() => setPolicy(1), milliseconds).unref();

@@ -1,4 +1,5 @@
 // Debian's containerd, started, used, adopted and taken away.
+
 import { expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,6 +8,7 @@ import { type CniProgram, writeCniConfig } from "../../network/cni.ts";
 import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { run } from "../../platform/process.ts";
 import { ContainerState } from "../../rpc/gen/cri/runtime_pb.ts";
+import { executable } from "../../testing/executable.ts";
 import { containers, lacks } from "../../testing/needs.ts";
 import { machineState, TestHost } from "../testing/host.ts";
 import { ended, logOf, runPod, startContainer } from "../testing/pods.ts";
@@ -95,13 +97,12 @@ test.skipIf(lacks(...containers, "containerd"))(
       return command === "ADD" ? { cniVersion: "1.0.0", interfaces, ips: [{ address: "10.1.2.3/32", interface: 0 }] } : undefined;
     };
     const dir = join("/run/kubun", host.id, "cni");
-    const main = join(import.meta.dirname, "../../main.ts");
     const options = {
       ...{ root: join(host.dir, "root"), state: join("/run/kubun", host.id, "containerd"), socket: host.options.socketPath },
       ...{ cniConfDir: host.options.cniConfDir, cniBinDirs: [programsDir(dir), "/usr/lib/cni"] },
       ownPlugins: {
         ...{ dir, programs: new Map([["own", own]]) },
-        command: (socket: string) => [process.execPath, main, "calico", "cni", `--socket=${socket}`],
+        command: (socket: string) => [executable, "calico", "cni", `--socket=${socket}`],
       },
     };
     writeCniConfig(options.cniConfDir, [{ type: "own" }]);

@@ -1,6 +1,6 @@
 // The image kubun.dev/bun: a root with nothing but the Bun that runs kubun and
 // what it loads. The big files are links to those of the host, so it costs no
-// space, and pods share the program's memory with kubun.
+// space, and pods share the program's memory.
 import {
   chmodSync,
   constants,
@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { bunRevision, bunVersion, isExecutable } from "../../platform/program.ts";
+import { bunProgram, bunRevision, bunVersion } from "../../platform/program.ts";
 import { sharedObjects } from "./elf.ts";
 import { architecture, digestOf, type ImageConfig } from "./oci.ts";
 import type { ImageRecord, ImageStore } from "./store.ts";
@@ -43,7 +43,8 @@ interface Part {
   target: string;
 }
 
-function parts(program: string): Part[] {
+function parts(): Part[] {
+  const program = realpathSync(bunProgram().path);
   const list = [{ source: program, target: BUN }, ...sharedObjects(program).map((path) => ({ source: path, target: path }))];
   if (existsSync(CA_BUNDLE)) list.push({ source: CA_BUNDLE, target: CA_BUNDLE });
   return list;
@@ -55,7 +56,7 @@ function fingerprint(list: readonly Part[]): string {
     const s = statSync(source);
     return [target, s.dev, s.ino, s.size, s.mtimeMs];
   });
-  return digestOf(JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, isExecutable, seen]));
+  return digestOf(JSON.stringify(["kubun.dev/bun", 1, bunVersion, bunRevision, bunProgram().isKubun, seen]));
 }
 
 /** Writes the root into a folder; returns the bytes of its files. */
@@ -86,7 +87,7 @@ function fill(root: string, list: readonly Part[]): number {
 
 function config(layer: string): ImageConfig {
   const env = ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "BUN_RUNTIME_TRANSPILER_CACHE_PATH=0"];
-  if (isExecutable) env.push("BUN_BE_BUN=1");
+  if (bunProgram().isKubun) env.push("BUN_BE_BUN=1");
   return {
     architecture,
     os: "linux",
@@ -97,8 +98,7 @@ function config(layer: string): ImageConfig {
 
 /** Puts the image into a store, unless it is there for this very Bun. Of the one before, `inUse` keeps what containers stand on. */
 export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<string>): Promise<ImageRecord> {
-  const program = realpathSync(process.execPath);
-  const list = parts(program);
+  const list = parts();
   const layer = fingerprint(list);
   const name = `${BUN_REPOSITORY}:latest`;
   const present = store.find(name);
@@ -110,10 +110,10 @@ export async function ensureBunImage(store: ImageStore, inUse: ReadonlySet<strin
 }
 
 /** Stands for the image's content: another Bun, or other libraries, give another one. */
-export const bunFingerprint = (): string => fingerprint(parts(realpathSync(process.execPath)));
+export const bunFingerprint = (): string => fingerprint(parts());
 
 /** Writes the root file system and its config elsewhere, for other runtimes. */
 export function writeBunRoot(root: string): { config: ImageConfig["config"] } {
-  fill(root, parts(realpathSync(process.execPath)));
+  fill(root, parts());
   return { config: config("").config };
 }

@@ -1,10 +1,12 @@
 // The way in: our store starts from a snapshot of Debian's etcd, or from a copy of its backend.
+
 import { afterAll, describe, expect, test } from "bun:test";
 import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { RangeResult, StoreClient } from "../../client/etcd.ts";
 import { startEtcd } from "../../testing/etcd.ts";
+import { executable } from "../../testing/executable.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Collector } from "../../testing/store-contract.ts";
 import { Store } from "../mod.ts";
@@ -31,7 +33,7 @@ async function etcdctl(...args: string[]): Promise<string> {
   return out;
 }
 
-const kubun = (...args: string[]) => run([process.execPath, join(import.meta.dir, "../../main.ts"), "store", "snapshot", ...args]);
+const kubun = (...args: string[]) => run([executable, "store", "snapshot", ...args]);
 const hashOf = async (endpoint: string) =>
   JSON.parse(await etcdctl("--endpoints", endpoint, "endpoint", "hashkv", "-w", "json"))[0].HashKV.hash;
 

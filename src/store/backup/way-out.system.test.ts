@@ -1,5 +1,6 @@
 // The way out: Debian's etcdctl takes a snapshot of our store and restores it,
 // and Debian's etcd starts from that with all that was in ours.
+
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -7,6 +8,7 @@ import { join } from "node:path";
 import type { RangeResult } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
 import { startEtcd } from "../../testing/etcd.ts";
+import { executable } from "../../testing/executable.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Collector } from "../../testing/store-contract.ts";
 import { Store } from "../mod.ts";
@@ -82,18 +84,10 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd",
   }, 60_000);
 
   test("is streamed in little memory, while writes go on", async () => {
-    const child = Bun.spawn(
-      [
-        process.execPath,
-        join(import.meta.dir, "../../main.ts"),
-        "store",
-        "--data-dir",
-        join(dir, "large"),
-        "--listen-client-urls",
-        "http://127.0.0.1:0",
-      ],
-      { stdout: "ignore", stderr: "pipe" },
-    );
+    const child = Bun.spawn([executable, "store", "--data-dir", join(dir, "large"), "--listen-client-urls", "http://127.0.0.1:0"], {
+      stdout: "ignore",
+      stderr: "pipe",
+    });
     try {
       let log = "";
       let url: string | undefined;

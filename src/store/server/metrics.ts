@@ -1,6 +1,8 @@
 // /metrics: etcd's names and types, collected when it is asked for.
+
 import { family, type Labels, MetricSet, type Sample } from "../../platform/metrics.ts";
 import { openFiles, processMetrics, softLimit } from "../../platform/process-metrics.ts";
+import { isLinux } from "../../platform/system.ts";
 import type { BoundMethod } from "../../rpc/model/service.ts";
 import { CallTimes } from "../../rpc/model/stats.ts";
 import { Code } from "../../rpc/model/types.ts";
@@ -309,7 +311,7 @@ const fileRows: readonly Row[] = [
 
 /** Prometheus' text format, version 0.0.4. */
 export function metricsText(scrape: Scrape): string {
-  const families = [...storeRows, ...(process.platform === "linux" ? fileRows : [])].map(([name, type, help, value]) => {
+  const families = [...storeRows, ...(isLinux ? fileRows : [])].map(([name, type, help, value]) => {
     const found = value(scrape);
     const samples = typeof found === "number" ? [[{}, found] as const] : [...found];
     return samples.length > 0 ? family(name, help, type, samples) : "";

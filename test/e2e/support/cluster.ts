@@ -1,8 +1,10 @@
 // A cluster of its own for a test file, started the way a user does it, with
 // networks that no other cluster of this machine has.
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { executable } from "../../../src/testing/executable.ts";
 import type { OwnMachine } from "./own-machine.ts";
 import type { OutsideStore } from "./stores.ts";
 import { kubectlOnPath, root } from "./tools.ts";
@@ -76,7 +78,7 @@ export async function until<T>(
 export const runtime = (process.env.KUBUN_E2E_RUNTIME ?? "embedded") as "embedded" | "containerd";
 
 /** This checkout's kubun, without npm in front. */
-export const program: readonly string[] = [process.execPath, join(root, "src/main.ts")];
+export const program: readonly string[] = [executable];
 
 /** `kubun ARGS` as a user runs it. */
 export const kubun = (args: string[], options: RunOptions = {}) => run([...program, ...args], options);

@@ -1,10 +1,11 @@
 // How each component of a cluster is started: upstream's flags, and what its
 // ports answer once it works.
+
 import { join } from "node:path";
 import { connect, createClient } from "../../../src/rpc/client.ts";
 import { RuntimeService } from "../../../src/rpc/gen/cri/runtime_pb.ts";
+import { executable } from "../../../src/testing/executable.ts";
 import type { ComponentSpec } from "./component-process.ts";
-import { root } from "./tools.ts";
 
 const portsOfControl = ["etcd", "peer", "etcdMetrics", "api", "manager", "scheduler"] as const;
 const portsOfNode = ["kubelet", "kubeletHealth", "proxy", "proxyHealth", "dns", "dnsMetrics"] as const;
@@ -36,7 +37,7 @@ export interface Layout {
   kubeconfig(name: string): string;
 }
 
-export const onBun: readonly string[] = [process.execPath, join(root, "src/main.ts")];
+export const onBun: readonly string[] = [executable];
 
 /** `kubun COMPONENT --flags` */
 export function kubun(component: string, flags: Record<string, string | number | boolean>, program = onBun): string[] {

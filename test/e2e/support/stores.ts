@@ -1,14 +1,15 @@
 // Stores that are not the cluster's own: one member of Debian's etcd, or three
 // of ours, with certificates on both sides as an administrator would set them up.
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EtcdClient } from "../../../src/client/etcd-grpc.ts";
 import { Pki } from "../../../src/cluster/certificates/pki.ts";
+import { executable } from "../../../src/testing/executable.ts";
 import { unmet } from "../../../src/testing/needs.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { until } from "./cluster.ts";
-import { root } from "./tools.ts";
 
 /** "embedded" is the cluster's own store, "cluster" three members of ours, "etcd" Debian's. */
 export type StoreKind = "embedded" | "cluster" | "etcd";
@@ -27,7 +28,7 @@ interface Member {
 }
 
 const programs: Record<Exclude<StoreKind, "embedded">, { members: number; command: string[] }> = {
-  cluster: { members: 3, command: [process.execPath, join(root, "src/main.ts"), "store"] },
+  cluster: { members: 3, command: [executable, "store"] },
   etcd: { members: 1, command: ["etcd", "--logger=zap", "--log-level=error"] },
 };
 

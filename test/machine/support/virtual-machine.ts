@@ -39,7 +39,7 @@ const checkout = join(import.meta.dirname, "../../..");
 
 /**
  * The home disk has the files of a fresh clone, with uncommitted changes. The machine reaches
- * no npm registry, so the disk also has what `npm install` makes: node_modules and the bundle.
+ * no npm registry, so the disk also has node_modules, and the executable, which takes minutes to compile under emulation.
  */
 const MAKE_DISKS = `
 qemu-img create -q -f qcow2 -b "$2/disk" -F raw system.qcow2
@@ -49,8 +49,8 @@ cp key.pub home/authorized_keys
 git -C "$1" ls-files -z --cached --others --exclude-standard | tar -C "$1" --null --ignore-failed-read -T - -c | tar -C home/user/kubun -x
 chown -R 1000:1000 home/user
 cp -al "$1/node_modules" home/user/kubun/ 2>/dev/null || cp -a "$1/node_modules" home/user/kubun/
-home/user/kubun/bin/bun home/user/kubun/scripts/bundle.ts
-chown -R 1000:1000 home/user/kubun/dist
+home/user/kubun/bin/bun home/user/kubun/scripts/build.ts
+chown -hR 1000:1000 home/user/kubun/dist
 mkfs.ext4 -q -d home home.img 8G
 rm -r home`;
 

@@ -1,10 +1,12 @@
 // etcdctl's tools, whose runs take their time: locks, elections, mirrors,
 // snapshots and its checks, against our store and between it and Debian's etcd.
+
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { executable } from "../../../src/testing/executable.ts";
 import { allServing, serving } from "../support/checks.ts";
-import { type Kind, type Member, root, StoreCluster } from "../support/cluster.ts";
+import { type Kind, type Member, StoreCluster } from "../support/cluster.ts";
 import { must, until } from "../support/commands.ts";
 import { etcdctl, etcdctlSays } from "../support/program.ts";
 
@@ -125,7 +127,7 @@ export function tools(): void {
         ];
         m.wipe();
         if (to === "etcd") must("env", "ETCDCTL_API=3", "etcdctl", "snapshot", "restore", file, ...flags);
-        else must(process.execPath, join(root, "src/main.ts"), "store", "snapshot", "restore", file, ...flags);
+        else must(executable, "store", "snapshot", "restore", file, ...flags);
         expect(existsSync(m.dataDir)).toBe(true);
         m.start();
         await serving(m);

@@ -1,8 +1,10 @@
 // Clusters of store processes to do harm to: Debian's etcd or kubun's store, with
 // the same flags, each member with a folder, ports and if wanted a host of its own.
+
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { executable } from "../../../src/testing/executable.ts";
 import { freePorts } from "../../../src/testing/ports.ts";
 import { must, run } from "./commands.ts";
 import { FailingDisk } from "./failing-disk.ts";
@@ -85,7 +87,7 @@ export class Member {
     const { kind, hosts } = this.cluster;
     const initial = options.initial ?? this.cluster.members;
     // etcd 3.4 has pre-vote, and has to be asked for it.
-    const program = kind === "etcd" ? ["etcd", "--logger", "zap", "--pre-vote"] : [process.execPath, join(root, "src/main.ts"), "store"];
+    const program = kind === "etcd" ? ["etcd", "--logger", "zap", "--pre-vote"] : [executable, "store"];
     const log = Bun.file(this.#logFile());
     // setpriv: no member outlives the tests, however they end.
     const command = [

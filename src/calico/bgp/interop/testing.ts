@@ -1,11 +1,11 @@
 // Hosts in network namespaces, on which other speakers of BGP run beside ours.
+
 import { randomBytes } from "node:crypto";
 import { closeSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { mustRun, run } from "../../../platform/process.ts";
-
-const main = join(import.meta.dir, "../../../main.ts");
+import { executable } from "../../../testing/executable.ts";
 
 /** Waits for a condition; the error has what was seen last. */
 export async function until<T>(what: string, look: () => Promise<T>, isRight: (found: T) => boolean, seconds = 50): Promise<T> {
@@ -80,7 +80,7 @@ export class Host {
   kubun(resources: string, ...flags: string[]): Bun.Subprocess {
     const config = this.write("calico.yaml", resources);
     const socket = `--control-socket=${join(this.dir, "kubun.ctl")}`;
-    return this.spawn("kubun", [process.execPath, main, "calico", "bgp", `--node-name=n${this.n}`, `--config=${config}`, socket, ...flags]);
+    return this.spawn("kubun", [executable, "calico", "bgp", `--node-name=n${this.n}`, `--config=${config}`, socket, ...flags]);
   }
 
   /** Asks our speaker as birdc does. */

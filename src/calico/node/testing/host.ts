@@ -1,12 +1,13 @@
 // A host in a network namespace of its own, started by a test with `unshare --net`:
 // `kubun calico node` on it, beside an API that has two nodes and, as most clusters,
 // only the CRDs of crd.projectcalico.org. Prints what came of it.
-import { join } from "node:path";
+
 import { formatAddress } from "../../../api/rules/ip.ts";
 import { impliedTwin } from "../../../apiserver/customresources/kind/calico.ts";
 import { builtin, nodes, resource } from "../../../client/resources.ts";
 import { run } from "../../../platform/process.ts";
 import { startApiServer } from "../../../testing/api-server.ts";
+import { executable } from "../../../testing/executable.ts";
 import { untilTrue } from "../../../testing/until.ts";
 import { Ipam } from "../../ipam/mod.ts";
 import { ipPools } from "../../ipam/model/resources.ts";
@@ -14,7 +15,6 @@ import { datastoreTransport } from "../../model/datastore-transport.ts";
 import { allDefinitions } from "../../resources/all.ts";
 import { createDefaultPools } from "../startup.ts";
 
-const main = join(import.meta.dir, "../../../main.ts");
 const ip = async (line: string) => (await run(["ip", ...line.split(" ")])).stdout.trim();
 
 for (const line of [
@@ -61,7 +61,7 @@ const own = formatAddress(await ipam.assign({ family: "IPv4", node: "n1", handle
 const other = formatAddress(await ipam.assign({ family: "IPv4", node: "n2", handle: "b" }));
 await resource(api, ipPools).patch("default-ipv4-ippool", "merge", { spec: { vxlanMode: "Always" } });
 
-const child = Bun.spawn([process.execPath, main, "calico", "node", `--kubeconfig=${server.kubeconfig}`], {
+const child = Bun.spawn([executable, "calico", "node", `--kubeconfig=${server.kubeconfig}`], {
   env: {
     ...process.env,
     NODENAME: "n1",

@@ -1,0 +1,189 @@
+// Keeps dist/kubun in step with the sources beside it. dist/kubun.stamp holds the hash of what was
+// compiled, and its mtime is when that hash was last confirmed, which bin/kubun checks without starting Bun.
+import { createHash } from "node:crypto";
+import {
+  accessSync,
+  chmodSync,
+  chownSync,
+  closeSync,
+  constants,
+  existsSync,
+  fsyncSync,
+  futimesSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statSync,
+  symlinkSync,
+} from "node:fs";
+import { join, relative } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
+import { tryLock } from "../../platform/ffi.ts";
+import { readText, writeAtomic } from "../../platform/files.ts";
+import { mustRun, runSync } from "../../platform/process.ts";
+import { BUN_LINK, bunRevision } from "../../platform/program.ts";
+import { sourcesIn } from "../../platform/program-files.ts";
+import { which } from "../../platform/runtime/which.ts";
+import { compile } from "./compile.ts";
+
+const sourceDirectories: readonly string[] = ["src", "wasm"];
+const manifests: readonly string[] = ["package.json", "package-lock.json"];
+
+/** Milliseconds for which sources that failed to compile are not tried again, as that would delay every command. */
+const RETRY_AFTER = 10 * 60_000;
+/** Milliseconds by which the time of a file can lag behind the clock. */
+const CLOCK_TICK = 10;
+/** Milliseconds. The lock's holder may have been suspended with Ctrl-Z. */
+const LOCK_POLL = 20;
+const LOCK_NOTICE = 2000;
+const LOCK_TIMEOUT = 180_000;
+
+const stateOf = (path: string): Stats | undefined => lstatSync(path, { throwIfNoEntry: false });
+
+export class ExecutableCache {
+  /** The path of the executable. */
+  readonly file: string;
+  readonly #root: string;
+  readonly #dist: string;
+  readonly #stamp: string;
+  /** Holds the hash of sources that failed to compile. */
+  readonly #failure: string;
+  readonly #owner: Pick<Stats, "uid" | "gid">;
+
+  /** @param root the package's directory */
+  constructor(root: string) {
+    this.#root = root;
+    this.#dist = join(root, "dist");
+    this.file = join(this.#dist, "kubun");
+    this.#stamp = `${this.file}.stamp`;
+    this.#failure = `${this.file}.failed`;
+    this.#owner = statSync(root);
+  }
+
+  /**
+   * Compiles the executable if it is out of date, unless a developer is editing the sources or this
+   * user cannot write it. Returns whether it is current. Throws if the compiler fails.
+   */
+  async refresh(): Promise<boolean> {
+    if (!this.#canWrite()) return this.#isTrusted() && readText(this.#stamp) === this.#hashInputs();
+    return this.#update((hash) => !this.#hasJustFailed(hash) && !this.#hasUncommittedChanges());
+  }
+
+  /** Compiles the executable if it is out of date, with any uncommitted changes. */
+  async build(): Promise<void> {
+    if (!(await this.#update(() => true))) throw new Error("the sources changed while they were compiled: try again");
+  }
+
+  async #update(shouldCompile: (hash: string) => boolean): Promise<boolean> {
+    using _ = await this.#lock();
+    const checkedAt = new Date(Date.now() - CLOCK_TICK);
+    const hash = this.#hashInputs();
+    if (!this.#isTrusted() || readText(this.#stamp) !== hash) {
+      if (!shouldCompile(hash)) return false;
+      await this.#compile(hash);
+      if (this.#hashInputs() !== hash) return false;
+    }
+    this.#linkBun();
+    writeAtomic(this.#stamp, hash, 0o644, (fd) => futimesSync(fd, checkedAt, checkedAt));
+    return true;
+  }
+
+  /** Replaces the executable by a rename, so that running processes keep the old one. */
+  async #compile(hash: string): Promise<void> {
+    process.stderr.write("kubun: compiling the executable, once for this version ...\n");
+    const next = `${this.file}.next`;
+    // Only root can have made it for another user.
+    if (mkdirSync(this.#dist, { recursive: true }) && process.getuid!() === 0) chownSync(this.#dist, this.#owner.uid, this.#owner.gid);
+    for (const file of [this.#stamp, this.#failure]) rmSync(file, { force: true });
+    chmodSync(this.#dist, 0o755);
+    this.#removeLeftovers();
+    try {
+      await compile(next, { root: this.#root });
+      chmodSync(next, 0o755);
+      await mustRun([next, "version"], { env: { ...process.env, KUBUN_CALLED: undefined } });
+      const fd = openSync(next, "r");
+      using _ = { [Symbol.dispose]: () => closeSync(fd) };
+      // After a power cut, the stamp must not vouch for an empty file.
+      fsyncSync(fd);
+      renameSync(next, this.file);
+    } catch (error) {
+      this.#removeLeftovers();
+      writeAtomic(this.#failure, hash);
+      throw error;
+    }
+  }
+
+  /** A compiler that fails or is killed leaves over 100 MB in its working directory. */
+  #removeLeftovers(): void {
+    const temporary = readdirSync(this.#root).filter((name) => /^\.[0-9a-f-]+\.bun-build$/.test(name));
+    for (const file of [`${this.file}.next`, ...temporary.map((name) => join(this.#root, name))]) rmSync(file, { force: true });
+  }
+
+  #linkBun(): void {
+    const link = join(this.#dist, BUN_LINK);
+    rmSync(`${link}.next`, { force: true });
+    symlinkSync(relative(this.#dist, process.execPath), `${link}.next`);
+    renameSync(`${link}.next`, link);
+  }
+
+  /** Of two first runs at once, the second waits and then finds the executable current. */
+  async #lock(): Promise<Disposable> {
+    const fd = openSync(join(this.#root, "src"), "r");
+    for (let waited = 0; !tryLock(fd); waited += LOCK_POLL) {
+      if (waited === LOCK_NOTICE) process.stderr.write("kubun: waiting for another process to compile the executable ...\n");
+      if (waited >= LOCK_TIMEOUT) {
+        closeSync(fd);
+        throw new Error("another process is still compiling the executable");
+      }
+      await delay(LOCK_POLL);
+    }
+    return { [Symbol.dispose]: () => closeSync(fd) };
+  }
+
+  /** By content, because a copy, a restored CI cache and a switch of branches change only the times. */
+  #hashInputs(): string {
+    const sources = sourceDirectories.flatMap((dir) => sourcesIn(join(this.#root, dir)).map((name) => join(dir, name)));
+    // The size tells Bun's builds for glibc and musl apart.
+    const hash = createHash("sha256").update([bunRevision, process.platform, process.arch, statSync(process.execPath).size].join());
+    for (const name of [...manifests, ...sources.sort()]) {
+      const path = join(this.#root, name);
+      if (statSync(path, { throwIfNoEntry: false })?.isFile()) hash.update(`\0${name}\0`).update(readFileSync(path));
+    }
+    return hash.digest("hex");
+  }
+
+  /** As `is_trusted` in bin/kubun, which has the last word. */
+  #isTrusted(): boolean {
+    const isProtected = (state?: Stats): boolean =>
+      state !== undefined && !state.isSymbolicLink() && (state.mode & 0o022) === 0 && [0, this.#owner.uid].includes(state.uid);
+    return [this.#dist, this.file, this.#stamp].map(stateOf).every(isProtected) && (statSync(this.file).mode & 0o100) !== 0;
+  }
+
+  /** Only the owner compiles, since what another user wrote would not be run. */
+  #canWrite(): boolean {
+    const dist = stateOf(this.#dist);
+    if (process.getuid!() !== this.#owner.uid || (dist && !(dist.isDirectory() && dist.uid === this.#owner.uid))) return false;
+    try {
+      for (const dir of dist ? [this.#root, this.#dist] : [this.#root]) accessSync(dir, constants.W_OK);
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  #hasJustFailed(hash: string): boolean {
+    return readText(this.#failure) === hash && Date.now() - statSync(this.#failure).mtimeMs < RETRY_AFTER;
+  }
+
+  /** Not those of the manifests, which npm rewrites by itself, and not untracked files, which no committed source imports. */
+  #hasUncommittedChanges(): boolean {
+    if (!existsSync(join(this.#root, ".git")) || !which("git")) return false;
+    const git = ["git", "-C", this.#root, "--git-dir=.git", "--work-tree=.", "--no-optional-locks"];
+    return runSync([...git, "status", "--porcelain", "--untracked-files=no", "--", ...sourceDirectories]).stdout !== "";
+  }
+}

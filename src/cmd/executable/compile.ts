@@ -1,0 +1,51 @@
+// Compiles kubun and Bun into one executable.
+import { chmodSync, copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { run } from "../../platform/process.ts";
+import { isExecutable, sourceFile } from "../../platform/program.ts";
+import { threadFiles } from "../../platform/threads.ts";
+import { removeSignature } from "./mach-o.ts";
+
+/** The program, and the files that threads start from. */
+const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => join("src", file));
+
+/** In chunks, so that a command reads only its own. */
+const bytecodeFlags: readonly string[] = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
+/** See `ownSettings` of src/platform/program.ts. */
+const noAutoloadFlags: readonly string[] = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
+/** src/platform/cbor-environment.ts disables it, and its loader would put the path of this checkout into the executable. */
+const WITHOUT_ADDON = "--external=cbor-extract";
+
+export interface CompileOptions {
+  /** The package's directory; by default this one. */
+  root?: string;
+  /** By default the Bun that this process runs on. */
+  target?: {
+    /** Such as "linux-arm64-musl". */
+    platform: string;
+    /** Path of Bun's executable for it, of the version that this process runs on. */
+    bun: string;
+  };
+}
+
+/** Throws with the end of the compiler's output if it fails. */
+export async function compile(file: string, { root = sourceFile(".."), target }: CompileOptions = {}): Promise<void> {
+  const cross = target ? [`--target=bun-${target.platform}`, `--compile-executable-path=${target.bun}`] : [];
+  const flags = ["--compile", ...bytecodeFlags, ...noAutoloadFlags, WITHOUT_ADDON, ...cross, "--outfile", file];
+  // The result must not depend on which program happened to run kubun first.
+  const env = { ...process.env, NODE_ENV: undefined, BUN_OPTIONS: undefined };
+  const { code, stdout, stderr } = await run([process.execPath, "build", ...entries, ...flags], { cwd: root, env });
+  if (code !== 0) throw new Error(`failed to compile the executable: ${(stdout + stderr).trim().slice(-1000) || `exit code ${code}`}`);
+  if ((target?.platform ?? `${process.platform}-${process.arch}`) !== "darwin-x64") return;
+  // Bun signs the result only for arm64. Here it leaves its own signature, which no longer matches, and x86-64 needs none.
+  const bytes = readFileSync(file);
+  removeSignature(bytes);
+  writeFileSync(file, bytes);
+}
+
+/** Writes this program to a path, as an executable. */
+export async function copySelf(file: string): Promise<void> {
+  if (isExecutable) copyFileSync(process.execPath, file);
+  else await compile(file);
+  chmodSync(file, 0o755);
+}

@@ -1,0 +1,5 @@
+// The program that ships, for tests and benchmarks that run kubun as a process.
+import { join } from "node:path";
+
+/** The test and benchmark runners compile it first. Before a plain `bun test`, run `npm run build`. */
+export const executable: string = join(import.meta.dirname, "../../dist/kubun");
