@@ -1,10 +1,12 @@
 // The test runner behind `npm test`, `test:system`, `test:e2e` and `test:all`. See docs/testing.md.
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ExecutableCache } from "../src/cmd/executable/cache.ts";
 import { type Outcome, root, runJob } from "./tests/job.ts";
-import { conflicts, type Job, plan, type Tier, tierOf, tiers } from "./tests/plan.ts";
-import { progressLine, summary } from "./tests/report.ts";
+import { Journal } from "./tests/journal.ts";
+import { conflicts, type Job, type Part, partOf, parts, plan, type Tier, tierOf, tiers } from "./tests/plan.ts";
+import { countsOf, progressLine, summary } from "./tests/report.ts";
 
 const usage = `Usage: npm test -- [FLAGS] [PATH...]
 
@@ -12,6 +14,8 @@ Runs the test files whose path contains a PATH, or all files of the tiers.
 
   --tier NAME    ${tiers.join(", ")}; may be repeated (default: unit, or the first tier that has a PATH)
   --all          every tier, runtime and store, the slow tests, and a new seed
+  --part NAME    with --all, only ${parts.join(", ")}; may be repeated
+  --resume       with --all, keep the last run's seed and skip the jobs that passed in it
   --jobs N       test processes at a time (default: two per CPU)
   -t PATTERN     only tests whose name matches
   --strict       install the programs that tests use, and fail on skips that are not listed
@@ -29,6 +33,8 @@ function parse() {
       options: {
         tier: { type: "string", multiple: true },
         all: { type: "boolean", default: false },
+        part: { type: "string", multiple: true },
+        resume: { type: "boolean", default: false },
         jobs: { type: "string", default: String(2 * availableParallelism()) },
         "test-name-pattern": { type: "string", short: "t" },
         strict: { type: "boolean", default: false },
@@ -48,22 +54,29 @@ if (flags.help) {
 }
 if (!/^[1-9]\d*$/.test(flags.jobs)) fail(`--jobs ${flags.jobs}: expected a positive number`);
 for (const tier of flags.tier ?? []) if (!tiers.includes(tier as Tier)) fail(`--tier ${tier}: expected one of ${tiers.join(", ")}`);
+for (const part of flags.part ?? []) if (!parts.includes(part as Part)) fail(`--part ${part}: expected one of ${parts.join(", ")}`);
+if ((flags.part || flags.resume) && !flags.all) fail("--part and --resume need --all");
 
 const matching = [...new Bun.Glob("{src,wasm,scripts,test}/**/*.test.ts").scanSync(root)].filter(
   (file) => paths.length === 0 || paths.some((path) => file.includes(path.replace(/^\.\//, ""))),
 );
 const wanted = flags.tier ?? (flags.all ? tiers : [tiers.find((tier) => matching.some((file) => tierOf(file) === tier))]);
 const { chosen = [], others = [] } = Object.groupBy(matching, (file) => (wanted.includes(tierOf(file)) ? "chosen" : "others"));
-const jobs = plan(chosen, { isExhaustive: flags.all, runtime: process.env.KUBUN_E2E_RUNTIME, store: process.env.KUBUN_E2E_STORE });
-if (jobs.length === 0) fail(`no test file matches ${paths.join(" ")}`);
+const planned = plan(chosen, { isExhaustive: flags.all, runtime: process.env.KUBUN_E2E_RUNTIME, store: process.env.KUBUN_E2E_STORE });
+const selected = planned.filter((job) => flags.part?.includes(partOf(job)) ?? true);
+if (selected.length === 0) fail(`no test file matches ${paths.join(" ")}`);
 if (paths.length > 0 && others.length > 0)
   console.log(
     `${others.length} more matching files are in other tiers: ${[...new Set(others.map(tierOf))].map((tier) => `--tier ${tier}`).join(" ")}`,
   );
 
-if (flags.all) {
+const journal = flags.all
+  ? new Journal(join(root, ".cache/test-all.json"), { resume: flags.resume, seed: process.env.KUBUN_SEED })
+  : undefined;
+const jobs = selected.filter((job) => !journal?.hasPassed(job));
+if (journal) {
   process.env.KUBUN_TEST_ALL = "1";
-  process.env.KUBUN_SEED ??= String(1 + Math.floor(Math.random() * 2 ** 30));
+  process.env.KUBUN_SEED = journal.seed;
   console.log(`KUBUN_SEED=${process.env.KUBUN_SEED}`);
 }
 if (flags.strict || jobs.some(({ tier }) => tier !== "unit")) {
@@ -89,6 +102,7 @@ const outcomes: Outcome[] = [];
 async function runAndReport(job: Job): Promise<void> {
   const outcome = await runJob(job, options);
   outcomes.push(outcome);
+  if (pattern === undefined && !interrupted.signal.aborted) journal?.record(job, countsOf(outcome));
   console.log(progressLine(outcome));
 }
 
@@ -112,7 +126,10 @@ const started = performance.now();
 await runAll(jobs, Number(flags.jobs));
 if (interrupted.signal.aborted) process.exit(130);
 
-console.log(`\nRan ${chosen.length} files in ${((performance.now() - started) / 1000).toFixed(0)} s`);
+console.log(
+  `\nRan ${new Set(outcomes.flatMap(({ job }) => job.files)).size} files in ${((performance.now() - started) / 1000).toFixed(0)} s`,
+);
+if (journal) console.log(["", "== parts", ...journal.overview(planned)].join("\n"));
 const { text, failed } = summary(outcomes, flags.strict);
 console.log(text);
 process.exitCode = failed > 0 ? 1 : 0;

@@ -33,6 +33,18 @@ export function tierOf(file: string): Tier {
   return file.startsWith("test/") || file.endsWith(".system.test.ts") ? "system" : "unit";
 }
 
+/** What `test:all` can run separately. */
+export const parts = ["unit", "system", "differential", "e2e", "containerd", "stores", "soak", "machine"] as const;
+export type Part = (typeof parts)[number];
+
+export function partOf({ tier, files: [file = ""], env }: Job): Part {
+  if (file.startsWith("test/differential/")) return "differential";
+  if (tier !== "e2e") return tier;
+  if (env.KUBUN_E2E_RUNTIME !== "embedded") return "containerd";
+  if (env.KUBUN_E2E_STORE !== "embedded") return "stores";
+  return nameOf(file) === "soak" ? "soak" : "e2e";
+}
+
 /** Unit test files share a process because loading the modules costs more than most of their tests. */
 const FILES_PER_PROCESS = 24;
 

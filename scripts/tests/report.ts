@@ -2,6 +2,7 @@
 import { SKIP_PREFIX } from "../../src/testing/needs.ts";
 import { type AllowedSkip, allowedSkips } from "./allowed-skips.ts";
 import type { Outcome } from "./job.ts";
+import type { Counts } from "./journal.ts";
 
 const SLOWEST_FILES = 20;
 const LINES_PER_FAILURE = 80;
@@ -12,10 +13,16 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a +
 const failuresOf = ({ files, exitCode }: Outcome): number =>
   Math.max(sum(files.map(({ failed }) => failed)), exitCode === 0 && files.length > 0 ? 0 : 1);
 
+export const countsOf = (outcome: Outcome): Counts => ({
+  passed: sum(outcome.files.map(({ passed }) => passed)),
+  failed: failuresOf(outcome),
+  skipped: sum(outcome.files.map(({ skipped }) => skipped.length)),
+});
+
 export function progressLine(outcome: Outcome): string {
-  const { job, files, seconds, cpuSeconds } = outcome;
-  const failed = failuresOf(outcome);
-  const counts = `${sum(files.map(({ passed }) => passed))} ok${failed > 0 ? `, ${failed} not ok` : ""}`;
+  const { job, seconds, cpuSeconds } = outcome;
+  const { passed, failed } = countsOf(outcome);
+  const counts = `${passed} ok${failed > 0 ? `, ${failed} not ok` : ""}`;
   return `${failed > 0 ? "✗" : "✓"} ${job.title}: ${counts} (${seconds.toFixed(1)} s${cpuSeconds === undefined ? "" : `, CPU ${cpuSeconds.toFixed(1)} s`})`;
 }
 
