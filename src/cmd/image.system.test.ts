@@ -134,7 +134,7 @@ describe.skipIf(lacks(...containers))("kubun image", () => {
   function script(text: string, env: Record<string, string> = {}) {
     const data = dataDir(join(dir, "data"), host, "embedded");
     const own = { KUBUN_CLUSTER: data, XDG_CACHE_HOME: join(dir, "cache"), PATH: `${join(dir, "bin")}:${process.env.PATH}` };
-    const prelude = `kubun() { "${process.execPath}" "${main}" "$@"; }`;
+    const prelude = `kubun() { "${executable}" "$@"; }`;
     return run(["bash", "-ec", `${prelude}\n${text}`], { cwd: dir, env: { ...process.env, ...own, ...env } });
   }
 
@@ -197,7 +197,7 @@ case $1 in save) cat ${dir}/from-docker.tar ;; image) test "$3" != absent ;; esa
     chmodSync(dir, 0o755);
     // Under sudo the cache is in /var/cache.
     const sudo = (command: string) =>
-      `SUDO_UID=65534 unshare --mount sh -c 'mount -t tmpfs tmpfs /var/cache && exec "$@"' sh "${process.execPath}" "${main}" ${command}`;
+      `SUDO_UID=65534 unshare --mount sh -c 'mount -t tmpfs tmpfs /var/cache && exec "$@"' sh "${executable}" ${command}`;
     const { stdout, stderr } = await script(`kubun image build app -t other:1 -o from-docker.tar
 ${sudo("image build app -t docker:1 --label a=b,c")}
 ${sudo("image load loaded --from docker")}
