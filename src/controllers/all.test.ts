@@ -4,10 +4,10 @@ import { join } from "node:path";
 
 const text = (file: string) => readFileSync(join(import.meta.dirname, file), "utf8");
 
-/** These run in some Kubernetes versions only, and other clusters do without their code. */
+/** These run only in some Kubernetes versions, so other clusters do not load them. */
 const loadedAlone = ["./certificates/pod-request-cleaner.ts", "./devicetainteviction/controller.ts", "./rootca/trust-bundle.ts"];
 
-test("all other controllers of the table are among those that are loaded together", () => {
+test("all.ts imports every other controller in the table", () => {
   const inTable = Array.from(text("table.ts").matchAll(/import\("([^"]+)"\)/g), ([, file]) => file!);
   const together = Array.from(text("all.ts").matchAll(/^import "([^"]+)"/gm), ([, file]) => file!);
   expect([...together, ...loadedAlone].sort()).toEqual([...new Set(inTable)].sort());

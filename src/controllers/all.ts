@@ -1,5 +1,4 @@
-// The code of every controller, for programs that run them all at once: loaded
-// together, before any of them works, it takes half as long as one by one.
+// Imports every controller, for programs that run them all. Loading them together takes half as long as one by one.
 import "./attachdetach/controller.ts";
 import "./bootstrap/cleaner.ts";
 import "./bootstrap/signer.ts";

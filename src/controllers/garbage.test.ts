@@ -66,7 +66,7 @@ const remove = (api: MemoryApi, of: Collection, name: string, options?: DeleteOp
   api.delete({ ...of, namespace: "default", name }, options ?? { propagationPolicy: "Background" });
 
 describe("garbage collection", () => {
-  test("in the background takes the owner first and then, level by level, what it owned", async () => {
+  test("in the background deletes the owner first, then its dependents level by level", async () => {
     const api = await cluster("garbage-collector-controller");
     await family(api);
     await remove(api, deployments as Collection, "d");
@@ -111,7 +111,7 @@ describe("garbage collection", () => {
     await until("the pods gone", async () => (await left()).length === 0);
   });
 
-  test("takes what names an owner that never was, and what names one of the same name made anew", async () => {
+  test("deletes dependents whose owner never existed or was recreated", async () => {
     const api = await cluster("garbage-collector-controller");
     const { make } = await family(api);
     const stranger = { ...ref(deployments as Collection, { metadata: { name: "d", uid: "another" } }) };
@@ -124,7 +124,7 @@ describe("garbage collection", () => {
     expect(await exists(api, deployments as Collection, "d")).toBeDefined();
   });
 
-  test("keeps what has another owner that lives, and drops the reference to the one that does not", async () => {
+  test("keeps a dependent that has a live owner, and removes its dangling reference", async () => {
     const api = await cluster("garbage-collector-controller");
     const { d, make } = await family(api);
     const second = await make(configMaps as Collection, "second");
@@ -138,7 +138,7 @@ describe("garbage collection", () => {
     await until("no owner left", async () => !(await exists(api, secrets as Collection, "shared")));
   });
 
-  test("leaves alone what names an owner of a kind it does not know", async () => {
+  test("keeps a dependent whose owner has an unknown kind", async () => {
     const api = await cluster("garbage-collector-controller");
     const { make } = await family(api);
     const owner = { apiVersion: "example.com/v1", kind: "Widget", name: "w", uid: "w" };
@@ -156,7 +156,7 @@ describe("a namespace", () => {
     status: { phase: "Active" },
   });
 
-  test("gets its default account and the cluster's authority", async () => {
+  test("gets its default ServiceAccount and the cluster's CA", async () => {
     const api = await cluster("serviceaccount-controller", "root-ca-certificate-publisher-controller");
     await resource(api, namespaces).create(space("default"));
     const ca = await until(
@@ -170,17 +170,17 @@ describe("a namespace", () => {
     await until("the account again", async () => (await accounts()).items.length === 1);
   });
 
-  test("that is deleted loses its pods first, which need the rest until their end", async () => {
+  test("that is deleted has its pods deleted before other resources", async () => {
     const api = await cluster("namespace-controller");
     await resource(api, namespaces).create(space("default"));
     await resource(api, configMaps, "default").create({ metadata: { name: "settings" } });
     await resource(api, pods, "default").create({ metadata: { name: "p" }, spec: { containers: [], nodeName: "n" } });
     await api.delete({ ...namespaces, name: "default" });
-    const told = await until("a condition", async () => {
+    const reported = await until("a condition", async () => {
       const n = (await exists(api, namespaces as Collection, "default")) as coreV1.Namespace | undefined;
       return n?.status?.conditions?.find((c) => c.type === "NamespaceContentRemaining" && c.status === "True")?.message;
     });
-    expect(told).toBe("Some resources are remaining: pods. has 1 resource instances");
+    expect(reported).toBe("Some resources are remaining: pods. has 1 resource instances");
     expect((await exists(api, pods as Collection, "p"))?.metadata.deletionTimestamp).toBeDefined();
     expect(await exists(api, configMaps as Collection, "settings")).toBeDefined();
     await remove(api, pods as Collection, "p", { gracePeriodSeconds: 0 });
@@ -188,13 +188,13 @@ describe("a namespace", () => {
     expect(await exists(api, configMaps as Collection, "settings")).toBeUndefined();
   });
 
-  test("made anew under the same name keeps what is in it, whatever a cache still says", async () => {
+  test("that is recreated keeps its contents, even if the cache is stale", async () => {
     const api = new MemoryApi();
     for (const of of [configMaps, pods, namespaces]) api.resources.push(of);
     const doomed = await resource(api, namespaces).create(space("default"));
     await resource(api, configMaps, "default").create({ metadata: { name: "new" } });
     const list = api.list.bind(api);
-    // The first list is from before the deletion's end.
+    // The first list is from before the deletion finished.
     api.list = async <T>(target: Target, options?: ListOptions) => {
       const found = await list<T>(target, options);
       if (target.resource !== "namespaces") return found;
@@ -208,7 +208,7 @@ describe("a namespace", () => {
     expect(api.writes.filter((w) => w.verb !== "create")).toEqual([]);
   });
 
-  test("that is deleted is emptied first, and tells what it waits for", async () => {
+  test("that is deleted is emptied first, and reports what remains", async () => {
     const api = await cluster("namespace-controller");
     await resource(api, namespaces).create(space("default"));
     const maps = resource(api, configMaps, "default");
@@ -231,7 +231,7 @@ describe("a namespace", () => {
   });
 });
 
-test("each node gets a range of its own, and a node that goes gives its back", async () => {
+test("each node gets its own pod CIDR, which is released when the node is deleted", async () => {
   const api = await cluster("node-ipam-controller");
   for (const name of ["a", "b"]) await resource(api, nodes).create({ metadata: { name }, spec: {} });
   const cidr = async (name: string) => ((await exists(api, nodes as Collection, name)) as coreV1.Node | undefined)?.spec?.podCIDR;

@@ -1,5 +1,7 @@
-// kube-controller-manager: upstream's controllers, by upstream's names, on one
-// set of shared informers.
+// kube-controller-manager: runs upstream's controllers, under upstream's names, on one set of shared informers.
+//
+// Start with table.ts, which lists them. Each controller has a directory, where core.ts makes the decisions without I/O
+// and controller.ts watches and writes. replicaset/ is a short example, and framework/ has the shared code.
 
 import { gatesOf } from "../api/features/gates.ts";
 import { type Described, describe } from "../api/features/z-pages.ts";
@@ -15,11 +17,11 @@ import { type Logger, logger } from "../platform/log.ts";
 import type { Controller, ControllerContext } from "./framework/context.ts";
 import { type ManagerSettings, managerOptions } from "./framework/settings.ts";
 import { Metrics } from "./metrics.ts";
-import { enabled, table } from "./table.ts";
+import { controllerDescriptors, enabledControllers } from "./table.ts";
 
 export interface ControllerManagerOptions extends Partial<ManagerSettings> {
   transport: ApiTransport;
-  /** How a controller writes as its own service account; all write by `transport` without. */
+  /** Returns a transport that acts as a controller's service account. Without it, all controllers use `transport`. */
   transportAs?: (account: string) => ApiTransport;
   /** Which controllers run: "*" for all that are on by default, "name", "-name". Default ["*"]. */
   controllers?: readonly string[];
@@ -27,10 +29,10 @@ export interface ControllerManagerOptions extends Partial<ManagerSettings> {
   log?: Logger;
 }
 
-type Needs = Set<Pick<Informer<KubeObject>, "synced" | "unserved" | "hasSynced">>;
+type UsedInformers = Set<Pick<Informer<KubeObject>, "synced" | "unserved" | "hasSynced">>;
 
-/** The shared informers, of which it notes those that are asked for. */
-const noting = (informers: InformerFactory, needs: Needs): ControllerContext["informers"] => ({
+/** Wraps the shared informers to record which of them a controller uses. */
+const trackingInformers = (informers: InformerFactory, needs: UsedInformers): ControllerContext["informers"] => ({
   for(of, selection) {
     const informer = informers.for(of, selection);
     needs.add(informer);
@@ -55,7 +57,7 @@ export class ControllerManager implements Component {
 
   /** Throws a RangeError on a controller that does not exist. */
   constructor(options: ControllerManagerOptions) {
-    enabled(options.controllers ?? ["*"]);
+    enabledControllers(options.controllers ?? ["*"]);
     this.described = describe("kube-controller-manager", managerOptions, options, [...healthPaths, "/metrics"]);
     this.metrics = new Metrics(this.described.gates);
     this.#options = { ...options, transport: this.metrics.requests.wrap(options.transport) };
@@ -82,7 +84,7 @@ export class ControllerManager implements Component {
       metrics: this.metrics.queues,
       events: (component) => this.#recorder(component),
     };
-    const rows = enabled(this.#options.controllers ?? ["*"]);
+    const rows = enabledControllers(this.#options.controllers ?? ["*"]);
     const { rootCaPem, tokenKeyPem, authorityOf, admitsNodes, components, loadBalancerClaims } = this.#options;
     const settings: ManagerSettings = {
       ...withDefaults(managerOptions, this.#options),
@@ -93,26 +95,26 @@ export class ControllerManager implements Component {
       components,
       loadBalancerClaims,
     };
-    const make = async (name: string) => {
-      const row = table[name]!;
-      const needs: Needs = new Set();
+    const build = async (name: string) => {
+      const row = controllerDescriptors[name]!;
+      const needs: UsedInformers = new Set();
       const own = row.account && transportAs ? this.metrics.requests.wrap(transportAs(row.account)) : transport;
-      const controller = await row.make({ ...ctx, transport: own, informers: noting(informers, needs) }, settings);
+      const controller = await row.make({ ...ctx, transport: own, informers: trackingInformers(informers, needs) }, settings);
       return controller ? [{ name, controller, needs: [...needs] }] : [];
     };
-    const made = (await Promise.all(rows.map(make))).flat();
-    this.#controllers = made.map(({ controller }) => controller);
+    const built = (await Promise.all(rows.map(build))).flat();
+    this.#controllers = built.map(({ controller }) => controller);
     informers.start();
     const { signal } = this.#stop;
     await Promise.race([
-      Promise.all(made.flatMap(({ needs }) => needs.map(({ synced, unserved }) => Promise.race([synced, unserved])))),
+      Promise.all(built.flatMap(({ needs }) => needs.map(({ synced, unserved }) => Promise.race([synced, unserved])))),
       new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true })),
     ]);
     if (signal.aborted) return;
-    for (const { name, controller, needs } of made) {
+    for (const { name, controller, needs } of built) {
       if (needs.every(({ hasSynced }) => hasSynced)) controller.start();
       else {
-        // As upstream's: a version that is switched off holds up only the controllers that read it.
+        // As upstream, a disabled API version blocks only the controllers that read it.
         this.#log.warn("Controller is waiting for a resource that the API server does not serve", { controller: name });
         void Promise.all(needs.map(({ synced }) => synced)).then(() => signal.aborted || controller.start());
       }

@@ -1,4 +1,4 @@
-// What is decided of nodes and the pods on them.
+// Node lifecycle, pod garbage collection and node IPAM.
 import { afterEach, describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -8,8 +8,8 @@ import { nodes, resource } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { ControllerManager } from "./mod.ts";
 import { CidrSet } from "./nodeipam/cidr-set.ts";
-import { evictionRate, hasSpoken, hear, nextTaints, silenced, zoneState } from "./nodelifecycle/core.ts";
-import { collect, QUARANTINE } from "./podgc/core.ts";
+import { computeZoneState, evictionRate, hasReported, nextTaints, unknownConditions, updateNodeHealth } from "./nodelifecycle/core.ts";
+import { collect, QUARANTINE_TIME } from "./podgc/core.ts";
 
 const now = Date.UTC(2026, 0, 1);
 const node = (ready?: "True" | "False" | "Unknown", taints: coreV1.Taint[] = [], more: Partial<coreV1.Node> = {}): coreV1.Node => ({
@@ -24,13 +24,13 @@ describe("the taints of a node", () => {
   const registered: coreV1.Taint = { key: "node.kubernetes.io/not-ready", effect: "NoSchedule" };
   const own: coreV1.Taint = { key: "dedicated", value: "x", effect: "NoSchedule" };
   const cases: [name: string, node: coreV1.Node, evict: "now" | "later" | "never", taints: string[] | undefined][] = [
-    ["stay before its first word", node(undefined, [registered]), "now", undefined],
+    ["stay until its first status report", node(undefined, [registered]), "now", undefined],
     ["go when it is ready", node("True", [registered, own]), "later", ["dedicated:NoSchedule"]],
     ["say that it is not ready", node("False", [registered]), "now", ["not-ready:NoSchedule", "not-ready:NoExecute"]],
     ["say that it can't be reached", node("Unknown", [registered]), "now", ["unreachable:NoSchedule", "unreachable:NoExecute"]],
-    ["evict nothing while the rate does not let it", node("Unknown"), "later", ["unreachable:NoSchedule"]],
+    ["evict nothing until the rate limit allows it", node("Unknown"), "later", ["unreachable:NoSchedule"]],
     [
-      "change from one kind of lost to the other",
+      "switch between not-ready and unreachable",
       node("False", [{ key: "node.kubernetes.io/unreachable", effect: "NoExecute" }]),
       "later",
       ["not-ready:NoSchedule", "not-ready:NoExecute"],
@@ -47,34 +47,34 @@ describe("the taints of a node", () => {
   for (const [name, n, evict, expected] of cases) test(name, () => expect(keys(nextTaints(n, evict, now))).toEqual(expected as string[]));
 });
 
-test("a silent node is heard of from its lease or its status, and its own verdict is no sign of life", () => {
-  let h = hear(undefined, node("True"), "r1", now);
+test("a Lease renewal or a status report is a heartbeat, but the controller's own update is not", () => {
+  let h = updateNodeHealth(undefined, node("True"), "r1", now);
   expect(h.at).toBe(now);
-  h = hear(h, node("True"), "r2", now + 10_000);
+  h = updateNodeHealth(h, node("True"), "r2", now + 10_000);
   expect(h.at).toBe(now + 10_000);
-  h = hear(h, node("True"), "r2", now + 40_000);
+  h = updateNodeHealth(h, node("True"), "r2", now + 40_000);
   expect(h.at).toBe(now + 10_000);
-  h = hear(h, node("Unknown"), "r2", now + 60_000);
+  h = updateNodeHealth(h, node("Unknown"), "r2", now + 60_000);
   expect(h.at).toBe(now + 10_000);
-  h = hear(h, node("True"), "r2", now + 61_000);
+  h = updateNodeHealth(h, node("True"), "r2", now + 61_000);
   expect(h.at).toBe(now + 61_000);
-  const never = hear(undefined, node(), undefined, now);
-  expect([never.at, hasSpoken(never)]).toEqual([now - 5000, false]);
+  const never = updateNodeHealth(undefined, node(), undefined, now);
+  expect([never.at, hasReported(never)]).toEqual([now - 5000, false]);
 });
 
-test("a silent node's conditions are unknown, and tell whether it ever spoke", () => {
-  const next = silenced(node("True"), now)!;
+test("an unresponsive node's conditions become Unknown, with a reason that shows whether it ever reported", () => {
+  const next = unknownConditions(node("True"), now)!;
   expect(next.map((c) => [c.type, c.status, c.reason])).toEqual([
     ["Ready", "Unknown", "NodeStatusUnknown"],
     ["MemoryPressure", "Unknown", "NodeStatusNeverUpdated"],
     ["DiskPressure", "Unknown", "NodeStatusNeverUpdated"],
     ["PIDPressure", "Unknown", "NodeStatusNeverUpdated"],
   ]);
-  expect(silenced({ ...node(), status: { conditions: next } }, now)).toBeUndefined();
+  expect(unknownConditions({ ...node(), status: { conditions: next } }, now)).toBeUndefined();
 });
 
 test("many nodes lost at once slow eviction down", () => {
-  expect([zoneState(3, 1), zoneState(1, 3), zoneState(0, 1), zoneState(1, 2)]).toEqual([
+  expect([computeZoneState(3, 1), computeZoneState(1, 3), computeZoneState(0, 1), computeZoneState(1, 2)]).toEqual([
     "Normal",
     "PartialDisruption",
     "FullDisruption",
@@ -111,13 +111,13 @@ describe("the node controller", () => {
     return { api, clock, pass, taintsOf };
   };
 
-  test("does not evict from the only node when that falls silent", async () => {
+  test("does not evict from the only node when it stops reporting", async () => {
     const c = await start("True");
     await c.pass(120);
     expect(await c.taintsOf("n0")).toEqual(["unreachable:NoSchedule"]);
   });
 
-  test("takes nodes for silent only while it listens itself: a laptop that slept has lost none", async () => {
+  test("does not count time in suspend as missed heartbeats", async () => {
     const c = await start("True", "True");
     await c.pass(20);
     c.api.writes.length = 0;
@@ -129,7 +129,7 @@ describe("the node controller", () => {
   });
 });
 
-test("pods of nodes that stay away, finished pods over the threshold and deleted pods without a node are collected", () => {
+test("PodGC deletes orphaned pods, terminated pods over the threshold and unscheduled terminating pods", () => {
   const pod = (name: string, o: Partial<coreV1.PodSpec> = {}, status: coreV1.PodStatus = {}, deleted = false): coreV1.Pod => ({
     metadata: {
       name,
@@ -149,17 +149,17 @@ test("pods of nodes that stay away, finished pods over the threshold and deleted
     pod("done-7", { nodeName: "n" }, { phase: "Failed", reason: "Evicted" }),
   ];
   const missing = new Map<string, number>();
-  const look = (at: number) => {
-    const { doomed, check } = collect({ pods, nodes: [node("True")], threshold: 1, missing, now: at });
+  const sync = (at: number) => {
+    const { toDelete: doomed, check } = collect({ pods, nodes: [node("True")], threshold: 1, missing, now: at });
     return [doomed.map((d) => `${d.pod.metadata.name} ${d.reason}`).sort(), check];
   };
   const finished = ["done-5 terminated", "done-7 terminated"];
-  expect(look(now)).toEqual([[...finished, "unscheduled-3 unscheduled"], []]);
-  expect(look(now + QUARANTINE)).toEqual([[...finished, "orphan-1 orphaned", "unscheduled-3 unscheduled"], ["gone"]]);
+  expect(sync(now)).toEqual([[...finished, "unscheduled-3 unscheduled"], []]);
+  expect(sync(now + QUARANTINE_TIME)).toEqual([[...finished, "orphan-1 orphaned", "unscheduled-3 unscheduled"], ["gone"]]);
 });
 
-describe("ranges of addresses", () => {
-  test("parts are handed out once each, come back when released, and run out", () => {
+describe("CidrSet", () => {
+  test("allocates each subnet once, reuses released ones, and runs out", () => {
     const step = fc.oneof(fc.constant("allocate" as const), fc.nat(15));
     fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
@@ -186,7 +186,7 @@ describe("ranges of addresses", () => {
     );
   });
 
-  test("a range that others use is left out", () => {
+  test("skips an occupied CIDR", () => {
     const set = new CidrSet(parseNetwork("10.0.0.0/22"), 24);
     expect(set.occupy(parseNetwork("10.0.0.0/23"))).toBe(true);
     expect(set.occupy(parseNetwork("192.168.0.0/16"))).toBe(false);

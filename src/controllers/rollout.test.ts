@@ -79,7 +79,7 @@ const done = (d: appsV1.Deployment) =>
   d.status?.availableReplicas === d.spec.replicas;
 
 describe("a Deployment", () => {
-  test("makes its pods, and says so in the words of upstream", async () => {
+  test("creates its pods, and reports it with upstream's messages", async () => {
     const c = await cluster();
     await c.d.create(web(3));
     await until("three pods", async () => (await c.allPods()).length === 3);
@@ -198,7 +198,7 @@ describe("a Deployment", () => {
     });
   });
 
-  test("whose pods the apiserver refuses tells why in its conditions", async () => {
+  test("whose pods the API server rejects reports why in its conditions", async () => {
     const c = await cluster();
     c.api.refuse = (verb, target) => {
       if (verb === "create" && target.resource === "pods") throw new Error("exceeded quota");
@@ -220,7 +220,7 @@ describe("a Deployment", () => {
 });
 
 describe("a ReplicaSet", () => {
-  test("adopts pods that match, and lets go those that do not", async () => {
+  test("adopts pods that match, and releases those that do not", async () => {
     const c = await cluster();
     const stray = await resource(c.api, pods, "default").create({
       metadata: { name: "stray", labels: { app: "web" } },
@@ -244,7 +244,7 @@ describe("a ReplicaSet", () => {
     });
   });
 
-  test("makes no pod twice while its cache lags behind", async () => {
+  test("creates no pod twice while its cache is stale", async () => {
     const c = await cluster();
     const spec = web(50).spec;
     await resource(c.api, replicaSets, "default").create({

@@ -1,4 +1,4 @@
-// Controllers of what stands before pods, on the API in memory.
+// The controllers of endpoints, disruption budgets and load balancers, against the in-memory API.
 import { afterEach, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
@@ -31,7 +31,7 @@ async function cluster(controller: string) {
   return api;
 }
 
-test("Endpoints written by hand go with their Service, and those without one stay", async () => {
+test("manually written Endpoints are deleted with their Service, and kept if they never had one", async () => {
   const api = await cluster("endpoints-controller");
   const all = resource(api, endpoints, "default");
   await resource(api, services, "default").create({ metadata: { name: "db" }, spec: { ports: [{ port: 5432 }] } });
@@ -42,16 +42,16 @@ test("Endpoints written by hand go with their Service, and those without one sta
   expect((await all.list()).items[0]!.metadata.name).toBe("lock");
 });
 
-test("of hints that a Service never had, nobody says that they are gone", async () => {
+test("a Service that never had hints gets no event that they were disabled", async () => {
   const api = await cluster("endpointslice-controller");
   const all = resource(api, services, "default");
-  const told = async () => (await resource(api, coreEvents, "default").list()).items.map((e) => e.message);
+  const reported = async () => (await resource(api, coreEvents, "default").list()).items.map((e) => e.message);
   const annotations = { "service.kubernetes.io/topology-mode": "Auto" };
   await all.create({ metadata: { name: "web", annotations }, spec: { selector: { app: "web" }, ports: [{ port: 80 }] } });
-  await until("why it has none", async () => (await told()).length > 0);
+  await until("why it has none", async () => (await reported()).length > 0);
   await all.patch("web", "merge", { metadata: { annotations: null, labels: { seen: "yes" } } });
   await until("the next look", async () => (await resource(api, endpointSlices, "default").list()).items[0]?.metadata.labels?.seen);
-  expect(await told()).toEqual([expect.stringContaining("Insufficient Node information")]);
+  expect(await reported()).toEqual([expect.stringContaining("Insufficient Node information")]);
 });
 
 test("EndpointSlices follow Endpoints written by hand while their Service has no selector", async () => {
@@ -66,7 +66,7 @@ test("EndpointSlices follow Endpoints written by hand while their Service has no
   await until("its end", async () => (await slices.list()).items.length === 0);
 });
 
-test("a budget goes by what an operator's own kind wants, where that has a scale", async () => {
+test("a PDB uses the scale subresource of a custom resource", async () => {
   const api = await cluster("disruption-controller");
   const rollouts = collection("example.com", "v1", "rollouts", "Rollout");
   api.resources.push(rollouts);
@@ -81,7 +81,7 @@ test("a budget goes by what an operator's own kind wants, where that has a scale
   expect(found).toMatchObject({ expectedPods: 4, desiredHealthy: 3 });
 });
 
-test("a pod that nobody controls does not keep a budget from letting others go, and is told of", async () => {
+test("an unmanaged pod causes a warning, but does not block other evictions", async () => {
   const api = await cluster("disruption-controller");
   const owner = await resource(api, replicaSets, "default").create({ metadata: { name: "web" }, spec: { replicas: 3, selector: {} } });
   const ownerReferences = [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "web", uid: owner.metadata.uid!, controller: true }];
@@ -97,15 +97,15 @@ test("a pod that nobody controls does not keep a budget from letting others go, 
     return s?.currentHealthy === 4 && s;
   });
   expect(found).toMatchObject({ expectedPods: 3, desiredHealthy: 2, disruptionsAllowed: 2 });
-  const told = await until("an event", async () =>
+  const reported = await until("an event", async () =>
     (await api.list<coreV1.Event>(coreEvents)).items.find((e) => e.reason === "UnmanagedPods"),
   );
-  expect(told.message).toStartWith(
+  expect(reported.message).toStartWith(
     "Pods selected by this PodDisruptionBudget (selector: &LabelSelector{MatchLabels:map[string]string{app: web,},MatchExpressions:[]LabelSelectorRequirement{},}) were found",
   );
 });
 
-test("budgets whose number of pods can't be known say so, and a pod of two is told that it can't be evicted", async () => {
+test("a PDB reports an unknown scale, and a pod with two PDBs gets a warning", async () => {
   const api = await cluster("disruption-controller");
   const ownerReferences = [{ apiVersion: "example.com/v1", kind: "Thing", name: "x", uid: "x", controller: true }];
   const labels = { app: "web" };
@@ -115,18 +115,18 @@ test("budgets whose number of pods can't be known say so, and a pod of two is to
       spec: { maxUnavailable: 1, selector: { matchLabels: labels } },
     });
   await resource(api, pods, "default").create({ metadata: { name: "a", labels, ownerReferences }, spec: { containers: [] } });
-  const told = await until("both events", async () => {
+  const reported = await until("both events", async () => {
     const found = (await api.list<coreV1.Event>(coreEvents)).items.filter((e) => e.type === "Warning");
     return new Set(found.map((e) => e.reason)).size === 2 && found;
   });
-  const says = (reason: string) => told.find((e) => e.reason === reason)?.message;
+  const says = (reason: string) => reported.find((e) => e.reason === reason)?.message;
   expect(says("CalculateExpectedPodCountFailed")).toBe(
     'Failed to calculate the number of expected pods: no matches for kind "Thing" in version "example.com/v1"',
   );
   expect(says("MultiplePodDisruptionBudgets")).toBe('Pod "default"/"a" matches multiple PodDisruptionBudgets, so it can\'t be evicted.');
 });
 
-test("load balancers get addresses of their own, which others get once they are gone", async () => {
+test("LoadBalancer Services get unique addresses, which are reused after their deletion", async () => {
   const api = new MemoryApi();
   const manager = new ControllerManager({ transport: api, controllers: ["service-lb-controller"], loadBalancerCidr: "192.0.2.0/30" });
   running.push(manager);
@@ -134,7 +134,7 @@ test("load balancers get addresses of their own, which others get once they are 
   const make = (name: string) =>
     all.create({ metadata: { name }, spec: { type: "LoadBalancer", clusterIP: "10.96.0.9", ports: [{ port: 80 }] } });
   const addressOf = async (name: string) => (await all.get(name)).status?.loadBalancer?.ingress?.[0]?.ip;
-  // One that was made before anybody looked.
+  // This Service exists before the controller starts.
   await make("one");
   await manager.start();
   await until("an address", async () => (await addressOf("one")) === "192.0.2.2");

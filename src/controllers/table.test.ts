@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { FeatureGates } from "../api/features/gates.ts";
-import { absent } from "./absent.ts";
-import { enabled, missing, table } from "./table.ts";
+import { controllerDescriptors, enabledControllers, unimplementedWarnings } from "./table.ts";
+import { unimplementedControllers } from "./unimplemented.ts";
 
 /** What `kube-controller-manager --help` lists, and what they were called before 1.28. */
 const upstream = (
@@ -25,30 +25,30 @@ const upstream = (
   "service serviceaccount serviceaccount-token statefulset storage-version-gc svm taint-eviction tokencleaner ttl ttl-after-finished"
 ).split(" ");
 
-test("every name that upstream knows is known, and does something or says why not", () => {
+test("every upstream controller name is accepted, and either runs or has a reason not to", () => {
   for (const name of upstream) {
-    const said = missing([name], new FeatureGates());
-    expect([name, enabled([name]).length + said.length]).toEqual([name, 1]);
-    expect(enabled(["*", `-${name}`])).not.toContain(name);
+    const summary = unimplementedWarnings([name], new FeatureGates());
+    expect([name, enabledControllers([name]).length + summary.length]).toEqual([name, 1]);
+    expect(enabledControllers(["*", `-${name}`])).not.toContain(name);
   }
-  expect(Object.keys(table).filter((name) => name in absent)).toEqual([]);
-  expect(() => enabled(["*", "-nonsense"])).toThrow('"nonsense" is not in the list of known controllers: ');
+  expect(Object.keys(controllerDescriptors).filter((name) => name in unimplementedControllers)).toEqual([]);
+  expect(() => enabledControllers(["*", "-nonsense"])).toThrow('"nonsense" is not in the list of known controllers: ');
 });
 
-test("what kubeadm asks for runs, and is off where nobody does", () => {
+test("kubeadm's bootstrap controllers run when named, and are off by default", () => {
   const kubeadm = ["*", "bootstrapsigner", "tokencleaner"];
-  expect(enabled(kubeadm).filter((name) => !enabled(["*"]).includes(name))).toEqual([
+  expect(enabledControllers(kubeadm).filter((name) => !enabledControllers(["*"]).includes(name))).toEqual([
     "bootstrap-signer-controller",
     "token-cleaner-controller",
   ]);
-  expect(missing(kubeadm, new FeatureGates())).toEqual([]);
+  expect(unimplementedWarnings(kubeadm, new FeatureGates())).toEqual([]);
 });
 
-test("a controller that a feature gate asks for, and that is not here, is told of", () => {
+test("an unimplemented controller is reported when its feature gate is enabled", () => {
   const gates = new FeatureGates({ GenericWorkload: true });
   const why = "podgroup-protection-controller is not running: PodGroups are not served";
-  expect([missing(["*"], gates), missing(["job"], gates)]).toEqual([[why], []]);
-  expect(missing(["podgroup-protection-controller"], new FeatureGates())).toEqual([
+  expect([unimplementedWarnings(["*"], gates), unimplementedWarnings(["job"], gates)]).toEqual([[why], []]);
+  expect(unimplementedWarnings(["podgroup-protection-controller"], new FeatureGates())).toEqual([
     "podgroup-protection-controller is not running: feature gate GenericWorkload is disabled",
   ]);
 });

@@ -1,22 +1,21 @@
-// Every controller: its name, what it was called before 1.28, and how it is
-// made. Each is loaded only where it runs.
+// The descriptors of all controllers. A controller's code is loaded only if it is enabled.
 import type { FeatureGates } from "../api/features/gates.ts";
-import { absent } from "./absent.ts";
 import type { Controller, ControllerContext } from "./framework/context.ts";
 import type { ManagerSettings } from "./framework/settings.ts";
+import { unimplementedControllers } from "./unimplemented.ts";
 
-export interface Row {
+export interface ControllerDescriptor {
   /** Names that --controllers also takes. */
   readonly aliases?: readonly string[];
   /** Its service account in kube-system; without one it works as kube-controller-manager itself. */
   readonly account?: string;
   /** Runs only when named. */
-  readonly offByDefault?: boolean;
+  readonly isDisabledByDefault?: boolean;
   /** Undefined when the settings give it nothing to do. */
   make(ctx: ControllerContext, settings: ManagerSettings): Promise<Controller | undefined>;
 }
 
-export const table: Record<string, Row> = {
+export const controllerDescriptors: Record<string, ControllerDescriptor> = {
   "deployment-controller": {
     account: "deployment-controller",
     aliases: ["deployment"],
@@ -161,16 +160,16 @@ export const table: Record<string, Row> = {
   "persistentvolumeclaim-protection-controller": {
     account: "pvc-protection-controller",
     aliases: ["pvc-protection"],
-    make: async (ctx) => (await import("./storageprotection/controller.ts")).claimProtection(ctx),
+    make: async (ctx) => (await import("./storageprotection/controller.ts")).pvcProtectionController(ctx),
   },
   "persistentvolume-protection-controller": {
     account: "pv-protection-controller",
     aliases: ["pv-protection"],
-    make: async (ctx) => (await import("./storageprotection/controller.ts")).volumeProtection(ctx),
+    make: async (ctx) => (await import("./storageprotection/controller.ts")).pvProtectionController(ctx),
   },
   "volumeattributesclass-protection-controller": {
     account: "volumeattributesclass-protection-controller",
-    make: async (ctx) => (await import("./storageprotection/controller.ts")).attributesClassProtection(ctx),
+    make: async (ctx) => (await import("./storageprotection/controller.ts")).vacProtectionController(ctx),
   },
   "service-cidr-controller": {
     account: "service-cidrs-controller",
@@ -263,13 +262,13 @@ export const table: Record<string, Row> = {
   "bootstrap-signer-controller": {
     account: "bootstrap-signer",
     aliases: ["bootstrapsigner"],
-    offByDefault: true,
+    isDisabledByDefault: true,
     make: async (ctx) => (await import("./bootstrap/signer.ts")).bootstrapSigner(ctx),
   },
   "token-cleaner-controller": {
     account: "token-cleaner",
     aliases: ["tokencleaner"],
-    offByDefault: true,
+    isDisabledByDefault: true,
     make: async (ctx) => (await import("./bootstrap/cleaner.ts")).tokenCleaner(ctx),
   },
   "storage-version-migrator-controller": {
@@ -292,32 +291,34 @@ type Named = Readonly<Record<string, { readonly aliases?: readonly string[] }>>;
 const byName = (of: Named) =>
   new Map(Object.entries(of).flatMap(([name, { aliases = [] }]) => [name, ...aliases].map((n) => [n, name] as const)));
 
-/**
- * The controllers that a --controllers list turns on; those of upstream that are not here count for nothing.
- * Throws a RangeError naming one that does not exist.
- */
-export function enabled(list: readonly string[]): string[] {
-  const [names, others] = [byName(table), byName(absent)];
+/** The controllers that a --controllers list enables, ignoring unimplemented ones. Throws a RangeError on an unknown name. */
+export function enabledControllers(list: readonly string[]): string[] {
+  const [names, others] = [byName(controllerDescriptors), byName(unimplementedControllers)];
   const resolve = (name: string): string[] => {
     const found = names.get(name);
     if (found) return [found];
     if (others.has(name)) return [];
-    throw new RangeError(`${JSON.stringify(name)} is not in the list of known controllers: ${Object.keys(table).join(", ")}`);
+    throw new RangeError(
+      `${JSON.stringify(name)} is not in the list of known controllers: ${Object.keys(controllerDescriptors).join(", ")}`,
+    );
   };
   const on = new Set(list.filter((n) => n !== "*" && !n.startsWith("-")).flatMap(resolve));
   const off = new Set(list.filter((n) => n.startsWith("-")).flatMap((n) => resolve(n.slice(1))));
   const all = list.includes("*");
-  return Object.keys(table).filter((name) => on.has(name) || (all && !off.has(name) && !table[name]!.offByDefault));
+  return Object.keys(controllerDescriptors).filter(
+    (name) => on.has(name) || (all && !off.has(name) && !controllerDescriptors[name]!.isDisabledByDefault),
+  );
 }
 
-/** What to say of controllers that somebody asks for, by their names or by all of their feature gates, and that are not here. */
-export function missing(list: readonly string[], gates: FeatureGates): string[] {
-  const others = byName(absent);
+/** Returns a warning for each unimplemented controller that is requested by name or by its feature gates. */
+export function unimplementedWarnings(list: readonly string[], gates: FeatureGates): string[] {
+  const others = byName(unimplementedControllers);
   const named = new Set(list.map((name) => others.get(name)));
-  return Object.entries(absent).flatMap(([name, { why, needs = [] }]) => {
-    const isOn = gates.allEnabled(needs.join());
-    const isAsked = named.has(name) || (needs.length > 0 && list.includes("*") && !list.includes(`-${name}`));
-    if (needs.length > 0 && !isOn) return named.has(name) ? [`${name} is not running: feature gate ${needs.join(", ")} is disabled`] : [];
-    return isAsked ? [`${name} is not running: ${why}`] : [];
+  return Object.entries(unimplementedControllers).flatMap(([name, { why, requiredFeatureGates = [] }]) => {
+    const isOn = gates.allEnabled(requiredFeatureGates.join());
+    const isRequested = named.has(name) || (requiredFeatureGates.length > 0 && list.includes("*") && !list.includes(`-${name}`));
+    if (requiredFeatureGates.length > 0 && !isOn)
+      return named.has(name) ? [`${name} is not running: feature gate ${requiredFeatureGates.join(", ")} is disabled`] : [];
+    return isRequested ? [`${name} is not running: ${why}`] : [];
   });
 }

@@ -1,6 +1,5 @@
-// Histories in which everything goes wrong that can: caches lag, writes fail before or
-// after they are stored, others write in between, and the controllers die between any
-// two writes. Time is simulated, and a seed gives the same history again.
+// Runs controllers under injected faults: stale caches, writes that fail before or after they are stored, concurrent
+// writers, and crashes between any two writes. Time is simulated, so a seed reproduces a run.
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
@@ -13,12 +12,12 @@ import type { ManagerSettings } from "./framework/settings.ts";
 import { ControllerManager } from "./mod.ts";
 
 const quietLog = { info() {}, warn() {}, error() {} };
-/** After so much time without a write, in milliseconds, nothing more will happen. */
-const LONG_ENOUGH = 1_800_000;
+/** The cluster has settled after this many milliseconds without a write. */
+const QUIET_PERIOD = 1_800_000;
 
 const task = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-/** What a connection does to requests. */
+/** A connection failure before or after the write is stored. */
 interface Fault {
   when: "before" | "after";
 }
@@ -31,17 +30,17 @@ export class Cluster {
   /** Collections whose events are held back, by resource. */
   readonly #held = new Set<string>();
   readonly #check: (cluster: Cluster) => string | undefined;
-  /** What was found to be wrong after a write. */
-  readonly wrongs: string[] = [];
+  /** The messages that `check` returned. */
+  readonly violations: string[] = [];
   #manager: ControllerManager | undefined;
-  /** Changes with each start: who was there before writes nothing any more. */
-  #life = 0;
-  #left = Number.POSITIVE_INFINITY;
+  /** Increases with each start. Requests from earlier incarnations fail. */
+  #incarnation = 0;
+  #writesUntilCrash = Number.POSITIVE_INFINITY;
   #faults: Fault[] = [];
-  /** Writes of the controllers that were stored, events apart. */
+  /** The number of the controllers' stored writes, excluding events. */
   writes = 0;
 
-  /** `check` is called after each write, and names what must never be. */
+  /** `check` runs after each write, and returns a message if an invariant is violated. */
   constructor(
     controllers: readonly string[],
     settings: Partial<ManagerSettings> = {},
@@ -54,9 +53,9 @@ export class Cluster {
 
   /** Starts the controllers, which die after that many writes. */
   async start(lifetime = Number.POSITIVE_INFINITY): Promise<void> {
-    this.#left = lifetime;
-    const life = ++this.#life;
-    const transport = this.#transport(life);
+    this.#writesUntilCrash = lifetime;
+    const incarnation = ++this.#incarnation;
+    const transport = this.#transport(incarnation);
     this.#manager = new ControllerManager({
       transport,
       clock: this.clock,
@@ -68,13 +67,13 @@ export class Cluster {
   }
 
   get isDead(): boolean {
-    return this.#left <= 0;
+    return this.#writesUntilCrash <= 0;
   }
 
-  /** Ends them as a killed process does, whatever they are at, and starts others. */
+  /** Simulates a kill and a restart of the controller manager. */
   async restart(lifetime?: number): Promise<void> {
     const manager = this.#manager;
-    this.#life++;
+    this.#incarnation++;
     this.#held.clear();
     this.#faults = [];
     await manager?.stop();
@@ -99,26 +98,26 @@ export class Cluster {
     this.#faults.push(fault);
   }
 
-  #transport(life: number): ApiTransport {
+  #transport(incarnation: number): ApiTransport {
     const { api } = this;
     const write = async <T>(target: Target, work: () => Promise<T>): Promise<T> => {
       if (target.resource === "events") return work();
-      if (this.#life !== life || this.isDead) throw new Error("this process is dead");
+      if (this.#incarnation !== incarnation || this.isDead) throw new Error("this process is dead");
       const fault = this.#faults.shift();
       if (fault?.when === "before") throw new Error("the connection was refused");
       const answer = await work();
       this.writes++;
-      this.#left--;
-      const wrong = this.#check(this);
-      if (wrong) this.wrongs.push(wrong);
+      this.#writesUntilCrash--;
+      const violation = this.#check(this);
+      if (violation) this.violations.push(violation);
       if (fault || this.isDead) throw new Error("the connection was lost");
       return answer;
     };
     const read = async <T>(work: () => Promise<T>): Promise<T> => {
-      if (this.#life !== life || this.isDead) throw new Error("this process is dead");
+      if (this.#incarnation !== incarnation || this.isDead) throw new Error("this process is dead");
       return work();
     };
-    const held = (target: Target) => this.#held.has(target.resource) && this.#life === life;
+    const held = (target: Target) => this.#held.has(target.resource) && this.#incarnation === incarnation;
     return {
       get: (target) => read(() => api.get(target)),
       list: (target, options) => read(() => api.list(target, options)),
@@ -141,7 +140,7 @@ export class Cluster {
     for (let i = 0; i < tasks; i++) await task();
   }
 
-  /** Until nobody has anything to do, now or later, or the controllers have died. `others` are those who play their part beside the controllers. */
+  /** Runs until no work or timer is left, or the controllers have crashed. `others` simulates other actors, such as the kubelet. */
   async settle(others: (cluster: Cluster) => Promise<void> = async () => {}): Promise<void> {
     this.release();
     this.#faults = [];
@@ -158,7 +157,7 @@ export class Cluster {
         seen = count();
       }
       const { next } = this.clock;
-      if (next === undefined || this.clock.elapsed() + next - since > LONG_ENOUGH) return;
+      if (next === undefined || this.clock.elapsed() + next - since > QUIET_PERIOD) return;
       this.clock.advance(Math.max(next, 1));
     }
   }
@@ -167,14 +166,14 @@ export class Cluster {
     return this.api.all<T>(of);
   }
 
-  /** Changes an object as it is now, as often as it takes. */
+  /** Updates the current version of an object, if it exists. */
   async edit<T extends KubeObject>(of: Collection<T>, name: string, change: (object: T) => T): Promise<void> {
     const found = this.list(of).find((o) => o.metadata.name === name);
     if (found) await resource(this.api, of, found.metadata.namespace).update(change(found));
   }
 }
 
-/** Binds pods, runs them, and lets go those that are deleted. `end` says how one ends that does; undefined runs on. */
+/** Binds and runs pods, and completes their deletion. `end` returns a pod's terminal phase, or undefined to keep it running. */
 export const kubelet =
   (end: (pod: core.Pod) => "Succeeded" | "Failed" | undefined = () => undefined) =>
   async ({ api, clock }: Cluster): Promise<void> => {

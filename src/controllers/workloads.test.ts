@@ -16,7 +16,7 @@ import {
 } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
-import { placement } from "./daemonset/placement.ts";
+import { nodeShouldRunDaemonPod } from "./daemonset/placement.ts";
 import { formatIndexes, parseIndexes } from "./job/indexes.ts";
 import { ControllerManager } from "./mod.ts";
 
@@ -48,7 +48,7 @@ async function cluster(...controllers: string[]) {
   };
 }
 
-/** Long enough for every event under way to have been worked on. */
+/** Waits for pending events to be processed. */
 const quiet = () => new Promise((resolve) => setTimeout(resolve, 30));
 const template = (image: string): coreV1.PodTemplateSpec => ({
   metadata: { labels: { app: "db" } },
@@ -70,7 +70,7 @@ describe("a StatefulSet", () => {
     },
   });
 
-  test("makes its pods one after the other, each with a name, a place in DNS and a claim of its own", async () => {
+  test("creates its pods in order, each with its own name, DNS name and PVC", async () => {
     const c = await cluster("statefulset-controller");
     await resource(c.api, statefulSets, "default").create(db(2));
     await until("the first pod", async () => (await c.list()).length === 1);
@@ -125,7 +125,7 @@ describe("a StatefulSet", () => {
     expect(deleted().slice(3)).toEqual(["db-2", "db-1"]);
   });
 
-  test("made anew takes the pods over that the one before it left, and leaves them running", async () => {
+  test("that is recreated adopts the orphaned pods without restarting them", async () => {
     const c = await cluster("statefulset-controller");
     const sets = resource(c.api, statefulSets, "default");
     const first = await sets.create(db(1));
@@ -146,7 +146,7 @@ describe("a StatefulSet", () => {
     expect((await c.list())[0]!.metadata.ownerReferences?.[0]?.uid).toBe(second.metadata.uid!);
   });
 
-  test("gives a claim to the pod that goes when scaled down, and the pod back the label that names it", async () => {
+  test("makes a condemned pod the owner of its PVC, and restores a pod's identity label", async () => {
     const c = await cluster("statefulset-controller");
     const sets = resource(c.api, statefulSets, "default");
     const policy = { whenDeleted: "Retain" as const, whenScaled: "Delete" as const };
@@ -173,7 +173,7 @@ describe("a StatefulSet", () => {
     await until("a status", async () => (await sets.get("db")).status?.readyReplicas === 3);
     await sets.patch("db", "merge", { spec: { template: template("v2") } });
     await until("the last one updated", async () => images(await c.list()).join() === "v1,v1,v2");
-    // One of the old ones that is lost comes back as it was.
+    // A deleted pod below the partition is recreated at the old revision.
     await c.set("db-2", "Running");
     await c.api.delete({ ...pods, namespace: "default", name: "db-0" });
     await until("its return", async () => (await c.list()).length === 3);
@@ -247,20 +247,23 @@ describe("a DaemonSet", () => {
   });
 
   test("runs where selector, affinity, taints and its own tolerations allow", () => {
-    const on = (n: coreV1.Node, spec: Partial<coreV1.PodSpec> = {}) => placement(agent(spec).spec.template, n);
-    expect(on(node("a"))).toEqual({ run: true, stay: true });
-    expect(on(node("a", [{ key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" }]))).toEqual({ run: true, stay: true });
-    expect(on(node("a", [{ key: "k", effect: "NoSchedule" }]))).toEqual({ run: false, stay: true });
-    expect(on(node("a", [{ key: "k", effect: "NoExecute" }]))).toEqual({ run: false, stay: false });
-    expect(on(node("a", [{ key: "k", effect: "NoExecute" }]), { tolerations: [{ operator: "Exists" }] })).toEqual({
-      run: true,
-      stay: true,
+    const on = (n: coreV1.Node, spec: Partial<coreV1.PodSpec> = {}) => nodeShouldRunDaemonPod(agent(spec).spec.template, n);
+    expect(on(node("a"))).toEqual({ shouldRun: true, shouldContinueRunning: true });
+    expect(on(node("a", [{ key: "node.kubernetes.io/unschedulable", effect: "NoSchedule" }]))).toEqual({
+      shouldRun: true,
+      shouldContinueRunning: true,
     });
-    expect(on(node("a"), { nodeSelector: { disk: "ssd" } }).run).toBe(false);
-    expect(on(node("a", [], { disk: "ssd" }), { nodeSelector: { disk: "ssd" } }).run).toBe(true);
+    expect(on(node("a", [{ key: "k", effect: "NoSchedule" }]))).toEqual({ shouldRun: false, shouldContinueRunning: true });
+    expect(on(node("a", [{ key: "k", effect: "NoExecute" }]))).toEqual({ shouldRun: false, shouldContinueRunning: false });
+    expect(on(node("a", [{ key: "k", effect: "NoExecute" }]), { tolerations: [{ operator: "Exists" }] })).toEqual({
+      shouldRun: true,
+      shouldContinueRunning: true,
+    });
+    expect(on(node("a"), { nodeSelector: { disk: "ssd" } }).shouldRun).toBe(false);
+    expect(on(node("a", [], { disk: "ssd" }), { nodeSelector: { disk: "ssd" } }).shouldRun).toBe(true);
     const terms = [{ matchExpressions: [{ key: "cores", operator: "Gt" as const, values: ["4"] }] }];
     const affinity = { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms: terms } } };
-    expect([on(node("a", [], { cores: "8" }), { affinity }).run, on(node("a", [], { cores: "2" }), { affinity }).run]).toEqual([
+    expect([on(node("a", [], { cores: "8" }), { affinity }).shouldRun, on(node("a", [], { cores: "2" }), { affinity }).shouldRun]).toEqual([
       true,
       false,
     ]);
@@ -275,7 +278,7 @@ describe("a Job", () => {
   const condition = async (c: Awaited<ReturnType<typeof cluster>>, type: string) =>
     (await resource(c.api, jobs, "default").get("work")).status?.conditions?.find((x) => x.type === type && x.status === "True");
 
-  test("runs as many at a time as it may until enough have succeeded", async () => {
+  test("runs up to `parallelism` pods until enough have succeeded", async () => {
     const c = await cluster("job-controller");
     await resource(c.api, jobs, "default").create(work({ parallelism: 2, completions: 5 }));
     const done = new Set<string>();
@@ -296,7 +299,7 @@ describe("a Job", () => {
     await until("no finalizers", async () => (await c.list()).every((p) => !p.metadata.finalizers?.length));
   });
 
-  test("by index runs each of them once", async () => {
+  test("that is Indexed runs each index once", async () => {
     const c = await cluster("job-controller");
     await resource(c.api, jobs, "default").create(work({ completionMode: "Indexed", parallelism: 3, completions: 4 }));
     await until("its completion", async () => {
@@ -328,7 +331,7 @@ describe("a Job", () => {
     expect(await condition(c, "Suspended")).toBeUndefined();
   });
 
-  test("that is finished goes after its time to live", async () => {
+  test("that is finished is deleted after ttlSecondsAfterFinished", async () => {
     const c = await cluster("job-controller", "ttl-after-finished-controller");
     await resource(c.api, jobs as Collection<batchV1.Job>, "default").create(work({ ttlSecondsAfterFinished: 0 }));
     await until("a pod", async () => (await c.list()).length === 1);
@@ -336,7 +339,7 @@ describe("a Job", () => {
     await until("its deletion", async () => c.api.writes.some((w) => w.verb === "delete" && w.target.resource === "jobs"));
   });
 
-  test("writes its indexes short", () => {
+  test("compresses its indexes into ranges", () => {
     for (const text of ["", "0", "0,1", "0-2", "1,3-5,7,9,10"]) expect(formatIndexes(parseIndexes(text))).toBe(text);
     expect(() => parseIndexes("1-x")).toThrow(RangeError);
   });

@@ -43,10 +43,10 @@ export const managerFlags = {
 
 /** Throws a UsageError for a name that no controller has. */
 export async function checkControllers(controllers: readonly string[], gates: FeatureGates, warn: Warn): Promise<void> {
-  const { enabled, missing } = await import("../../controllers/table.ts");
-  missing(controllers, gates).forEach(warn);
+  const { enabledControllers, unimplementedWarnings } = await import("../../controllers/table.ts");
+  unimplementedWarnings(controllers, gates).forEach(warn);
   try {
-    enabled(controllers);
+    enabledControllers(controllers);
   } catch (error) {
     throw new UsageError(`invalid value for flag --controllers: ${(error as Error).message}`);
   }

@@ -1,4 +1,4 @@
-// Attaching on the API in memory; the test plays the scheduler, the driver's attacher and the kubelet.
+// Runs against the in-memory API. The test acts as the scheduler, the external attacher and the kubelet.
 import { afterEach, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { SimulatedClock } from "../../client/clock.ts";
@@ -46,7 +46,7 @@ async function cluster(attachRequired = true) {
   };
 }
 
-test("a volume is attached where a pod needs it, and moves on when the kubelet has let it go", async () => {
+test("a volume is attached to its pod's node, and moves only after the kubelet has unmounted it", async () => {
   const c = await cluster();
   await c.run("a", "one");
   await until("an attachment", async () => (await c.on()).join() === "one");
@@ -60,18 +60,18 @@ test("a volume is attached where a pod needs it, and moves on when the kubelet h
   await c.status("one", { volumesInUse: [IN_USE] });
   await c.end("a");
   await c.run("b", "two");
-  const told = () =>
+  const reported = () =>
     c.api.writes
       .filter((w) => w.target.resource === "events")
       .map((w) => (w.object as { note?: string; message?: string }).message ?? (w.object as { note?: string }).note);
-  await until("the reason why it waits", async () => told().some((m) => m?.startsWith('Multi-Attach error for volume "pv"')));
+  await until("the reason why it waits", async () => reported().some((m) => m?.startsWith('Multi-Attach error for volume "pv"')));
   expect(await c.on()).toEqual(["one"]);
   await c.status("one", { volumesInUse: [] });
   await until("the move", async () => (await c.on()).join() === "two");
   expect(await attached()).toBe("");
 });
 
-test("attachments that others have made stay, whether their volume is there or not", async () => {
+test("VolumeAttachments of other controllers are kept, whether or not their volume exists", async () => {
   const c = await cluster();
   const names = ["of-a-volume", "of-none"];
   for (const [i, persistentVolumeName] of ["pv", "gone"].entries())
@@ -79,7 +79,7 @@ test("attachments that others have made stay, whether their volume is there or n
       metadata: { name: names[i]! },
       spec: { attacher: "x", nodeName: "one", source: { persistentVolumeName } },
     });
-  // Its own comes and goes, so it has looked at the node.
+  // Creating and deleting the controller's own attachment proves that it has synced the node.
   await c.run("a", "one");
   await until("an attachment", async () => (await c.on()).length === 3);
   await c.end("a");
@@ -87,7 +87,7 @@ test("attachments that others have made stay, whether their volume is there or n
   expect((await c.attachments.list()).items.map(({ metadata }) => metadata.name)).toEqual(names);
 });
 
-test("a node that is silent loses its volumes after six minutes", async () => {
+test("volumes are force-detached from an unready node after six minutes", async () => {
   const c = await cluster();
   await c.run("a", "one");
   await until("an attachment", async () => (await c.on()).join() === "one");
@@ -100,7 +100,7 @@ test("a node that is silent loses its volumes after six minutes", async () => {
   await until("its end", async () => (await c.on()).length === 0);
 });
 
-test("a driver that attaches nothing is not asked to", async () => {
+test("a driver with attachRequired: false gets no VolumeAttachment", async () => {
   const c = await cluster(false);
   await c.run("a", "one");
   await new Promise((resolve) => setTimeout(resolve, 30));

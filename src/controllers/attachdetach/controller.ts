@@ -1,4 +1,4 @@
-// The shell of attaching: watches what pods use, and looks at a node when that changes.
+// The attach/detach controller: syncs a node whenever the volumes of its pods change.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { claimOf } from "../../api/rules/pod-references.ts";
@@ -19,17 +19,18 @@ import {
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { podsByNode } from "../framework/pods-by-node.ts";
-import { attachmentName, reconcileNode, type Wanted } from "./core.ts";
+import { attachmentName, reconcileNode, type VolumeToAttach } from "./core.ts";
 
 const BY_NODE = "node";
 const BY_VOLUME = "volume";
 const BY_CLAIM = "attached claims";
 
-export const attachDetachController = (ctx: ControllerContext, forces: boolean): Controller => new AttachDetachController(ctx, forces);
+export const attachDetachController = (ctx: ControllerContext, forceDetachOnTimeout: boolean): Controller =>
+  new AttachDetachController(ctx, forceDetachOnTimeout);
 
 class AttachDetachController implements Controller {
   readonly #ctx: ControllerContext;
-  readonly #forces: boolean;
+  readonly #forceDetachOnTimeout: boolean;
   readonly #events: EventSink;
   readonly #queue: WorkQueue;
   readonly #nodes: Informer<core.Node>;
@@ -38,14 +39,14 @@ class AttachDetachController implements Controller {
   readonly #volumes: Informer<core.PersistentVolume>;
   readonly #attachments: Informer<storage.VolumeAttachment>;
   readonly #drivers: Informer<storage.CSIDriver>;
-  /** Made a moment ago, so that the cache may not show them. */
-  readonly #made = new Map<string, storage.VolumeAttachment>();
-  /** By attachment, since when nobody needs it. */
-  readonly #unused = new Map<string, number>();
+  /** Attachments that were just created, and that the cache may not show yet. */
+  readonly #created = new Map<string, storage.VolumeAttachment>();
+  /** When each attachment stopped being needed. */
+  readonly #detachRequestedAt = new Map<string, number>();
 
-  constructor(ctx: ControllerContext, forces: boolean) {
+  constructor(ctx: ControllerContext, forceDetachOnTimeout: boolean) {
     this.#ctx = ctx;
-    this.#forces = forces;
+    this.#forceDetachOnTimeout = forceDetachOnTimeout;
     this.#events = ctx.events("attachdetach-controller");
     this.#queue = new WorkQueue("attach_detach", (name) => this.#reconcile(name), queueOptions(ctx, 8));
     this.#drivers = ctx.informers.for(csiDrivers);
@@ -57,42 +58,43 @@ class AttachDetachController implements Controller {
       .for(volumeAttachments)
       .addIndex(BY_NODE, (a) => [a.spec.nodeName])
       .addIndex(BY_VOLUME, (a) => (a.spec.source.persistentVolumeName ? [a.spec.source.persistentVolumeName] : []));
-    const wake = (pod: core.Pod) => {
+    const enqueuePod = (pod: core.Pod) => {
       if (pod.spec.nodeName && claimsOf(pod).length > 0) this.#queue.add(pod.spec.nodeName);
     };
-    this.#pods.on({ add: wake, update: (_, pod) => wake(pod), delete: wake });
-    // The caches may show a pod before what it uses.
-    const wakeUsers = (claim: string) => this.#pods.lister.byIndex(BY_CLAIM, claim).forEach(wake);
-    const wakeFor = ({ spec: { claimRef } }: core.PersistentVolume) => claimRef && wakeUsers(`${claimRef.namespace}/${claimRef.name}`);
+    this.#pods.on({ add: enqueuePod, update: (_, pod) => enqueuePod(pod), delete: enqueuePod });
+    // A pod may reach the cache before its PVC or PV.
+    const enqueueClaim = (claim: string) => this.#pods.lister.byIndex(BY_CLAIM, claim).forEach(enqueuePod);
+    const enqueueVolume = ({ spec: { claimRef } }: core.PersistentVolume) =>
+      claimRef && enqueueClaim(`${claimRef.namespace}/${claimRef.name}`);
     this.#claims.on({
-      add: (claim) => wakeUsers(keyOf(claim)),
-      update: (before, after) => before.spec.volumeName !== after.spec.volumeName && wakeUsers(keyOf(after)),
+      add: (claim) => enqueueClaim(keyOf(claim)),
+      update: (before, after) => before.spec.volumeName !== after.spec.volumeName && enqueueClaim(keyOf(after)),
     });
-    this.#volumes.on({ add: wakeFor });
+    this.#volumes.on({ add: enqueueVolume });
     this.#nodes.on({
       add: ({ metadata }) => this.#queue.add(metadata.name!),
       update: (before, after) => {
         const key = ({ status, spec }: core.Node) => JSON.stringify([status?.volumesInUse, status?.volumesAttached, spec?.taints]);
-        if (this.#has(after.metadata.name!) && key(before) !== key(after)) this.#queue.add(after.metadata.name!);
+        if (this.#hasAttachments(after.metadata.name!) && key(before) !== key(after)) this.#queue.add(after.metadata.name!);
       },
       delete: ({ metadata }) => this.#queue.add(metadata.name!),
     });
-    const look = (a: storage.VolumeAttachment) => this.#queue.add(a.spec.nodeName);
+    const enqueueAttachment = (a: storage.VolumeAttachment) => this.#queue.add(a.spec.nodeName);
     this.#attachments.on({
       add: (a) => {
-        this.#made.delete(a.metadata.name!);
-        look(a);
+        this.#created.delete(a.metadata.name!);
+        enqueueAttachment(a);
       },
       update: (before, after) => {
-        this.#tell(before, after);
-        look(after);
+        this.#recordAttachEvents(before, after);
+        enqueueAttachment(after);
       },
       delete: (gone) => {
-        this.#unused.delete(gone.metadata.name!);
-        look(gone);
+        this.#detachRequestedAt.delete(gone.metadata.name!);
+        enqueueAttachment(gone);
         // Another node may wait for the volume.
         const volume = this.#volumes.lister.get(gone.spec.source.persistentVolumeName ?? "");
-        if (volume) wakeFor(volume);
+        if (volume) enqueueVolume(volume);
       },
     });
   }
@@ -105,7 +107,7 @@ class AttachDetachController implements Controller {
     return this.#queue.stop();
   }
 
-  async #nodeNow(name: string): Promise<core.Node | undefined> {
+  async #getLiveNode(name: string): Promise<core.Node | undefined> {
     try {
       return await resource(this.#ctx.transport, nodes).get(name);
     } catch (error) {
@@ -114,14 +116,14 @@ class AttachDetachController implements Controller {
     }
   }
 
-  #has(node: string): boolean {
+  #hasAttachments(node: string): boolean {
     return this.#attachments.lister.byIndex(BY_NODE, node).length > 0;
   }
 
   async #reconcile(name: string): Promise<Outcome> {
     const now = this.#ctx.clock.elapsed();
-    const wanted = this.#wantedOn(name);
-    for (const key of wanted.keys()) this.#unused.delete(key);
+    const wanted = this.#desiredVolumes(name);
+    for (const key of wanted.keys()) this.#detachRequestedAt.delete(key);
     const planWith = (node: core.Node | undefined) =>
       reconcileNode({
         name,
@@ -129,36 +131,36 @@ class AttachDetachController implements Controller {
         wanted,
         attachments: this.#attachments.lister.byIndex(BY_NODE, name),
         volume: (volume) => this.#volumes.lister.get(volume),
-        elsewhere: ({ metadata }) =>
-          [...this.#attachments.lister.byIndex(BY_VOLUME, metadata.name!), ...this.#made.values()].filter(
+        otherAttachments: ({ metadata }) =>
+          [...this.#attachments.lister.byIndex(BY_VOLUME, metadata.name!), ...this.#created.values()].filter(
             ({ spec }) => spec.source.persistentVolumeName === metadata.name && spec.nodeName !== name,
           ),
         unusedSince: (attachment) => {
-          if (!this.#unused.has(attachment)) this.#unused.set(attachment, now);
-          return this.#unused.get(attachment)!;
+          if (!this.#detachRequestedAt.has(attachment)) this.#detachRequestedAt.set(attachment, now);
+          return this.#detachRequestedAt.get(attachment)!;
         },
         now,
-        forces: this.#forces,
+        forceDetachOnTimeout: this.#forceDetachOnTimeout,
       });
     let plan = planWith(this.#nodes.lister.get(name));
-    // A cache may not know yet that the kubelet has mounted a volume, which is not to be taken from under it.
-    if (plan.writes.some(({ op }) => op === "delete")) plan = planWith(await this.#nodeNow(name));
+    // The cached node may not show yet that the kubelet has mounted the volume, so read the live node before a detach.
+    if (plan.writes.some(({ op }) => op === "delete")) plan = planWith(await this.#getLiveNode(name));
     for (const write of plan.writes) {
-      // Noted before it is there: another node's look may come between.
-      if (write.op === "create") this.#made.set(write.object.metadata.name!, write.object as storage.VolumeAttachment);
+      // Record the attachment first: another node may be synced while the request is in flight.
+      if (write.op === "create") this.#created.set(write.object.metadata.name!, write.object as storage.VolumeAttachment);
       try {
         await execute(this.#ctx.transport, this.#events, write);
       } catch (error) {
-        if (write.op === "create") this.#made.delete(write.object.metadata.name!);
-        // Made already, or another has its name by now: an event will tell.
+        if (write.op === "create") this.#created.delete(write.object.metadata.name!);
+        // The attachment already exists or was replaced. A watch event will requeue the node.
         if (!isAlreadyExists(error) && !(write.op === "delete" && isConflict(error))) throw error;
       }
     }
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  #wantedOn(node: string): Map<string, Wanted> {
-    const wanted = new Map<string, Wanted>();
+  #desiredVolumes(node: string): Map<string, VolumeToAttach> {
+    const wanted = new Map<string, VolumeToAttach>();
     for (const pod of this.#pods.lister.byIndex(podsByNode.name, node)) {
       if (isTerminal(pod)) continue;
       for (const key of claimsOf(pod)) {
@@ -172,13 +174,13 @@ class AttachDetachController implements Controller {
     return wanted;
   }
 
-  /** Says to the pods that wait for the volume how its attachment went. */
-  #tell(before: storage.VolumeAttachment, after: storage.VolumeAttachment): void {
+  /** Records the result of an attach as an event on each pod that uses the volume. */
+  #recordAttachEvents(before: storage.VolumeAttachment, after: storage.VolumeAttachment): void {
     const volume = after.spec.source.persistentVolumeName;
     const error = after.status?.attachError?.message;
     const isDone = !before.status?.attached && after.status?.attached;
     if (!isDone && (!error || error === before.status?.attachError?.message)) return;
-    for (const pod of this.#wantedOn(after.spec.nodeName).get(after.metadata.name!)?.pods ?? []) {
+    for (const pod of this.#desiredVolumes(after.spec.nodeName).get(after.metadata.name!)?.pods ?? []) {
       const to = referenceTo(pod, pods);
       if (isDone) this.#events.event(to, "Normal", "SuccessfulAttachVolume", `AttachVolume.Attach succeeded for volume "${volume}" `);
       else this.#events.event(to, "Warning", "FailedAttachVolume", `AttachVolume.Attach failed for volume "${volume}" : ${error}`);

@@ -24,7 +24,7 @@ const token = (id: string, more: Record<string, string> = {}): core.Secret => ({
   ),
 });
 
-test("cluster-info is signed with each token that may, until its time is over, and then the token goes", async () => {
+test("cluster-info is signed with each signing token until the token expires and is deleted", async () => {
   const clock = new SimulatedClock();
   const api = new MemoryApi(clock);
   const manager = new ControllerManager({ transport: api, clock, controllers: ["bootstrapsigner", "tokencleaner"] });

@@ -1,4 +1,4 @@
-// Deletes bootstrap tokens whose time is over (k8s.io/kubernetes/pkg/controller/bootstrap, tokencleaner.go).
+// Deletes expired bootstrap tokens (k8s.io/kubernetes/pkg/controller/bootstrap, tokencleaner.go).
 import { BOOTSTRAP_TOKEN, bootstrapEnd } from "../../api/rules/bootstrap-tokens.ts";
 import { isConflict } from "../../api/status.ts";
 import { keyOf, secrets } from "../../client/resources.ts";
@@ -19,7 +19,7 @@ export function tokenCleaner(ctx: ControllerContext): Controller {
       try {
         await execute(ctx.transport, sink, remove(secrets, token));
       } catch (error) {
-        // Another has its name by now.
+        // A conflict means that the Secret was recreated.
         if (!isConflict(error)) throw error;
       }
       return;

@@ -1,5 +1,5 @@
-// Signs the ConfigMap by which `kubeadm join` gets to know a cluster, once with each
-// bootstrap token (k8s.io/kubernetes/pkg/controller/bootstrap, bootstrapsigner.go).
+// Signs the cluster-info ConfigMap with each bootstrap token, for the discovery of `kubeadm join`
+// (k8s.io/kubernetes/pkg/controller/bootstrap, bootstrapsigner.go).
 import { createHmac } from "node:crypto";
 import type * as core from "../../api/gen/core/v1.ts";
 import { BOOTSTRAP_PREFIX, BOOTSTRAP_TOKEN, bootstrapEnd, bootstrapField } from "../../api/rules/bootstrap-tokens.ts";
@@ -13,30 +13,30 @@ const SIGNATURE = "jws-kubeconfig-";
 
 const base64url = (text: string) => Buffer.from(text).toString("base64url");
 
-/** A JWS whose payload stands elsewhere (RFC 7515, appendix F). */
-function detached(content: string, id: string, word: string): string {
+/** A JWS with detached content (RFC 7515, appendix F). */
+function computeDetachedSignature(content: string, id: string, secret: string): string {
   const header = base64url(JSON.stringify({ alg: "HS256", kid: id }));
-  return `${header}..${createHmac("sha256", word)
+  return `${header}..${createHmac("sha256", secret)
     .update(`${header}.${base64url(content)}`)
     .digest("base64url")}`;
 }
 
 /** The id and the secret of each token that may sign. */
-const signing = (tokens: readonly core.Secret[], now: number): [id: string, word: string][] =>
+const signingTokens = (tokens: readonly core.Secret[], now: number): [id: string, word: string][] =>
   tokens
     .filter((t) => bootstrapField(t, "usage-bootstrap-signing") === "true" && bootstrapEnd(t) > now)
     .filter((t) => t.metadata.name === `${BOOTSTRAP_PREFIX}${bootstrapField(t, "token-id")}`)
     .map((t): [string, string] => [bootstrapField(t, "token-id"), bootstrapField(t, "token-secret")])
-    .filter(([id, word]) => id !== "" && word !== "");
+    .filter(([id, secret]) => id !== "" && secret !== "");
 
-/** The ConfigMap with one signature a token; undefined where it has them. */
-export function signed(info: core.ConfigMap, tokens: readonly core.Secret[], now: number): core.ConfigMap | undefined {
+/** Returns the ConfigMap with one signature per token, or undefined if it is up to date. */
+export function signConfigMap(info: core.ConfigMap, tokens: readonly core.Secret[], now: number): core.ConfigMap | undefined {
   const { kubeconfig } = info.data ?? {};
   if (kubeconfig === undefined) return undefined;
   const others = Object.entries(info.data ?? {}).filter(([key]) => !key.startsWith(SIGNATURE));
   const data = Object.fromEntries([
     ...others,
-    ...signing(tokens, now).map(([id, word]) => [`${SIGNATURE}${id}`, detached(kubeconfig, id, word)]),
+    ...signingTokens(tokens, now).map(([id, secret]) => [`${SIGNATURE}${id}`, computeDetachedSignature(kubeconfig, id, secret)]),
   ]);
   const keys = Object.keys(data);
   const isSame = keys.length === Object.keys(info.data ?? {}).length && keys.every((key) => info.data?.[key] === data[key]);
@@ -54,7 +54,7 @@ export function bootstrapSigner(ctx: ControllerContext): Controller {
       const present = info.lister.get(key);
       if (!present) return;
       const now = ctx.clock.now();
-      const next = signed(present, tokens.lister.list(), now);
+      const next = signConfigMap(present, tokens.lister.list(), now);
       if (next) await execute(ctx.transport, sink, update(configMaps, next));
       const end = Math.min(
         ...tokens.lister
@@ -67,7 +67,7 @@ export function bootstrapSigner(ctx: ControllerContext): Controller {
     queueOptions(ctx, 1),
   );
   info.on({ add: (o) => queue.add(keyOf(o)), update: (_, o) => queue.add(keyOf(o)) });
-  const wake = () => queue.add(CLUSTER_INFO);
-  tokens.on({ add: wake, update: wake, delete: wake });
+  const enqueue = () => queue.add(CLUSTER_INFO);
+  tokens.on({ add: enqueue, update: enqueue, delete: enqueue });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

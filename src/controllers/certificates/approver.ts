@@ -1,4 +1,4 @@
-// Approves what new kubelets ask for, where whoever asks has the right to it.
+// Approves CSRs for kubelet client certificates if a SubjectAccessReview allows the requester.
 import type * as authorization from "../../api/gen/authorization/v1.ts";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { builtin, certificateSigningRequests, keyOf, resource } from "../../client/resources.ts";
@@ -6,7 +6,7 @@ import { WorkQueue } from "../../client/workqueue.ts";
 import { readRequest } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import type { Write } from "../framework/write.ts";
-import { nodeClient, pemOf } from "./core.ts";
+import { pemOf, recognizeNodeClient } from "./core.ts";
 
 const subjectAccessReviews = builtin("authorization.k8s.io/v1/SubjectAccessReview");
 const GROUP = "certificates.k8s.io";
@@ -20,14 +20,14 @@ export function certificateApprovingController(ctx: ControllerContext, workers: 
   const sink = ctx.events("certificate-controller");
   const requests = ctx.informers.for(certificateSigningRequests);
 
-  const may = async ({ spec }: certificates.CertificateSigningRequest, subresource: string): Promise<boolean> => {
+  const authorize = async ({ spec }: certificates.CertificateSigningRequest, subresource: string): Promise<boolean> => {
     const { username: user = "", uid, groups, extra } = spec;
     const resourceAttributes = { group: GROUP, resource: "certificatesigningrequests", verb: "create", subresource, version: "*" };
     const review = { metadata: {}, spec: { user, uid, groups, extra, resourceAttributes } } as authorization.SubjectAccessReview;
     return (await resource(ctx.transport, subjectAccessReviews).create(review)).status?.allowed ?? false;
   };
 
-  const undecided = ({ spec, status }: certificates.CertificateSigningRequest) =>
+  const isPending = ({ spec, status }: certificates.CertificateSigningRequest) =>
     spec.signerName === "kubernetes.io/kube-apiserver-client-kubelet" &&
     !status?.certificate &&
     !status?.conditions?.some(({ type }) => type === "Approved" || type === "Denied");
@@ -36,12 +36,12 @@ export function certificateApprovingController(ctx: ControllerContext, workers: 
     "certificate",
     async (name) => {
       const request = requests.lister.get(name);
-      if (!request || !undecided(request)) return;
-      const right = nodeClient(request, readRequest(pemOf(request)));
-      if (!right) return;
-      // Who may ask for any node may ask for his own.
-      for (const subresource of new Set([right, "nodeclient" as const])) {
-        if (!(await may(request, subresource))) continue;
+      if (!request || !isPending(request)) return;
+      const permission = recognizeNodeClient(request, readRequest(pemOf(request)));
+      if (!permission) return;
+      // The nodeclient permission includes selfnodeclient.
+      for (const subresource of new Set([permission, "nodeclient" as const])) {
+        if (!(await authorize(request, subresource))) continue;
         const approved = { type: "Approved", status: "True", reason: "AutoApproved", message: messages[subresource] };
         const conditions = [...(request.status?.conditions ?? []), approved];
         const object = { ...request, status: { ...request.status, conditions } };
@@ -52,9 +52,9 @@ export function certificateApprovingController(ctx: ControllerContext, workers: 
     },
     queueOptions(ctx, workers),
   );
-  const look = (request: certificates.CertificateSigningRequest) => {
-    if (undecided(request)) queue.add(keyOf(request));
+  const enqueue = (request: certificates.CertificateSigningRequest) => {
+    if (isPending(request)) queue.add(keyOf(request));
   };
-  requests.on({ add: look, update: (_, request) => look(request) });
+  requests.on({ add: enqueue, update: (_, request) => enqueue(request) });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

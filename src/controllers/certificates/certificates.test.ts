@@ -1,7 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import type { Requested } from "../../platform/crypto/certificate-request.ts";
-import { grant, isOver, signers } from "./core.ts";
+import { isExpired, signers, signingPolicy } from "./core.ts";
 
 const node: Requested = {
   commonName: "system:node:one",
@@ -11,7 +11,7 @@ const node: Requested = {
 const client = ["digital signature", "key encipherment", "client auth"];
 const server = ["digital signature", "key encipherment", "server auth"];
 
-describe("why a signer refuses a request", () => {
+describe("a signer validates a CSR", () => {
   type Row = [signer: keyof typeof signers, asked: Partial<Requested>, usages: string[], fault: string | undefined];
   const rows: Row[] = [
     ["kubernetes.io/kube-apiserver-client-kubelet", {}, client, undefined],
@@ -41,10 +41,10 @@ describe("why a signer refuses a request", () => {
   });
 });
 
-test("a certificate lasts as long as was asked, within ten minutes and what the signer gives", () => {
+test("a certificate has the requested duration, between ten minutes and the signer's maximum", () => {
   const [year, now] = [31_536_000_000, Date.parse("2026-01-01T00:00:00Z")];
   const minutes = (expirationSeconds?: number) => {
-    const { notBefore, notAfter } = grant({ expirationSeconds } as certificates.CertificateSigningRequestSpec, year, now);
+    const { notBefore, notAfter } = signingPolicy({ expirationSeconds } as certificates.CertificateSigningRequestSpec, year, now);
     return [notBefore, notAfter].map((t) => (t.getTime() - now) / 60_000);
   };
   expect(minutes(60)).toEqual([-5, 10]);
@@ -54,13 +54,13 @@ test("a certificate lasts as long as was asked, within ten minutes and what the 
   expect(minutes(10 * 31_536_000)).toEqual(minutes());
 });
 
-test("requests go an hour after their answer, and a day after nobody answered", () => {
+test("a CSR is deleted an hour after it was decided, or after a day if it is still pending", () => {
   const now = Date.parse("2026-01-02T12:00:00Z");
   const at = (hours: number) => new Date(now - hours * 3_600_000).toISOString();
   const over = (age: number, types: string[], certificate?: string, end?: Date) => {
     const conditions = types.map((type) => ({ type, status: "True", lastUpdateTime: at(age) }));
     const request = { metadata: { name: "r", creationTimestamp: at(age) }, status: { conditions, certificate } };
-    return isOver(request as certificates.CertificateSigningRequest, end, now);
+    return isExpired(request as certificates.CertificateSigningRequest, end, now);
   };
   expect([over(23, []), over(25, [])]).toEqual([false, true]);
   expect([over(0.5, ["Denied"]), over(2, ["Denied"])]).toEqual([false, true]);

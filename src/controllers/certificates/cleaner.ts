@@ -1,14 +1,14 @@
-// Deletes requests for certificates that nobody needs any more.
+// Deletes old CertificateSigningRequests.
 import type { Timer } from "../../client/clock.ts";
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { endOf } from "../../platform/crypto/certificate-request.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove } from "../framework/write.ts";
-import { isOver } from "./core.ts";
+import { isExpired } from "./core.ts";
 
-/** Milliseconds between looks at all requests. */
-const PERIOD = 3_600_000;
+/** Milliseconds. */
+const POLLING_INTERVAL = 3_600_000;
 
 export function certificateCleanerController(ctx: ControllerContext): Controller {
   const sink = ctx.events("certificate-controller");
@@ -21,18 +21,18 @@ export function certificateCleanerController(ctx: ControllerContext): Controller
       if (!request) return;
       const { certificate } = request.status ?? {};
       const end = certificate ? endOf(Buffer.from(certificate, "base64").toString()) : undefined;
-      if (isOver(request, end, ctx.clock.now())) await execute(ctx.transport, sink, remove(certificateSigningRequests, request));
+      if (isExpired(request, end, ctx.clock.now())) await execute(ctx.transport, sink, remove(certificateSigningRequests, request));
     },
     queueOptions(ctx, 1),
   );
-  const look = () => {
+  const enqueueAll = () => {
     for (const request of lister.list()) queue.add(keyOf(request));
-    timer = ctx.clock.after(PERIOD, look);
+    timer = ctx.clock.after(POLLING_INTERVAL, enqueueAll);
   };
   return {
     start() {
       queue.start();
-      look();
+      enqueueAll();
     },
     async stop() {
       timer?.cancel();

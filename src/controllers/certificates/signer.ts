@@ -1,4 +1,4 @@
-// Answers approved requests to the signers of kubernetes.io with certificates.
+// Issues certificates for approved CSRs of the kubernetes.io signers.
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import { certificateSigningRequests, keyOf } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
@@ -6,46 +6,46 @@ import { readRequest, signRequest } from "../../platform/crypto/certificate-requ
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
-import { grant, hasCondition, isSigner, pemOf, signers } from "./core.ts";
+import { hasCondition, isSigner, pemOf, signers, signingPolicy } from "./core.ts";
 
-/** @param longest milliseconds that a certificate may last */
+/** @param maxDuration The longest validity of a certificate, in milliseconds. */
 export function certificateSigningController(
   ctx: ControllerContext,
   authorityOf: NonNullable<ManagerSettings["authorityOf"]>,
-  longest: number,
+  maxDuration: number,
   workers: number,
 ): Controller {
   const sink = ctx.events("certificate-controller");
   const requests = ctx.informers.for(certificateSigningRequests);
-  const waits = (request: certificates.CertificateSigningRequest) =>
+  const needsSigning = (request: certificates.CertificateSigningRequest) =>
     hasCondition(request, "Approved") && !hasCondition(request, "Failed") && !request.status?.certificate;
 
   const queue = new WorkQueue(
     "certificate",
     async (name) => {
       const request = requests.lister.get(name);
-      if (!request || !waits(request)) return;
+      if (!request || !needsSigning(request)) return;
       const { signerName: signer } = request.spec;
       if (!isSigner(signer)) return;
-      const authority = authorityOf(signer);
-      if (!authority) return;
+      const ca = authorityOf(signer);
+      if (!ca) return;
       const [pem, { usages = [] }] = [pemOf(request), request.spec];
-      const fault = signers[signer](readRequest(pem), usages);
+      const invalid = signers[signer](readRequest(pem), usages);
       const status = { ...request.status };
-      if (fault) {
-        const failed = { type: "Failed", status: "True", reason: "SignerValidationFailure", message: fault };
+      if (invalid) {
+        const failed = { type: "Failed", status: "True", reason: "SignerValidationFailure", message: invalid };
         status.conditions = [...(status.conditions ?? []), failed];
       } else {
-        const certificate = signRequest(pem, grant(request.spec, longest, ctx.clock.now()), authority);
+        const certificate = signRequest(pem, signingPolicy(request.spec, maxDuration, ctx.clock.now()), ca);
         status.certificate = Buffer.from(certificate).toString("base64");
       }
       await execute(ctx.transport, sink, updateStatus(certificateSigningRequests, { ...request, status }));
     },
     queueOptions(ctx, workers),
   );
-  const look = (request: certificates.CertificateSigningRequest) => {
-    if (waits(request)) queue.add(keyOf(request));
+  const enqueue = (request: certificates.CertificateSigningRequest) => {
+    if (needsSigning(request)) queue.add(keyOf(request));
   };
-  requests.on({ add: look, update: (_, request) => look(request) });
+  requests.on({ add: enqueue, update: (_, request) => enqueue(request) });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

@@ -19,10 +19,10 @@ export function clusterRoleAggregationController(ctx: ControllerContext): Contro
     },
     queueOptions(ctx, 5),
   );
-  // Any role may have become a part of another, or may be none any more.
-  const look = () => {
+  // A change to any role can add it to, or remove it from, any aggregated role.
+  const enqueueAll = () => {
     for (const role of all.lister.list()) if (role.aggregationRule) queue.add(keyOf(role));
   };
-  all.on({ add: look, update: look, delete: look });
+  all.on({ add: enqueueAll, update: enqueueAll, delete: enqueueAll });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

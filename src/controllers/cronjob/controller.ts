@@ -1,4 +1,4 @@
-// The shell of CronJobs.
+// The CronJob controller: watches CronJobs and Jobs, and executes the plans of core.ts.
 import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import { isAlreadyExists, isNamespaceTerminating, isNotFound } from "../../api/status.ts";
@@ -8,16 +8,16 @@ import type { Informer } from "../../client/informer.ts";
 import { type Collection, cronJobs, jobs, keyOf } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
-import { byController, controllerOf, isControlledBy } from "../framework/owners.ts";
+import { byController, controllerOf, isControlledBy } from "../framework/controller-ref-manager.ts";
+import { Expectations } from "../framework/expectations.ts";
 import { messageOf } from "../framework/pod-control.ts";
-import { UnseenWrites } from "../framework/unseen-writes.ts";
 import { create, updateStatus } from "../framework/write.ts";
 import { finishedCondition } from "../job/core.ts";
-import { isNoted, reconcileCronJob, started } from "./core.ts";
+import { inActiveList, reconcileCronJob, withActiveJob } from "./core.ts";
 
-/** Milliseconds between looks at the clock. */
+/** Milliseconds between checks for a jump of the wall clock. */
 const CLOCK_PERIOD = 30_000;
-/** A clock that is off by more than this after such a time was set, or the machine slept and its timers with it. */
+/** A larger drift within one period means that the clock was set or the machine was suspended. */
 const CLOCK_TOLERANCE = 2_000;
 
 export function cronJobController(ctx: ControllerContext, workers: number): Controller {
@@ -30,23 +30,23 @@ class CronJobController implements Controller {
   readonly #crons: Informer<batchV1.CronJob>;
   readonly #jobs: Informer<batchV1.Job>;
   readonly #queue: WorkQueue;
-  readonly #writes: UnseenWrites;
+  readonly #expectations: Expectations;
   #timer: Timer | undefined;
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
-    this.#writes = new UnseenWrites(ctx.clock);
+    this.#expectations = new Expectations(ctx.clock);
     this.#events = ctx.events("cronjob-controller");
     this.#crons = ctx.informers.for(cronJobs);
     this.#jobs = ctx.informers.for(jobs).addIndex(byController.name, byController.values);
     this.#queue = new WorkQueue("cronjob", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     const enqueue = (c: batchV1.CronJob) => this.#queue.add(keyOf(c));
-    this.#crons.on({ add: enqueue, update: (_, c) => enqueue(c), delete: (c) => this.#writes.forget(keyOf(c)) });
-    const wake = (job: batchV1.Job) => {
+    this.#crons.on({ add: enqueue, update: (_, c) => enqueue(c), delete: (c) => this.#expectations.forget(keyOf(c)) });
+    const enqueueOwner = (job: batchV1.Job) => {
       const ref = controllerOf(job);
       if (ref?.kind === cronJobs.kind) this.#queue.add(`${job.metadata.namespace}/${ref.name}`);
     };
-    this.#jobs.on({ add: wake, update: (_, job) => wake(job), delete: wake });
+    this.#jobs.on({ add: enqueueOwner, update: (_, job) => enqueueOwner(job), delete: enqueueOwner });
   }
 
   start(): void {
@@ -71,34 +71,34 @@ class CronJobController implements Controller {
   async #reconcile(key: string): Promise<Outcome> {
     const cached = this.#crons.lister.get(key);
     if (!cached) return;
-    const { cron, owned } = await this.#view(key, this.#writes.latest(key, cached));
+    const { cron, owned } = await this.#getCronJobAndJobs(key, this.#expectations.latest(key, cached));
     const plan = reconcileCronJob(cron, owned, this.#ctx.clock.now());
     await executeAll(this.#ctx.transport, this.#events, plan.writes);
     let { status } = plan;
     if (plan.start) {
-      const made = await this.#start(cron, plan.start.job);
-      if (made === "ended") return;
-      if (made) status = started(status, made, plan.start.at);
+      const created = await this.#createJob(cron, plan.start.job);
+      if (created === "ended") return;
+      if (created) status = withActiveJob(status, created, plan.start.at);
     }
     if (!deepEqual(status, cron.status ?? {})) {
       const written = await execute(this.#ctx.transport, this.#events, updateStatus(cronJobs, { ...cron, status }));
-      if (written) this.#writes.wrote(key, written);
+      if (written) this.#expectations.wrote(key, written);
     }
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  /** The caches may each lag behind: where they do not fit each other, the apiserver tells. */
-  async #view(key: string, cron: batchV1.CronJob): Promise<{ cron: batchV1.CronJob; owned: batchV1.Job[] }> {
+  /** Either cache may be stale. If they disagree, this reads from the API server. */
+  async #getCronJobAndJobs(key: string, cron: batchV1.CronJob): Promise<{ cron: batchV1.CronJob; owned: batchV1.Job[] }> {
     const owned = [...this.#jobs.lister.byIndex(byController.name, byController.of(cron))];
     for (const a of cron.status?.active ?? []) {
       if (owned.some((j) => j.metadata.uid === a.uid)) continue;
       const job = await this.#get(jobs, a.namespace, a.name);
       if (job?.metadata.uid === a.uid) owned.push(job!);
     }
-    if (owned.every((j) => finishedCondition(j) || isNoted(cron, j))) return { cron, owned };
+    if (owned.every((j) => finishedCondition(j) || inActiveList(cron, j))) return { cron, owned };
     const fresh = await this.#get(cronJobs, cron.metadata.namespace, cron.metadata.name);
     if (fresh?.metadata.uid !== cron.metadata.uid) return { cron, owned };
-    this.#writes.wrote(key, fresh!);
+    this.#expectations.wrote(key, fresh!);
     return { cron: fresh!, owned };
   }
 
@@ -111,22 +111,22 @@ class CronJobController implements Controller {
     }
   }
 
-  /** Gives the Job, which may have been made before we were interrupted; undefined when its name is another's. */
-  async #start(cron: batchV1.CronJob, job: batchV1.Job): Promise<batchV1.Job | "ended" | undefined> {
-    const say = (type: "Normal" | "Warning", reason: string, message: string) =>
+  /** Returns the Job, which an interrupted sync may already have created, or undefined if another Job has its name. */
+  async #createJob(cron: batchV1.CronJob, job: batchV1.Job): Promise<batchV1.Job | "ended" | undefined> {
+    const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(cron, cronJobs), type, reason, message);
     try {
-      const made = (await execute(this.#ctx.transport, this.#events, create(jobs, job))) as batchV1.Job;
-      say("Normal", "SuccessfulCreate", `Created job ${made.metadata.name}`);
-      return made;
+      const created = (await execute(this.#ctx.transport, this.#events, create(jobs, job))) as batchV1.Job;
+      recordEvent("Normal", "SuccessfulCreate", `Created job ${created.metadata.name}`);
+      return created;
     } catch (error) {
       if (isNamespaceTerminating(error)) return "ended";
       if (!isAlreadyExists(error)) {
-        say("Warning", "FailedCreate", `Error creating job: ${messageOf(error)}`);
+        recordEvent("Warning", "FailedCreate", `Error creating job: ${messageOf(error)}`);
         throw error;
       }
       const found = await this.#get(jobs, job.metadata.namespace, job.metadata.name);
-      return found && isControlledBy(found, cron) && !isNoted(cron, found) ? found : undefined;
+      return found && isControlledBy(found, cron) && !inActiveList(cron, found) ? found : undefined;
     }
   }
 }

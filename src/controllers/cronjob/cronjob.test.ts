@@ -8,7 +8,7 @@ import { SimulatedClock } from "../../client/clock.ts";
 import { cronJobs, jobs, resource } from "../../client/resources.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { ControllerManager } from "../mod.ts";
-import { type CronPlan, reconcileCronJob, started } from "./core.ts";
+import { type CronPlan, reconcileCronJob, withActiveJob } from "./core.ts";
 
 const at = (text: string) => Date.parse(text);
 
@@ -26,35 +26,35 @@ const job = (name: string, state?: "Complete" | "Failed", startTime: string | un
   },
 });
 /** As `kubectl create job --from` marks it. */
-const byHand = (j: batchV1.Job): batchV1.Job => ({
+const manual = (j: batchV1.Job): batchV1.Job => ({
   ...j,
   metadata: { ...j.metadata, annotations: { "cronjob.kubernetes.io/instantiate": "manual" } },
 });
 const active = (...names: string[]) => ({
   active: names.map((name) => ({ kind: "Job", namespace: "default", name, uid: name, apiVersion: "batch/v1" })),
 });
-const said = (plan: CronPlan) => [
+const eventsOf = (plan: CronPlan) => [
   ...plan.writes.map((w) => (w.op === "event" ? w.reason : w.op === "delete" ? `delete ${w.on.metadata.name}` : w.op)),
   ...(plan.start ? [`start ${timestamp(plan.start.at)}`] : []),
 ];
 
-describe("a start", () => {
+describe("a scheduled Job", () => {
   const run = (status: batchV1.CronJobStatus, spec: Partial<batchV1.CronJobSpec> = {}, owned: batchV1.Job[] = []) => ({
     status,
     spec,
     owned,
   });
   const cases: [name: string, now: string, ReturnType<typeof run>, said: string[], next?: string][] = [
-    ["is made when its time has come", "01:00:05", run({}), ["start 2026-01-01T01:00:00Z"], "02:00:00"],
+    ["is created at its schedule time", "01:00:05", run({}), ["start 2026-01-01T01:00:00Z"], "02:00:00"],
     ["is made once", "01:00:05", run({ lastScheduleTime: "2026-01-01T01:00:00Z" }), [], "02:00:00"],
     [
-      "is made once, also when its Job was deleted by hand",
+      "is created once, even if a user deleted it",
       "01:00:05",
       run({ lastScheduleTime: "2026-01-01T01:00:00Z", ...active("x") }),
       ["MissingJob"],
       "02:00:00",
     ],
-    ["that was missed is made late, of several the last", "05:30:00", run({}), ["start 2026-01-01T05:00:00Z"], "06:00:00"],
+    ["is created late for the most recent missed schedule", "05:30:00", run({}), ["start 2026-01-01T05:00:00Z"], "06:00:00"],
     [
       "that was missed for longer than startingDeadlineSeconds is not made",
       "05:30:00",
@@ -71,11 +71,11 @@ describe("a start", () => {
     ],
     ["waits for a clock that was set back", "01:30:00", run({ lastScheduleTime: "2026-01-01T03:00:00Z" }), [], "04:00:00"],
     ["is not made while suspended", "05:30:00", run({}, { suspend: true }), []],
-    ["is not made by a schedule that can't be read", "05:30:00", run({}, { schedule: "x" }), ["UnparseableSchedule"]],
+    ["is not created if the schedule is invalid", "05:30:00", run({}, { schedule: "x" }), ["UnparseableSchedule"]],
     ["is not made on days that never come", "05:30:00", run({}, { schedule: "0 0 31 2 *" }), ["InvalidSchedule"]],
     ["is not made in a zone that does not exist", "05:30:00", run({}, { timeZone: "Mars/Base" }), ["UnknownTimeZone"]],
     [
-      "is told of when more than 100 were missed",
+      "causes a warning if more than 100 schedules were missed",
       "05:30:30",
       run({}, { schedule: "* * * * *" }),
       ["TooManyMissedTimes", "start 2026-01-01T05:30:00Z"],
@@ -112,7 +112,7 @@ describe("a start", () => {
     ...(["Replace", "Forbid"] as const).map((concurrencyPolicy): (typeof cases)[number] => [
       `minds nothing that was made by hand and an earlier version noted, with ${concurrencyPolicy}`,
       "01:00:05",
-      run(active("manual"), { concurrencyPolicy }, [byHand(job("manual"))]),
+      run(active("manual"), { concurrencyPolicy }, [manual(job("manual"))]),
       ["UnexpectedJob", "start 2026-01-01T01:00:00Z"],
       "02:00:00",
     ]),
@@ -121,24 +121,24 @@ describe("a start", () => {
     test(name, () => {
       const time = at(`2026-01-01T${now}Z`);
       const plan = reconcileCronJob(cron(spec, status), owned, time);
-      expect(said(plan)).toEqual(expected);
+      expect(eventsOf(plan)).toEqual(expected);
       expect(plan.requeueAfter && timestamp(time + plan.requeueAfter)).toBe(next && `2026-01-01T${next}Z`);
     });
 
-  test("is named by its time, and tells it by the clocks of its zone", () => {
+  test("is named after its scheduled time, and annotated with it in the CronJob's time zone", () => {
     const plan = reconcileCronJob(cron({ timeZone: "Asia/Kolkata", schedule: "30 6 * * *" }), [], at("2026-01-01T01:00:05Z"));
     expect(plan.start?.job.metadata).toMatchObject({
       name: `c-${at("2026-01-01T01:00:00Z") / 60_000}`,
       annotations: { "batch.kubernetes.io/cronjob-scheduled-timestamp": "2026-01-01T06:30:00+05:30" },
     });
-    expect(started(plan.status, job("made"), plan.start!.at)).toMatchObject({
+    expect(withActiveJob(plan.status, job("made"), plan.start!.at)).toMatchObject({
       lastScheduleTime: "2026-01-01T01:00:00Z",
       active: [{ name: "made", uid: "made" }],
     });
   });
 });
 
-test("a schedule without a zone goes by the machine's clocks, which TZ names, or a file", () => {
+test("a schedule without a time zone uses the machine's, from TZ or a file", () => {
   const before = process.env.TZ;
   const dir = mkdtempSync(join(tmpdir(), "cronjob-"));
   mkdirSync(join(dir, "zoneinfo/Asia"), { recursive: true });
@@ -148,7 +148,7 @@ test("a schedule without a zone goes by the machine's clocks, which TZ names, or
     for (const zone of ["Asia/Kolkata", ":/usr/share/zoneinfo/Asia/Kolkata", `:${dir}/localtime`]) {
       process.env.TZ = zone;
       const plan = reconcileCronJob(cron({ timeZone: undefined, schedule: "30 6 * * *" }), [], at("2026-01-01T01:00:05Z"));
-      expect([zone, ...said(plan)]).toEqual([zone, "start 2026-01-01T01:00:00Z"]);
+      expect([zone, ...eventsOf(plan)]).toEqual([zone, "start 2026-01-01T01:00:00Z"]);
     }
   } finally {
     process.env.TZ = before ?? "UTC";
@@ -156,12 +156,12 @@ test("a schedule without a zone goes by the machine's clocks, which TZ names, or
   }
 });
 
-test("finished Jobs are noted, and the oldest beyond the limits deleted", () => {
+test("finished Jobs leave the active list, and the oldest beyond the history limits are deleted", () => {
   const done = [1, 2, 3, 4].map((n) => job(`ok-${n}`, "Complete", `2026-01-01T00:0${n}:00Z`));
   const failed = [job("bad-0", "Failed", ""), ...[1, 2].map((n) => job(`bad-${n}`, "Failed", `2026-01-01T00:0${n}:00Z`))];
   const status = { ...active("ok-4", "runs"), lastScheduleTime: "2026-01-01T00:00:00Z" };
   const plan = reconcileCronJob(cron({}, status), [...done, ...failed, job("runs"), job("manual")], at("2026-01-01T00:40:00Z"));
-  expect(said(plan)).toEqual([
+  expect(eventsOf(plan)).toEqual([
     "SawCompletedJob",
     "UnexpectedJob",
     ...["ok-1", "bad-1", "bad-2"].flatMap((name) => [`delete ${name}`, "SuccessfulDelete"]),
@@ -185,15 +185,15 @@ describe("the controller", () => {
     running.push(manager);
     await manager.start();
   };
-  const until = async (what: string, look: () => Promise<boolean>) => {
+  const until = async (what: string, check: () => Promise<boolean>) => {
     const deadline = Date.now() + 20_000;
-    while (!(await look())) {
+    while (!(await check())) {
       if (Date.now() > deadline) throw new Error(`never happened: ${what}`);
       await new Promise((resolve) => setTimeout(resolve, 1));
     }
   };
 
-  test("that ended between a start and its status goes on with the Job that it made", async () => {
+  test("reuses its Job after a crash between creating it and updating the status", async () => {
     const clock = new SimulatedClock(at("2026-01-01T00:00:00Z"));
     const api = new MemoryApi(clock);
     const crons = resource(api, cronJobs, "default");

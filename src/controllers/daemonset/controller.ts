@@ -1,4 +1,4 @@
-// The shell of DaemonSets.
+// The DaemonSet controller: watches DaemonSets, pods and nodes, and executes the plans of core.ts.
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -8,14 +8,14 @@ import type { Informer } from "../../client/informer.ts";
 import { daemonSets, keyOf, nodes } from "../../client/resources.ts";
 import { ExponentialLimiter, type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
+import { RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { hashOf, REVISION_LABEL, syncHistory, truncateHistory } from "../framework/history.ts";
 import { PodControl } from "../framework/pod-control.ts";
 import { untilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
-import { RECHECK_INTERVAL } from "../framework/unseen-writes.ts";
 import { updateStatus } from "../framework/write.ts";
 import { reconcileDaemonSet } from "./core.ts";
-import { placement } from "./placement.ts";
+import { nodeShouldRunDaemonPod } from "./placement.ts";
 
 export function daemonSetController(ctx: ControllerContext, workers: number): Controller {
   return new DaemonSetController(ctx, workers);
@@ -28,8 +28,8 @@ class DaemonSetController implements Controller {
   readonly #nodes: Informer<coreV1.Node>;
   readonly #revisions: Revisions<appsV1.DaemonSet>;
   readonly #queue: WorkQueue;
-  /** How long a node whose daemon pod fails again and again has to wait: 1 s to 15 min. */
-  readonly #backoff = new ExponentialLimiter(1000, 900_000);
+  /** Delays the replacement of a pod that keeps failing on a node, from 1 s to 15 min. */
+  readonly #failedPodsBackoff = new ExponentialLimiter(1000, 900_000);
   readonly #retryAt = new Map<string, number>();
 
   constructor(ctx: ControllerContext, workers: number) {
@@ -40,16 +40,16 @@ class DaemonSetController implements Controller {
       of: daemonSets,
       events: this.#events,
       matcher: (ds) => labelMatcher(ds.spec.selector),
-      wake: (key) => this.#queue.add(key),
+      enqueue: (key) => this.#queue.add(key),
     });
     this.#revisions = new Revisions(ctx, this.#events, daemonSets, (ds) => labelMatcher(ds.spec.selector));
     this.#nodes = ctx.informers.for(nodes);
     const enqueue = (ds: appsV1.DaemonSet) => this.#queue.add(keyOf(ds));
     this.#control.owners.on({ add: enqueue, update: (_, ds) => enqueue(ds), delete: enqueue });
     this.#nodes.on({
-      add: (node) => this.#wakeFor(node),
-      update: (before, after) => this.#wakeFor(after, before),
-      delete: (node) => this.#wakeFor(node),
+      add: (node) => this.#enqueueForNode(node),
+      update: (before, after) => this.#enqueueForNode(after, before),
+      delete: (node) => this.#enqueueForNode(node),
     });
   }
 
@@ -61,13 +61,13 @@ class DaemonSetController implements Controller {
     return this.#queue.stop();
   }
 
-  #wakeFor(node: coreV1.Node, before?: coreV1.Node): void {
+  #enqueueForNode(node: coreV1.Node, before?: coreV1.Node): void {
     for (const ds of this.#control.owners.lister.list()) {
-      const now = placement(ds.spec.template, node);
+      const now = nodeShouldRunDaemonPod(ds.spec.template, node);
       if (before) {
-        const then = placement(ds.spec.template, before);
-        if (then.run === now.run && then.stay === now.stay) continue;
-      } else if (!now.run && !now.stay) continue;
+        const then = nodeShouldRunDaemonPod(ds.spec.template, before);
+        if (then.shouldRun === now.shouldRun && then.shouldContinueRunning === now.shouldContinueRunning) continue;
+      } else if (!now.shouldRun && !now.shouldContinueRunning) continue;
       this.#queue.add(keyOf(ds));
     }
   }
@@ -78,7 +78,7 @@ class DaemonSetController implements Controller {
       this.#control.forget(key);
       return;
     }
-    // Its pods and revisions are the garbage collector's now, and its status stays as it was.
+    // The garbage collector handles the pods and revisions of a DaemonSet that is being deleted.
     if (set.metadata.deletionTimestamp) return;
     const history = syncHistory({
       of: daemonSets,
@@ -94,8 +94,8 @@ class DaemonSetController implements Controller {
       await execute(this.#ctx.transport, this.#events, updateStatus(daemonSets, { ...set, status }));
       return;
     }
-    const settled = await this.#control.settled(key, set);
-    const pods = await this.#control.claim(set);
+    const satisfied = await this.#control.satisfiedExpectations(key, set);
+    const pods = await this.#control.claimPods(set);
     const now = this.#ctx.clock.now();
     const backoffKey = (node: string) => `${set.metadata.uid}/${node}`;
     const plan = reconcileDaemonSet({
@@ -106,8 +106,8 @@ class DaemonSetController implements Controller {
       now,
       mayReplace: (node) => (this.#retryAt.get(backoffKey(node)) ?? 0) <= this.#ctx.clock.elapsed(),
     });
-    if (settled) {
-      for (const pod of plan.ended) this.#noteEnd(set, pod, backoffKey(pod.spec.nodeName ?? ""), key);
+    if (satisfied) {
+      for (const pod of plan.terminated) this.#recordTerminatedPod(set, pod, backoffKey(pod.spec.nodeName ?? ""), key);
       const failed = await this.#control.createAndRemove(key, set, plan.create, plan.remove);
       if (failed) throw failed.error;
     }
@@ -116,12 +116,12 @@ class DaemonSetController implements Controller {
       await execute(this.#ctx.transport, this.#events, updateStatus(daemonSets, { ...set, status: plan.status }));
     const live = new Set(pods.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? ""));
     await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10, "all"));
-    const again = untilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
-    if (!settled) return { requeueAfter: Math.min(again ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
-    return again === undefined ? undefined : { requeueAfter: again };
+    const requeueAfter = untilAvailable(pods, set.spec.minReadySeconds ?? 0, now);
+    if (!satisfied) return { requeueAfter: Math.min(requeueAfter ?? RECHECK_INTERVAL, RECHECK_INTERVAL) };
+    return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
-  #noteEnd(set: appsV1.DaemonSet, pod: coreV1.Pod, backoffKey: string, key: string): void {
+  #recordTerminatedPod(set: appsV1.DaemonSet, pod: coreV1.Pod, backoffKey: string, key: string): void {
     const found = `daemon pod ${pod.metadata.namespace}/${pod.metadata.name} on node ${pod.spec.nodeName}`;
     const owner = referenceTo(set, daemonSets);
     if (pod.status?.phase === "Succeeded") {
@@ -129,7 +129,7 @@ class DaemonSetController implements Controller {
       return;
     }
     this.#events.event(owner, "Warning", "FailedDaemonPod", `Found failed ${found}, will try to kill it`);
-    const wait = this.#backoff.when(backoffKey);
+    const wait = this.#failedPodsBackoff.when(backoffKey);
     this.#retryAt.set(backoffKey, this.#ctx.clock.elapsed() + wait);
     this.#queue.addAfter(key, wait);
   }

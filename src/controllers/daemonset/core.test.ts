@@ -2,7 +2,7 @@ import { describe, expect, test } from "bun:test";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { reconcileDaemonSet } from "./core.ts";
-import { nodeOf } from "./placement.ts";
+import { getTargetNodeName } from "./placement.ts";
 
 const phases: Record<string, coreV1.PodPhase> = { x: "Failed", s: "Succeeded", h: "Failed" };
 
@@ -28,13 +28,13 @@ const set = (rollingUpdate: appsV1.RollingUpdateDaemonSet): appsV1.DaemonSet => 
   spec: { selector: {}, template: { spec: { containers: [] } }, updateStrategy: { type: "RollingUpdate", rollingUpdate } },
 });
 
-/** On a, b and c a pod belongs; on d one may stay, and on e it may not. */
+/** A pod should run on a, b and c. It may keep running on d, but not on e. */
 const nodes: coreV1.Node[] = ["a", "b", "c", "d", "e"].map((name) => ({
   metadata: { name },
   spec: name < "d" ? {} : { taints: [{ key: "k", effect: name === "d" ? "NoSchedule" : "NoExecute" }] },
 }));
 
-function look(of: appsV1.DaemonSet, pods: string, mayReplace = true) {
+function sync(of: appsV1.DaemonSet, pods: string, mayReplace = true) {
   const plan = reconcileDaemonSet({
     set: of,
     pods: pods.split(" ").map(pod),
@@ -43,7 +43,7 @@ function look(of: appsV1.DaemonSet, pods: string, mayReplace = true) {
     now: 0,
     mayReplace: () => mayReplace,
   });
-  const todo = [...plan.create.map((p) => `+${nodeOf(p)}`), ...plan.remove.map((p) => `-${p.metadata.name}`)].join(" ");
+  const todo = [...plan.create.map((p) => `+${getTargetNodeName(p)}`), ...plan.remove.map((p) => `-${p.metadata.name}`)].join(" ");
   return { todo, status: plan.status };
 }
 
@@ -53,28 +53,28 @@ const surge = set({ maxSurge: 1, maxUnavailable: 0 });
 describe("a DaemonSet", () => {
   const cases: [name: string, appsV1.DaemonSet, pods: string, todo: string][] = [
     ["makes a pod where there is none", one, "a:v2", "+b +c"],
-    ["waits for one that is going", one, "a:v2 b:v2 c:v2-", ""],
-    ["does not wait for one that has ended and that a finalizer holds", one, "a:v2 b:v2 c:v2h", "+c"],
-    ["takes away what has ended, and what may not stay", one, "a:v2s b:v2 c:v2 e:v2", "-a:v2s -e:v2"],
+    ["waits for a terminating pod", one, "a:v2 b:v2 c:v2-", ""],
+    ["does not wait for a finished pod that a finalizer holds", one, "a:v2 b:v2 c:v2h", "+c"],
+    ["deletes finished pods, and pods that may not keep running", one, "a:v2s b:v2 c:v2 e:v2", "-a:v2s -e:v2"],
     ["replaces one at a time", one, "a:v1 b:v1 c:v2", "-a:v1"],
     ["replaces none while another is not ready", one, "a:v1 b:v1 c:v2!", ""],
-    ["replaces at once what serves nobody", one, "a:v1! b:v1 c:v1!", "-a:v1! -c:v1!"],
-    ["replaces a pod that may stay and would not be put there again", one, "a:v2 b:v2 c:v2 d:v1", "-d:v1"],
-    ["with maxSurge makes successors first, also of what serves nobody", surge, "a:v1! b:v1 c:v1", "+a +b"],
-    ["with maxSurge lets the old one go when the new one serves", surge, "a:v1 a:v2 b:v1 c:v1", "-a:v1"],
-    ["or when the old one does not serve any more", surge, "a:v1! a:v2! b:v1 c:v1", "-a:v1!"],
-    ["with maxSurge does not wait for one that is going", surge, "a:v2- b:v2 c:v2", "+a"],
-    ["with maxSurge keeps a misplaced pod until enough others serve", surge, "a:v2 b:v2! c:v2! d:v1", ""],
+    ["replaces unavailable pods at once", one, "a:v1! b:v1 c:v1!", "-a:v1! -c:v1!"],
+    ["replaces a pod that may keep running but would not be scheduled there again", one, "a:v2 b:v2 c:v2 d:v1", "-d:v1"],
+    ["with maxSurge creates replacements first, even for unavailable pods", surge, "a:v1! b:v1 c:v1", "+a +b"],
+    ["with maxSurge deletes the old pod when the new one is available", surge, "a:v1 a:v2 b:v1 c:v1", "-a:v1"],
+    ["with maxSurge deletes the old pod when it becomes unready", surge, "a:v1! a:v2! b:v1 c:v1", "-a:v1!"],
+    ["with maxSurge does not wait for a terminating pod", surge, "a:v2- b:v2 c:v2", "+a"],
+    ["with maxSurge keeps a misscheduled pod until enough others are available", surge, "a:v2 b:v2! c:v2! d:v1", ""],
     ["and no longer", surge, "a:v2 b:v2 c:v2 d:v1", "-d:v1"],
   ];
-  for (const [name, of, pods, todo] of cases) test(name, () => expect(look(of, pods).todo).toBe(todo));
+  for (const [name, of, pods, todo] of cases) test(name, () => expect(sync(of, pods).todo).toBe(todo));
 
-  test("gives a node time whose kubelet refuses its pods", () => {
-    expect([look(one, "a:v2x b:v2 c:v2", false).todo, look(one, "a:v2x b:v2 c:v2").todo]).toEqual(["", "-a:v2x"]);
+  test("backs off on a node whose kubelet rejects its pods", () => {
+    expect([sync(one, "a:v2x b:v2 c:v2", false).todo, sync(one, "a:v2x b:v2 c:v2").todo]).toEqual(["", "-a:v2x"]);
   });
 
-  test("counts one pod a node", () => {
-    expect(look(surge, "a:v1 a:v2! b:v2 c:v2! d:v1").status).toEqual({
+  test("counts one pod per node", () => {
+    expect(sync(surge, "a:v1 a:v2! b:v2 c:v2! d:v1").status).toEqual({
       currentNumberScheduled: 3,
       desiredNumberScheduled: 3,
       numberMisscheduled: 1,

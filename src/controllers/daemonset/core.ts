@@ -1,4 +1,4 @@
-// What a DaemonSet should do about its pods (k8s.io/kubernetes/pkg/controller/daemon).
+// Decides which pods a DaemonSet creates and deletes (k8s.io/kubernetes/pkg/controller/daemon).
 
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -7,9 +7,9 @@ import { isTerminal } from "../../api/rules/pods.ts";
 import { daemonSets } from "../../client/resources.ts";
 import { byCreation } from "../framework/by-creation.ts";
 import { REVISION_LABEL } from "../framework/history.ts";
+import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
 import { isAvailable, podFromTemplate } from "../framework/pods.ts";
-import { scaled } from "../framework/scaled.ts";
-import { bindToNode, nodeOf, placement } from "./placement.ts";
+import { getTargetNodeName, nodeShouldRunDaemonPod, withNodeNameAffinity } from "./placement.ts";
 
 export interface DaemonInput {
   set: appsV1.DaemonSet;
@@ -25,22 +25,21 @@ export interface DaemonInput {
 export interface DaemonPlan {
   create: coreV1.Pod[];
   remove: coreV1.Pod[];
-  /** Among `remove`: those that have ended by themselves, for an event each. */
-  ended: coreV1.Pod[];
+  /** The pods in `remove` that have failed or succeeded. Each gets an event. */
+  terminated: coreV1.Pod[];
   status: appsV1.DaemonSetStatus;
 }
 
 /** One node, and the pods of the set that are on it or meant for it. */
-interface Place {
+interface NodePods {
   name: string;
-  /** Whether a pod belongs there, and whether one that is there may stay. */
-  run: boolean;
-  stay: boolean;
+  shouldRun: boolean;
+  shouldContinueRunning: boolean;
   pods: coreV1.Pod[];
 }
 
 interface Rollout {
-  /** How many of the wanted pods may be missing, or come before those that they replace are gone. */
+  /** maxUnavailable and maxSurge, resolved to numbers of pods. */
   unavailable: number;
   surge: number;
   wanted: number;
@@ -50,107 +49,114 @@ interface Rollout {
 
 export function reconcileDaemonSet(input: DaemonInput): DaemonPlan {
   const { set, now } = input;
-  const places = placesOf(input);
-  const wanted = places.filter((place) => place.run).length;
+  const nodePods = getNodesToDaemonPods(input);
+  const wanted = nodePods.filter((entry) => entry.shouldRun).length;
   const { type, rollingUpdate } = set.spec.updateStrategy ?? {};
-  const surge = type === "OnDelete" ? 0 : scaled(rollingUpdate?.maxSurge ?? 0, wanted, true);
+  const surge = type === "OnDelete" ? 0 : scaledValueFromIntOrPercent(rollingUpdate?.maxSurge ?? 0, wanted, true);
   const rollout: Rollout = {
     surge,
-    unavailable: surge > 0 ? 0 : Math.max(1, scaled(rollingUpdate?.maxUnavailable ?? 1, wanted, true)),
+    unavailable: surge > 0 ? 0 : Math.max(1, scaledValueFromIntOrPercent(rollingUpdate?.maxUnavailable ?? 1, wanted, true)),
     wanted,
     isNew: (pod) => pod.metadata.labels?.[REVISION_LABEL] === input.hash,
     isAvailable: (pod) => isAvailable(pod, set.spec.minReadySeconds ?? 0, now),
   };
-  const plan: DaemonPlan = { create: [], remove: [], ended: [], status: statusOf(set, places, rollout) };
+  const plan: DaemonPlan = { create: [], remove: [], terminated: [], status: statusOf(set, nodePods, rollout) };
   const create = (name: string) => plan.create.push(newPod(set, name, input.hash));
-  for (const place of places) tend(place, rollout, plan, () => create(place.name), input.mayReplace(place.name));
-  // An update waits until each node has what it should have.
+  for (const entry of nodePods) podsShouldBeOnNode(entry, rollout, plan, () => create(entry.name), input.mayReplace(entry.name));
+  // A rolling update waits until no node lacks a pod or has too many.
   if (type === "OnDelete" || plan.create.length + plan.remove.length > 0) return plan;
-  if (surge > 0) for (const name of replaceAhead(places, rollout, plan)) create(name);
-  else plan.remove.push(...replaceable(places, rollout));
+  if (surge > 0) for (const name of nodesToSurge(nodePods, rollout, plan)) create(name);
+  else plan.remove.push(...oldPodsToDelete(nodePods, rollout));
   return plan;
 }
 
-function placesOf({ set, pods, nodes }: DaemonInput): Place[] {
-  const places = new Map<string, Place>();
+function getNodesToDaemonPods({ set, pods, nodes }: DaemonInput): NodePods[] {
+  const nodePods = new Map<string, NodePods>();
   for (const node of nodes) {
     const name = node.metadata.name ?? "";
-    places.set(name, { name, ...placement(set.spec.template, node), pods: [] });
+    nodePods.set(name, { name, ...nodeShouldRunDaemonPod(set.spec.template, node), pods: [] });
   }
-  // A node that is gone takes its pods with it. One that has ended and is deleted is only held by somebody's finalizer.
-  for (const pod of pods) if (!isTerminal(pod) || !pod.metadata.deletionTimestamp) places.get(nodeOf(pod) ?? "")?.pods.push(pod);
-  for (const place of places.values()) place.pods.sort(bySeniority);
-  return [...places.values()];
+  // PodGC deletes the pods of a missing node. A terminal pod that is being deleted only waits for a finalizer.
+  for (const pod of pods)
+    if (!isTerminal(pod) || !pod.metadata.deletionTimestamp) nodePods.get(getTargetNodeName(pod) ?? "")?.pods.push(pod);
+  for (const entry of nodePods.values()) entry.pods.sort(byAssignedThenCreation);
+  return [...nodePods.values()];
 }
 
-/** Sees to it that one node has the one pod that it should have. */
-function tend({ run, stay, pods }: Place, rollout: Rollout, plan: DaemonPlan, create: () => void, mayReplace: boolean): void {
+/** Plans the creations and deletions that leave the node with the right pod. */
+function podsShouldBeOnNode(
+  { shouldRun, shouldContinueRunning, pods }: NodePods,
+  rollout: Rollout,
+  plan: DaemonPlan,
+  create: () => void,
+  mayReplace: boolean,
+): void {
   const present = pods.filter((pod) => !pod.metadata.deletionTimestamp);
-  if (!stay) {
+  if (!shouldContinueRunning) {
     plan.remove.push(...present);
     return;
   }
-  if (run && pods.length === 0) {
+  if (shouldRun && pods.length === 0) {
     create();
     return;
   }
   for (const pod of present) {
-    // Its kubelet may refuse it again at once.
+    // A failed pod waits for its backoff, because the kubelet may reject the replacement too.
     if (!isTerminal(pod) || (pod.status?.phase === "Failed" && !mayReplace)) continue;
     plan.remove.push(pod);
-    plan.ended.push(pod);
+    plan.terminated.push(pod);
   }
   const alive = present.filter((pod) => !isTerminal(pod));
   if (rollout.surge === 0) {
     plan.remove.push(...alive.slice(1));
     return;
   }
-  if (run && alive.length === 0) create();
+  if (shouldRun && alive.length === 0) create();
   if (alive.length <= 1) return;
-  // Two may be there while the old one serves and the new one does not yet.
+  // During a surge, the old pod stays until the new one is available.
   const [fresh, ...moreFresh] = alive.filter(rollout.isNew);
   const [old, ...moreOld] = alive.filter((pod) => !rollout.isNew(pod));
   plan.remove.push(...moreFresh, ...moreOld);
   if (fresh && old && (!isReady(old) || rollout.isAvailable(fresh))) plan.remove.push(old);
 }
 
-/** The pod of the present template and the one of an older one; undefined where there are several of either. */
-function generations({ pods }: Place, { isNew }: Rollout): { fresh?: coreV1.Pod; old?: coreV1.Pod } | undefined {
+/** The node's new pod and old pod, or undefined if it has several of either. */
+function findUpdatedPodsOnNode({ pods }: NodePods, { isNew }: Rollout): { fresh?: coreV1.Pod; old?: coreV1.Pod } | undefined {
   const present = pods.filter((pod) => !pod.metadata.deletionTimestamp);
   const [fresh, ...moreFresh] = present.filter(isNew);
   const [old, ...moreOld] = present.filter((pod) => !isNew(pod));
   return moreFresh.length + moreOld.length > 0 ? undefined : { ...(fresh ? { fresh } : {}), ...(old ? { old } : {}) };
 }
 
-/** Old pods that may go now; their successors come when they are gone. */
-function replaceable(places: readonly Place[], rollout: Rollout): coreV1.Pod[] {
-  const useless: coreV1.Pod[] = [];
+/** A rolling update without surge: returns the old pods to delete. A later sync replaces them. */
+function oldPodsToDelete(nodePods: readonly NodePods[], rollout: Rollout): coreV1.Pod[] {
+  const unavailablePods: coreV1.Pod[] = [];
   const candidates: coreV1.Pod[] = [];
   let unavailable = 0;
-  for (const place of places) {
-    if (!place.run && place.pods.length === 0) continue;
-    const { fresh, old } = generations(place, rollout) ?? {};
+  for (const entry of nodePods) {
+    if (!entry.shouldRun && entry.pods.length === 0) continue;
+    const { fresh, old } = findUpdatedPodsOnNode(entry, rollout) ?? {};
     if (!fresh === !old) unavailable++;
     else if (fresh) unavailable += rollout.isAvailable(fresh) ? 0 : 1;
     else if (rollout.isAvailable(old!)) candidates.push(old!);
     else {
-      // One that serves nobody costs nothing to replace.
+      // Replacing an unavailable pod costs no availability.
       unavailable++;
-      useless.push(old!);
+      unavailablePods.push(old!);
     }
   }
-  return [...useless, ...candidates.slice(0, Math.max(0, rollout.unavailable - unavailable))];
+  return [...unavailablePods, ...candidates.slice(0, Math.max(0, rollout.unavailable - unavailable))];
 }
 
-/** Nodes where a new pod may come beside the old one. Old pods that nobody needs any more go into the plan. */
-function replaceAhead(places: readonly Place[], rollout: Rollout, plan: DaemonPlan): string[] {
+/** A rolling update with surge: returns the nodes that get a new pod beside the old one, and plans the deletion of unneeded old pods. */
+function nodesToSurge(nodePods: readonly NodePods[], rollout: Rollout, plan: DaemonPlan): string[] {
   const unserved: string[] = [];
   const served: string[] = [];
   const misplaced: coreV1.Pod[] = [];
   let surging = 0;
   let available = 0;
-  for (const place of places) {
-    const found = generations(place, rollout);
+  for (const entry of nodePods) {
+    const found = findUpdatedPodsOnNode(entry, rollout);
     const { fresh, old } = found ?? {};
     if (!found) surging++;
     const first = old ?? fresh;
@@ -158,17 +164,17 @@ function replaceAhead(places: readonly Place[], rollout: Rollout, plan: DaemonPl
     if (serves) available++;
     if (!old) continue;
     if (fresh) surging += rollout.isAvailable(fresh) ? 0 : 1;
-    else if (place.run) (serves ? served : unserved).push(place.name);
+    else if (entry.shouldRun) (serves ? served : unserved).push(entry.name);
     else if (serves) misplaced.push(old);
     else plan.remove.push(old);
   }
-  // One on a node where it no longer belongs serves until there are enough others.
+  // A pod on a node that no longer matches stays until enough others are available.
   plan.remove.push(...misplaced.slice(0, Math.max(0, available - rollout.wanted)));
   return [...unserved, ...served.slice(0, Math.max(0, rollout.surge - surging))];
 }
 
 /** Pods that have a node already come first. */
-const bySeniority = (a: coreV1.Pod, b: coreV1.Pod) => Number(!!b.spec.nodeName) - Number(!!a.spec.nodeName) || byCreation(a, b);
+const byAssignedThenCreation = (a: coreV1.Pod, b: coreV1.Pod) => Number(!!b.spec.nodeName) - Number(!!a.spec.nodeName) || byCreation(a, b);
 
 /** How often the template has changed, which is less often than the spec. */
 const TEMPLATE_GENERATION = "deprecated.daemonset.template.generation";
@@ -186,17 +192,17 @@ function newPod(set: appsV1.DaemonSet, node: string, hash: string): coreV1.Pod {
         ...(generation === undefined ? {} : { "pod-template-generation": generation }),
       },
     },
-    spec: bindToNode(pod.spec, node),
+    spec: withNodeNameAffinity(pod.spec, node),
   };
 }
 
-/** Of several pods of a node the first counts. */
-function statusOf(set: appsV1.DaemonSet, places: readonly Place[], rollout: Rollout): appsV1.DaemonSetStatus {
+/** Only the first pod of each node counts. */
+function statusOf(set: appsV1.DaemonSet, nodePods: readonly NodePods[], rollout: Rollout): appsV1.DaemonSetStatus {
   const s = { current: 0, misscheduled: 0, ready: 0, updated: 0, available: 0 };
-  for (const { run, pods } of places) {
+  for (const { shouldRun, pods } of nodePods) {
     const [pod] = pods;
     if (!pod) continue;
-    if (!run) {
+    if (!shouldRun) {
       s.misscheduled++;
       continue;
     }

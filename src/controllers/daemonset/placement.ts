@@ -28,17 +28,21 @@ export function tolerationsFor(spec: coreV1.PodSpec): coreV1.Toleration[] {
 }
 
 /** Whether a pod should be put on the node, and whether one that is there may stay. */
-export function placement(template: coreV1.PodTemplateSpec, node: coreV1.Node): { run: boolean; stay: boolean } {
+export function nodeShouldRunDaemonPod(
+  template: coreV1.PodTemplateSpec,
+  node: coreV1.Node,
+): { shouldRun: boolean; shouldContinueRunning: boolean } {
   const spec = template.spec;
-  if (!spec || (spec.nodeName && spec.nodeName !== node.metadata.name) || !matchesRequired(spec, node)) return { run: false, stay: false };
+  if (!spec || (spec.nodeName && spec.nodeName !== node.metadata.name) || !matchesRequired(spec, node))
+    return { shouldRun: false, shouldContinueRunning: false };
   const tolerations = tolerationsFor(spec);
-  const hurting = (node.spec?.taints ?? []).filter((t) => t.effect !== "PreferNoSchedule" && !tolerations.some((x) => tolerates(x, t)));
-  if (hurting.length === 0) return { run: true, stay: true };
-  return { run: false, stay: !hurting.some((t) => t.effect === "NoExecute") };
+  const untolerated = (node.spec?.taints ?? []).filter((t) => t.effect !== "PreferNoSchedule" && !tolerations.some((x) => tolerates(x, t)));
+  if (untolerated.length === 0) return { shouldRun: true, shouldContinueRunning: true };
+  return { shouldRun: false, shouldContinueRunning: !untolerated.some((t) => t.effect === "NoExecute") };
 }
 
-/** The template's spec, tied to one node in a way that the scheduler still decides. */
-export function bindToNode(spec: coreV1.PodSpec, node: string): coreV1.PodSpec {
+/** Pins the pod to one node by node affinity, so that the scheduler still binds it. */
+export function withNodeNameAffinity(spec: coreV1.PodSpec, node: string): coreV1.PodSpec {
   const field: coreV1.NodeSelectorRequirement = { key: "metadata.name", operator: "In", values: [node] };
   const terms = spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
   const nodeSelectorTerms = terms.length > 0 ? terms.map((t) => ({ ...t, matchFields: [field] })) : [{ matchFields: [field] }];
@@ -53,7 +57,7 @@ export function bindToNode(spec: coreV1.PodSpec, node: string): coreV1.PodSpec {
 }
 
 /** The node that a daemon pod is on, or is meant for. */
-export function nodeOf(pod: coreV1.Pod): string | undefined {
+export function getTargetNodeName(pod: coreV1.Pod): string | undefined {
   if (pod.spec.nodeName) return pod.spec.nodeName;
   const terms = pod.spec.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
   for (const t of terms) for (const f of t.matchFields ?? []) if (f.key === "metadata.name" && f.operator === "In") return f.values?.[0];

@@ -1,5 +1,4 @@
-// The shell of Deployments: watches them, their ReplicaSets and, for Recreate,
-// their pods, and carries out what the core decides.
+// The Deployment controller: watches Deployments, their ReplicaSets and (for Recreate) their pods, and executes the plans of core.ts.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { labelMatcher } from "../../api/rules/label-matcher.ts";
@@ -8,14 +7,21 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { deployments, keyOf, pods, replicaSets, resource } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
-import { type Controller, type ControllerContext, confirmAlive, execute, queueOptions, settleClaims } from "../framework/context.ts";
-import { sameTemplate } from "../framework/hash.ts";
-import { byController, claim, controllerOf, isControlledBy } from "../framework/owners.ts";
-import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
+import {
+  adoptAndRelease,
+  type Controller,
+  type ControllerContext,
+  execute,
+  queueOptions,
+  recheckDeletionTimestamp,
+} from "../framework/context.ts";
+import { byController, claimObjects, controllerOf, isControlledBy } from "../framework/controller-ref-manager.ts";
+import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { equalIgnoreHash } from "../framework/hash.ts";
 import { updateStatus, type Write } from "../framework/write.ts";
 import { reconcileDeployment } from "./core.ts";
-import { hasProgressDeadline } from "./numbers.ts";
 import { newCondition, reasons, withCondition } from "./status.ts";
+import { hasProgressDeadline } from "./util.ts";
 
 export function deploymentController(ctx: ControllerContext, workers: number): Controller {
   return new DeploymentController(ctx, workers);
@@ -28,8 +34,7 @@ class DeploymentController implements Controller {
   readonly #sets: Informer<appsV1.ReplicaSet>;
   readonly #pods: Informer<coreV1.Pod>;
   readonly #queue: WorkQueue;
-  /** ReplicaSets as they were written. */
-  readonly #unseen: UnseenWrites;
+  readonly #expectations: Expectations;
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
@@ -38,7 +43,7 @@ class DeploymentController implements Controller {
     this.#deployments = ctx.informers.for(deployments);
     this.#sets = ctx.informers.for(replicaSets).addIndex(byController.name, byController.values);
     this.#pods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
-    this.#unseen = new UnseenWrites(ctx.clock);
+    this.#expectations = new Expectations(ctx.clock);
     const enqueue = (d: appsV1.Deployment) => this.#queue.add(keyOf(d));
     this.#deployments.on({ add: enqueue, update: (_, d) => enqueue(d), delete: enqueue });
     this.#sets.on({
@@ -49,7 +54,7 @@ class DeploymentController implements Controller {
       },
       delete: (rs) => this.#setChanged(rs),
     });
-    this.#pods.on({ delete: (pod) => this.#podGone(pod) });
+    this.#pods.on({ delete: (pod) => this.#podDeleted(pod) });
   }
 
   start(): void {
@@ -77,8 +82,8 @@ class DeploymentController implements Controller {
       if (labelMatcher(d.spec.selector)(rs.metadata.labels)) this.#queue.add(keyOf(d));
   }
 
-  /** Recreate waits for the last old pod to be gone, and not just for its set to say so. */
-  #podGone(pod: coreV1.Pod): void {
+  /** Recreate waits until the last old pod is deleted, which the ReplicaSet's status does not show. */
+  #podDeleted(pod: coreV1.Pod): void {
     const ref = controllerOf(pod);
     if (ref?.kind !== replicaSets.kind) return;
     const rs = this.#sets.lister.get(`${pod.metadata.namespace}/${ref.name}`);
@@ -89,7 +94,7 @@ class DeploymentController implements Controller {
   async #reconcile(key: string): Promise<Outcome> {
     const d = this.#deployments.lister.get(key);
     if (!d) {
-      this.#unseen.forget(key);
+      this.#expectations.forget(key);
       return;
     }
     const controlled = () => this.#sets.lister.byIndex(byController.name, byController.of(d));
@@ -97,20 +102,20 @@ class DeploymentController implements Controller {
       const { items } = await resource(this.#ctx.transport, replicaSets, d.metadata.namespace).list();
       return items.filter((set) => isControlledBy(set, d));
     };
-    await this.#unseen.confirm(key, live, controlled);
-    // A decision by sizes that have changed since would make too many pods, or too few.
-    if (this.#unseen.pending(key, this.#sets).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+    await this.#expectations.confirm(key, live, controlled);
+    // Deciding on stale replica counts would create too many pods, or too few.
+    if (this.#expectations.pending(key, this.#sets).length > 0) return { requeueAfter: RECHECK_INTERVAL };
     const candidates = [...controlled(), ...this.#sets.lister.byIndex(byController.name, byController.orphans(d.metadata.namespace))];
-    const claimed = claim(deployments, d, replicaSets, candidates, labelMatcher(d.spec.selector));
-    if (claimed.adopt.length > 0) await confirmAlive(this.#ctx.transport, deployments, d);
-    await settleClaims(this.#ctx.transport, this.#events, claimed);
-    // A set just adopted has a new version; its event brings us back here.
+    const claimed = claimObjects(deployments, d, replicaSets, candidates, labelMatcher(d.spec.selector));
+    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(this.#ctx.transport, deployments, d);
+    await adoptAndRelease(this.#ctx.transport, this.#events, claimed);
+    // Adoption changes the ReplicaSet, and its watch event requeues the Deployment.
     if (claimed.adopt.length > 0) return;
     const plan = reconcileDeployment({
       deployment: d,
       sets: claimed.owned,
       podsOf: (rs) => this.#pods.lister.byIndex(byController.name, byController.of(rs)),
-      tellsTerminating: this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas"),
+      reportsTerminating: this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas"),
       now: this.#ctx.clock.now(),
     });
     for (const write of plan.writes) {
@@ -120,25 +125,25 @@ class DeploymentController implements Controller {
           continue;
         }
         const written = await execute(this.#ctx.transport, this.#events, write);
-        if (written && write.of.resource === replicaSets.resource) this.#unseen.wrote(key, written);
+        if (written && write.of.resource === replicaSets.resource) this.#expectations.wrote(key, written);
       } catch (error) {
-        this.#unseen.failed(key, error);
+        this.#expectations.failed(key, error);
         throw error;
       }
     }
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  /** Returns false when there is nothing more to do now: what is in the way will be told by an event. */
+  /** Returns false if the sync should stop and wait for a watch event. */
   async #createSet(d: appsV1.Deployment, write: Write & { op: "create" }): Promise<boolean> {
     const { transport } = this.#ctx;
     try {
-      const made = await execute(transport, this.#events, write);
-      if (made) this.#unseen.wrote(keyOf(d), made);
+      const created = await execute(transport, this.#events, write);
+      if (created) this.#expectations.wrote(keyOf(d), created);
       return true;
     } catch (error) {
       if (isNamespaceTerminating(error)) return false;
-      if (isAlreadyExists(error)) return this.#nameTaken(d, write.object as appsV1.ReplicaSet, error);
+      if (isAlreadyExists(error)) return this.#handleNameCollision(d, write.object as appsV1.ReplicaSet, error);
       const message = error instanceof Error ? error.message : String(error);
       this.#events.event(
         referenceTo(d, deployments),
@@ -161,11 +166,11 @@ class DeploymentController implements Controller {
     }
   }
 
-  /** Ours already (the cache lags), or another template with the same hash, which then gets a new one. */
-  async #nameTaken(d: appsV1.Deployment, wanted: appsV1.ReplicaSet, error: unknown): Promise<boolean> {
+  /** Either the cache is stale and the ReplicaSet is ours, or the hash collides and `collisionCount` must increase. */
+  async #handleNameCollision(d: appsV1.Deployment, wanted: appsV1.ReplicaSet, error: unknown): Promise<boolean> {
     const { namespace, name = "" } = wanted.metadata;
     const found = await this.#ctx.transport.get<appsV1.ReplicaSet>({ ...replicaSets, namespace, name });
-    if (isControlledBy(found, d) && sameTemplate(found.spec.template, d.spec.template)) return false;
+    if (isControlledBy(found, d) && equalIgnoreHash(found.spec.template, d.spec.template)) return false;
     const status = { ...d.status, collisionCount: (d.status?.collisionCount ?? 0) + 1 };
     await execute(this.#ctx.transport, this.#events, updateStatus(deployments, { ...d, status }));
     throw error;

@@ -3,15 +3,15 @@
 import { describe, expect, test } from "bun:test";
 import fc from "fast-check";
 import type { KubeObject } from "../../api/object.ts";
-import { sameTemplate, templateHash } from "../framework/hash.ts";
-import { scaled } from "../framework/scaled.ts";
+import { computeHash, equalIgnoreHash } from "../framework/hash.ts";
+import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
 import type { Write } from "../framework/write.ts";
 import { reconcileDeployment } from "./core.ts";
-import { type Deployment, maxSurge, maxUnavailable, type ReplicaSet, replicasOf } from "./numbers.ts";
+import { type Deployment, maxSurge, maxUnavailable, type ReplicaSet, replicasOf } from "./util.ts";
 
 const start = Date.UTC(2026, 0, 1);
 
-/** An apiserver and perfect ReplicaSets in a few lines: pods are numbers. */
+/** Models the API server and an ideal ReplicaSet controller. Pods are only counted. */
 class World {
   now = start;
   #version = 1;
@@ -28,7 +28,7 @@ class World {
       deployment: this.deployment,
       sets: [...this.sets.values()],
       podsOf: () => [],
-      tellsTerminating: true,
+      reportsTerminating: true,
       now: this.now,
     });
     for (const w of plan.writes) this.#apply(w);
@@ -58,7 +58,7 @@ class World {
     }
   }
 
-  /** A ReplicaSet's pods come or go until it has what it asks for; those that go are unavailable ones first. */
+  /** Brings the ReplicaSet to its desired replicas, deleting unavailable pods first. */
   settle(rs: ReplicaSet): void {
     const available = Math.min(rs.status?.availableReplicas ?? 0, replicasOf(rs));
     this.#status(rs, replicasOf(rs), available);
@@ -94,7 +94,7 @@ class World {
     return [...this.sets.values()].find((rs) => rs.spec.template?.spec?.containers[0]?.image === image)!;
   }
 
-  /** Until nothing more is wanted while every pod becomes available. */
+  /** Reconciles until the rollout is complete, making every pod available. */
   finish(): void {
     for (let i = 0; i < 500; i++) {
       for (const rs of [...this.sets.values()]) this.settle(rs);
@@ -144,12 +144,12 @@ describe("a rolling update goes through these sizes", () => {
         w.ready(w.byImage("v2"), 1);
       }
       expect(seen).toEqual(sizes);
-      expect(w.events).toContain(`Scaled up replica set web-${templateHash(template("v1"), undefined)} from 0 to ${replicas}`);
+      expect(w.events).toContain(`Scaled up replica set web-${computeHash(template("v1"), undefined)} from 0 to ${replicas}`);
     });
   }
 });
 
-test("whatever becomes available or fails, and when, a rollout stays within its bounds and ends", () => {
+test("a rollout stays within its bounds and completes, in whatever order pods become available or fail", () => {
   const step = fc.record({
     what: fc.constantFrom("ready", "fail", "settle", "reconcile"),
     which: fc.nat(3),
@@ -180,7 +180,7 @@ test("whatever becomes available or fails, and when, a rollout stays within its 
               const before = [...w.sets.values()].reduce((x, r) => x + Math.min(replicasOf(r), r.status?.availableReplicas ?? 0), 0);
               w.reconcile();
               const after = [...w.sets.values()].reduce((x, r) => x + Math.min(replicasOf(r), r.status?.availableReplicas ?? 0), 0);
-              // What it takes down itself never goes below the least.
+              // The controller's own scale-down never goes below the minimum availability.
               if (after < before) expect(after).toBeGreaterThanOrEqual(least);
             }
             expect(w.total).toBeLessThanOrEqual(most);
@@ -199,7 +199,7 @@ test("whatever becomes available or fails, and when, a rollout stays within its 
   );
 });
 
-test("scaling in the middle of a rollout is shared out in proportion", () => {
+test("scaling in the middle of a rollout is proportional", () => {
   const w = new World(web(10, 3, 2));
   w.reconcile();
   w.finish();
@@ -216,7 +216,7 @@ test("scaling in the middle of a rollout is shared out in proportion", () => {
   expect(w.sizes).toBe("v1:11 v2:7");
 });
 
-test("a rollout that makes no progress for its deadline says so, and is over it when it does", () => {
+test("a rollout reports ProgressDeadlineExceeded, and recovers when it makes progress", () => {
   const w = new World(web(2));
   w.reconcile();
   w.finish();
@@ -226,7 +226,7 @@ test("a rollout that makes no progress for its deadline says so, and is over it 
     for (const rs of [...w.sets.values()]) w.settle(rs);
   }
   const d = w.deployment;
-  const plan = reconcileDeployment({ deployment: d, sets: [...w.sets.values()], podsOf: () => [], tellsTerminating: true, now: w.now });
+  const plan = reconcileDeployment({ deployment: d, sets: [...w.sets.values()], podsOf: () => [], reportsTerminating: true, now: w.now });
   expect(plan.requeueAfter).toBe(601_000);
   w.now += 601_000;
   w.reconcile();
@@ -238,7 +238,7 @@ test("a rollout that makes no progress for its deadline says so, and is over it 
   expect(w.deployment.status?.conditions?.find((c) => c.type === "Progressing")?.reason).toBe("NewReplicaSetAvailable");
 });
 
-test("revisions go on from the largest, up to 64 bits", () => {
+test("revisions continue from the largest, up to 64 bits", () => {
   const w = new World(web(1));
   w.reconcile();
   const first = w.byImage("v1");
@@ -253,31 +253,36 @@ test("revisions go on from the largest, up to 64 bits", () => {
     expect(metadata.annotations?.["deployment.kubernetes.io/revision"]).toBe("3546343826724305833");
 });
 
-test("an empty selector is told of and nothing is done", () => {
+test("an empty selector causes only a warning event", () => {
   const d = web(1);
   const plan = reconcileDeployment({
     deployment: { ...d, spec: { ...d.spec, selector: {} } },
     sets: [],
     podsOf: () => [],
-    tellsTerminating: true,
+    reportsTerminating: true,
     now: start,
   });
   expect(plan.writes.map((w) => w.op)).toEqual(["event", "update"]);
 });
 
-test("percentages round up for the surge and down for what may be missing", () => {
-  expect([scaled("25%", 10, true), scaled("25%", 10, false), scaled(3, 10, true), scaled("x", 10, true)]).toEqual([3, 2, 3, 0]);
+test("percentages round up for maxSurge and down for maxUnavailable", () => {
+  expect([
+    scaledValueFromIntOrPercent("25%", 10, true),
+    scaledValueFromIntOrPercent("25%", 10, false),
+    scaledValueFromIntOrPercent(3, 10, true),
+    scaledValueFromIntOrPercent("x", 10, true),
+  ]).toEqual([3, 2, 3, 0]);
   expect(maxUnavailable(web(3, 0, 0))).toBe(1);
 });
 
-test("a template's hash depends on what it says and not on the order it is written in", () => {
+test("a template's hash does not depend on the order of its fields", () => {
   const a = { metadata: { labels: { x: "1", y: "2" } }, spec: { containers: [{ name: "c", image: "i", env: [] }] } };
   const b = { spec: { containers: [{ image: "i", name: "c" }] }, metadata: { labels: { y: "2", x: "1", "pod-template-hash": "abc" } } };
-  expect(templateHash(a, undefined)).toBe(templateHash(b, undefined));
-  expect(sameTemplate(a, b)).toBe(true);
-  expect(templateHash(a, 1)).not.toBe(templateHash(a, undefined));
-  expect(sameTemplate(a, { ...b, spec: { containers: [{ image: "j", name: "c" }] } })).toBe(false);
-  // What is set to nothing is not the same as what is not set.
+  expect(computeHash(a, undefined)).toBe(computeHash(b, undefined));
+  expect(equalIgnoreHash(a, b)).toBe(true);
+  expect(computeHash(a, 1)).not.toBe(computeHash(a, undefined));
+  expect(equalIgnoreHash(a, { ...b, spec: { containers: [{ image: "j", name: "c" }] } })).toBe(false);
+  // An empty object differs from an absent field.
   const volume = (v: object) => ({ spec: { containers: [], volumes: [{ name: "v", ...v }] } });
-  expect(sameTemplate(volume({ emptyDir: {} }), volume({}))).toBe(false);
+  expect(equalIgnoreHash(volume({ emptyDir: {} }), volume({}))).toBe(false);
 });

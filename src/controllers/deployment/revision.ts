@@ -1,14 +1,14 @@
-// Which ReplicaSet is the deployment's new one, and what its annotations say
-// of revisions: what `kubectl rollout history` and `undo` read.
+// Finds or builds a Deployment's new ReplicaSet, and maintains the revision annotations that `kubectl rollout history`
+// and `undo` read.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { deployments } from "../../client/resources.ts";
 import { byCreation } from "../framework/by-creation.ts";
-import { sameTemplate, TEMPLATE_HASH_LABEL, templateHash } from "../framework/hash.ts";
-import { controllerReference } from "../framework/owners.ts";
-import { annotations, byRevision, type Deployment, maxSurge, newSetReplicas, type ReplicaSet, replicasOf, revisionOf } from "./numbers.ts";
+import { controllerReference } from "../framework/controller-ref-manager.ts";
+import { computeHash, equalIgnoreHash, TEMPLATE_HASH_LABEL } from "../framework/hash.ts";
+import { annotations, byRevision, type Deployment, maxSurge, newSetReplicas, type ReplicaSet, replicasOf, revisionOf } from "./util.ts";
 
-/** Annotations of a Deployment that its ReplicaSets do not take over. */
-const ownAnnotations: ReadonlySet<string> = new Set([
+/** A Deployment's annotations that are not copied to its ReplicaSets. */
+const annotationsToSkip: ReadonlySet<string> = new Set([
   "kubectl.kubernetes.io/last-applied-configuration",
   "deprecated.deployment.rollback.to",
   ...Object.values(annotations),
@@ -18,19 +18,14 @@ const ownAnnotations: ReadonlySet<string> = new Set([
 const HISTORY_LIMIT = 2000;
 
 /** The set whose template is the deployment's; the oldest, should there be several. */
-export function findNewSet(d: Deployment, sets: readonly ReplicaSet[]): ReplicaSet | undefined {
-  return [...sets].sort(byCreation).find((rs) => sameTemplate(rs.spec.template, d.spec.template));
+export function findNewReplicaSet(d: Deployment, sets: readonly ReplicaSet[]): ReplicaSet | undefined {
+  return [...sets].sort(byCreation).find((rs) => equalIgnoreHash(rs.spec.template, d.spec.template));
 }
 
 export const maxRevision = (sets: readonly ReplicaSet[]): bigint => [...sets].sort(byRevision).map(revisionOf).at(-1) ?? 0n;
 
-export interface SizeAnnotations {
-  desired: number;
-  max: number;
-}
-
-/** The set with the sizes of its deployment noted; the same object when they are already. */
-export function withSizes(rs: ReplicaSet, d: Deployment): ReplicaSet {
+/** Sets the desired-replicas and max-replicas annotations. Returns the same object if they are up to date. */
+export function withReplicasAnnotations(rs: ReplicaSet, d: Deployment): ReplicaSet {
   const next = {
     ...rs.metadata.annotations,
     [annotations.desired]: String(replicasOf(d)),
@@ -42,7 +37,7 @@ export function withSizes(rs: ReplicaSet, d: Deployment): ReplicaSet {
 /** The set with the deployment's annotations and revision; the same object when nothing changes. */
 export function withRevision(rs: ReplicaSet, d: Deployment, revision: bigint): ReplicaSet {
   const next: Record<string, string> = { ...rs.metadata.annotations };
-  for (const [k, v] of Object.entries(d.metadata.annotations ?? {})) if (!ownAnnotations.has(k)) next[k] = v;
+  for (const [k, v] of Object.entries(d.metadata.annotations ?? {})) if (!annotationsToSkip.has(k)) next[k] = v;
   const present = rs.metadata.annotations?.[annotations.revision];
   if (revisionOf(rs) < revision) {
     next[annotations.revision] = String(revision);
@@ -69,9 +64,9 @@ function withAnnotations(rs: ReplicaSet, next: Record<string, string>): ReplicaS
   return { ...rs, metadata: { ...rs.metadata, annotations: next } };
 }
 
-/** The ReplicaSet of a template that has none yet, at the size that the surge allows. */
-export function makeNewSet(d: Deployment, old: readonly ReplicaSet[], revision: bigint): ReplicaSet {
-  const hash = templateHash(d.spec.template, d.status?.collisionCount);
+/** Builds the ReplicaSet for a new template, with as many replicas as maxSurge allows. */
+export function buildNewReplicaSet(d: Deployment, old: readonly ReplicaSet[], revision: bigint): ReplicaSet {
+  const hash = computeHash(d.spec.template, d.status?.collisionCount);
   const labels = { ...d.spec.template.metadata?.labels, [TEMPLATE_HASH_LABEL]: hash };
   const selector: metaV1.LabelSelector = {
     ...d.spec.selector,
@@ -94,5 +89,5 @@ export function makeNewSet(d: Deployment, old: readonly ReplicaSet[], revision: 
     },
   };
   const sized = { ...bare, spec: { ...bare.spec, replicas: newSetReplicas(d, [...old, bare], bare) } };
-  return withSizes(withRevision(sized, d, revision), d);
+  return withReplicasAnnotations(withRevision(sized, d, revision), d);
 }

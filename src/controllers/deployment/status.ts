@@ -1,18 +1,17 @@
-// A Deployment's status and conditions, in upstream's reasons and words, which
-// `kubectl rollout status` goes by.
+// A Deployment's status and conditions. The reasons and messages are upstream's, because `kubectl rollout status` reads them.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import {
-  actualPods,
-  availablePods,
+  actualReplicaCount,
+  availableReplicaCount,
   type Deployment,
+  desiredReplicaCount,
   hasProgressDeadline,
   maxUnavailable,
   type ReplicaSet,
-  readyPods,
+  readyReplicaCount,
   replicasOf,
-  wantedPods,
-} from "./numbers.ts";
+} from "./util.ts";
 
 export type Condition = appsV1.DeploymentCondition;
 export type DeploymentStatus = appsV1.DeploymentStatus;
@@ -40,18 +39,18 @@ export function newCondition(
 }
 
 export const conditionOf = (conditions: readonly Condition[] | undefined, type: string) => conditions?.find((c) => c.type === type);
-export const without = (conditions: readonly Condition[], type: string) => conditions.filter((c) => c.type !== type);
+export const withoutCondition = (conditions: readonly Condition[], type: string) => conditions.filter((c) => c.type !== type);
 
-/** Nothing changes while status and reason stay; the transition time stays with the status. */
+/** Keeps the existing condition if status and reason are unchanged, and its transition time if the status is. */
 export function withCondition(conditions: readonly Condition[], next: Condition): Condition[] {
   const present = conditionOf(conditions, next.type);
   if (present && present.status === next.status && present.reason === next.reason) return [...conditions];
   const kept = present && present.status === next.status ? { ...next, lastTransitionTime: present.lastTransitionTime } : next;
-  return [...without(conditions, next.type), kept];
+  return [...withoutCondition(conditions, next.type), kept];
 }
 
 /** The counts, and the Available condition. */
-export function calculate(
+export function calculateStatus(
   d: Deployment,
   all: readonly ReplicaSet[],
   newSet: ReplicaSet | undefined,
@@ -59,12 +58,12 @@ export function calculate(
   collisionCount: number | undefined,
   now: number,
 ): DeploymentStatus {
-  const available = availablePods(all);
-  const unavailable = Math.max(0, wantedPods(all) - available);
+  const available = availableReplicaCount(all);
+  const unavailable = Math.max(0, desiredReplicaCount(all) - available);
   const counts = {
-    replicas: actualPods(all),
-    updatedReplicas: newSet ? actualPods([newSet]) : 0,
-    readyReplicas: readyPods(all),
+    replicas: actualReplicaCount(all),
+    updatedReplicas: newSet ? actualReplicaCount([newSet]) : 0,
+    readyReplicas: readyReplicaCount(all),
     availableReplicas: available,
     unavailableReplicas: unavailable,
   };
@@ -82,7 +81,7 @@ export function calculate(
   };
 }
 
-/** Every pod is of the new template and available, and no other is left. */
+/** Whether all pods are updated and available, and no old pod is left. */
 export function isComplete(d: Deployment, status: DeploymentStatus): boolean {
   const wanted = replicasOf(d);
   return (
@@ -122,8 +121,8 @@ export function rolloutStatus(
   collisionCount: number | undefined,
   now: number,
 ): DeploymentStatus {
-  const status = calculate(d, all, newSet, conditions, collisionCount, now);
-  if (!hasProgressDeadline(d)) status.conditions = without(status.conditions!, "Progressing");
+  const status = calculateStatus(d, all, newSet, conditions, collisionCount, now);
+  if (!hasProgressDeadline(d)) status.conditions = withoutCondition(status.conditions!, "Progressing");
   const current = conditionOf(conditions, "Progressing");
   const complete = (status.replicas ?? 0) === (status.updatedReplicas ?? 0) && current?.reason === reasons.newSetAvailable;
   if (hasProgressDeadline(d) && !complete) {
@@ -133,20 +132,20 @@ export function rolloutStatus(
       status.conditions = withCondition(status.conditions!, next);
     } else if (isProgressing(d.status ?? {}, status)) {
       const next = newCondition("Progressing", "True", reasons.updated, `${what} is progressing.`, now);
-      // Its update time moves on with each step, which is what the deadline counts from.
+      // Each step advances `lastUpdateTime`, from which the deadline counts.
       if (current?.status === "True") next.lastTransitionTime = current.lastTransitionTime;
-      status.conditions = [...without(status.conditions!, "Progressing"), next];
+      status.conditions = [...withoutCondition(status.conditions!, "Progressing"), next];
     } else if (isTimedOut(d, status, now)) {
       const next = newCondition("Progressing", "False", reasons.timedOut, `${what} has timed out progressing.`, now);
       status.conditions = withCondition(status.conditions!, next);
     }
   }
   const failure = replicaFailure(all, newSet);
-  status.conditions = failure ? withCondition(status.conditions!, failure) : without(status.conditions!, "ReplicaFailure");
+  status.conditions = failure ? withCondition(status.conditions!, failure) : withoutCondition(status.conditions!, "ReplicaFailure");
   return status;
 }
 
-/** The new set's failure comes first, as it tells why the rollout is stuck. */
+/** Prefers the new ReplicaSet's failure, which explains why the rollout is stuck. */
 function replicaFailure(all: readonly ReplicaSet[], newSet: ReplicaSet | undefined): Condition | undefined {
   for (const rs of newSet ? [newSet, ...all] : all) {
     const c = rs.status?.conditions?.find((x) => x.type === "ReplicaFailure");
@@ -158,11 +157,11 @@ function replicaFailure(all: readonly ReplicaSet[], newSet: ReplicaSet | undefin
   return undefined;
 }
 
-/** Milliseconds until the deadline must be looked at; undefined when nothing is due. */
-export function untilStuck(d: Deployment, status: DeploymentStatus, now: number): number | undefined {
+/** Milliseconds until the progress deadline, or undefined if none applies. */
+export function untilProgressDeadline(d: Deployment, status: DeploymentStatus, now: number): number | undefined {
   const progressing = conditionOf(d.status?.conditions, "Progressing");
   if (!hasProgressDeadline(d) || !progressing) return undefined;
   if (isComplete(d, status) || progressing.reason === reasons.timedOut) return undefined;
-  // A second more, as the condition's time is in whole seconds.
+  // Add a second, because the condition's time is truncated to seconds.
   return Math.max(0, deadline(d, progressing) - now) + 1000;
 }

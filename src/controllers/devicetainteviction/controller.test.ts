@@ -4,7 +4,7 @@ import type { KubernetesVersion } from "../../api/version.ts";
 import { pods, resourceClaims, resourceSlices } from "../../client/resources.ts";
 import { Cluster } from "../testing.ts";
 
-/** Of a pod whose extended resource is a device with a NoExecute taint. */
+/** Runs the controller on a pod whose extended resource is a device with a NoExecute taint. */
 async function isEvicted(kubernetesVersion: KubernetesVersion, toleration?: object): Promise<boolean> {
   const cluster = new Cluster(["device-taint-eviction-controller"], { kubernetesVersion });
   const { api } = cluster;

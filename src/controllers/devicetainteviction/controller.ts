@@ -36,7 +36,7 @@ class DeviceTaintEviction implements Controller {
   readonly #rules: Informer<resource.DeviceTaintRule> | undefined;
   readonly #podQueue: WorkQueue;
   readonly #ruleQueue: WorkQueue;
-  /** By UID, until the pod is gone: the cache may show an evicted pod as it was before. */
+  /** Each pod's state by UID, kept until it is deleted: the cache may still show an evicted pod as running. */
   readonly #states = new Map<string, "pending" | "evicted">();
   /** How many pods each rule has had evicted, by its UID. */
   readonly #evicted = new Map<string, number>();
@@ -54,30 +54,30 @@ class DeviceTaintEviction implements Controller {
       .addIndex(BY_CONSUMER, ({ status }) => (status?.reservedFor ?? []).map(({ uid }) => uid));
     this.#rules = hasTaintRules(ctx.gates) ? ctx.informers.for(deviceTaintRules) : undefined;
 
-    const podSeen = (pod: core.Pod): void => {
+    const handlePod = (pod: core.Pod): void => {
       if (pod.spec.nodeName && this.#claims.lister.byIndex(BY_CONSUMER, pod.metadata.uid!).length > 0) this.#podQueue.add(keyOf(pod));
     };
-    const claimSeen = ({ metadata, status }: resource.ResourceClaim): void => {
+    const handleClaim = ({ metadata, status }: resource.ResourceClaim): void => {
       for (const { name } of status?.reservedFor ?? []) this.#podQueue.add(`${metadata.namespace}/${name}`);
     };
-    const sliceSeen = (slice: resource.ResourceSlice): void => this.#claims.lister.byIndex(BY_POOL, poolOf(slice)).forEach(claimSeen);
-    const ruleSeen = (rule: resource.DeviceTaintRule): void => {
-      this.#claims.lister.list().forEach(claimSeen);
+    const handleSlice = (slice: resource.ResourceSlice): void => this.#claims.lister.byIndex(BY_POOL, poolOf(slice)).forEach(handleClaim);
+    const handleRule = (rule: resource.DeviceTaintRule): void => {
+      this.#claims.lister.list().forEach(handleClaim);
       this.#ruleQueue.add(keyOf(rule));
     };
     this.#pods.on({
-      add: podSeen,
-      update: (before, pod) => before.spec.nodeName !== pod.spec.nodeName && podSeen(pod),
+      add: handlePod,
+      update: (before, pod) => before.spec.nodeName !== pod.spec.nodeName && handlePod(pod),
       delete: ({ metadata }) => void this.#states.delete(metadata.uid!),
     });
-    this.#claims.on({ add: claimSeen, update: (before, claim) => [before, claim].forEach(claimSeen), delete: claimSeen });
-    this.#slices.on({ add: sliceSeen, update: (_, slice) => sliceSeen(slice), delete: sliceSeen });
+    this.#claims.on({ add: handleClaim, update: (before, claim) => [before, claim].forEach(handleClaim), delete: handleClaim });
+    this.#slices.on({ add: handleSlice, update: (_, slice) => handleSlice(slice), delete: handleSlice });
     this.#rules?.on({
-      add: ruleSeen,
-      update: (before, rule) => before.metadata.generation !== rule.metadata.generation && ruleSeen(rule),
+      add: handleRule,
+      update: (before, rule) => before.metadata.generation !== rule.metadata.generation && handleRule(rule),
       delete: (rule) => {
         this.#evicted.delete(rule.metadata.uid!);
-        ruleSeen(rule);
+        handleRule(rule);
       },
     });
   }
@@ -110,10 +110,12 @@ class DeviceTaintEviction implements Controller {
     const pod = this.#pods.lister.get(key);
     const uid = pod?.metadata.uid ?? "";
     if (!pod || this.#states.get(uid) === "evicted") return;
-    const tell = (message: string) => event(pods, pod, "Normal", "DeviceTaintManagerEviction", message);
+    const evictionEvent = (message: string) => event(pods, pod, "Normal", "DeviceTaintManagerEviction", message);
     const eviction = evictionOf(pod, this.#devices(this.#rules?.lister.list() ?? []), this.#ctx.gates);
     if (!eviction)
-      return this.#states.delete(uid) ? void (await executeAll(transport, this.#events, [tell("Cancelling deletion")])) : undefined;
+      return this.#states.delete(uid)
+        ? void (await executeAll(transport, this.#events, [evictionEvent("Cancelling deletion")]))
+        : undefined;
     for (const rule of eviction.rules) this.#ruleQueue.addAfter(keyOf(rule), STATUS_PERIOD);
     this.#states.set(uid, "pending");
     if (eviction.at > clock.now()) return { requeueAfter: eviction.at - clock.now() };
@@ -126,7 +128,11 @@ class DeviceTaintEviction implements Controller {
     const status = { conditions: [{ ...target, observedGeneration: undefined }] };
     try {
       const mark = patch(pods, pod, "strategic", { metadata: { uid }, status }, "status");
-      await executeAll(transport, this.#events, [tell("Marking for deletion"), mark, remove(pods, pod, { preconditions: { uid } })]);
+      await executeAll(transport, this.#events, [
+        evictionEvent("Marking for deletion"),
+        mark,
+        remove(pods, pod, { preconditions: { uid } }),
+      ]);
     } catch (error) {
       if (!isNotFound(error)) throw error;
       return;
@@ -155,7 +161,7 @@ class DeviceTaintEviction implements Controller {
         force: true,
       });
     }
-    // Pending pods can also go by themselves.
+    // Pods that are pending eviction may also be deleted for other reasons.
     return next.status === "True" ? { requeueAfter: STATUS_PERIOD } : undefined;
   }
 

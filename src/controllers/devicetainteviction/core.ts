@@ -1,4 +1,4 @@
-// When a pod has to go for the NoExecute taints of its devices, and what a DeviceTaintRule reports of that
+// Decides when the NoExecute taints of a pod's devices evict it, and computes the status of DeviceTaintRules
 // (k8s.io/kubernetes/pkg/controller/devicetainteviction).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -8,7 +8,6 @@ import { ruleSelects, tolerates } from "../../api/rules/device-taints.ts";
 type Rule = resource.DeviceTaintRule;
 type Result = resource.DeviceRequestAllocationResult;
 
-/** What the cluster says of devices. */
 export interface Devices {
   /** The allocated claims that are reserved for a pod. */
   claimsOf(pod: core.Pod): readonly resource.ResourceClaim[];
@@ -20,7 +19,7 @@ export interface Devices {
 export interface Eviction {
   /** Milliseconds since the epoch. */
   readonly at: number;
-  /** Those that are among its causes. */
+  /** The rules that cause the eviction. */
   readonly rules: readonly Rule[];
 }
 
@@ -32,13 +31,13 @@ export function currentDevices(slices: readonly resource.ResourceSlice[]): resou
   return slices.flatMap(({ spec }) => (spec.pool.generation === generation ? (spec.devices ?? []) : []));
 }
 
-/** Undefined if the taint evicts nobody who has these tolerations. Unlike on nodes, every matching toleration counts. */
+/** Undefined if the taint never evicts a pod with these tolerations. Unlike for node taints, every matching toleration counts. */
 function evictionTime(
   taint: resource.DeviceTaint,
   tolerations: readonly resource.DeviceToleration[],
   gates: FeatureGates,
 ): number | undefined {
-  // Before 1.38, one without an effect lets the device be allocated, but does not prevent the eviction.
+  // Before 1.38, a toleration without an effect allows the allocation, but does not prevent the eviction.
   const limits = tolerations
     .filter((one) => (one.effect || gates.atLeast("1.38")) && tolerates(one, taint))
     .map((one) => one.tolerationSeconds);

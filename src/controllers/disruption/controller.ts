@@ -1,4 +1,4 @@
-// The shell of PodDisruptionBudgets.
+// The disruption controller: maintains the status of PodDisruptionBudgets.
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
@@ -18,12 +18,12 @@ import {
 } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, executeAll, queueOptions } from "../framework/context.ts";
-import { controllerOf } from "../framework/owners.ts";
+import { controllerOf } from "../framework/controller-ref-manager.ts";
 import { selectorText } from "../framework/selector-text.ts";
 import { updateStatus } from "../framework/write.ts";
-import { countsWanted, reconcileBudget } from "./core.ts";
-import { Scales } from "./scale.ts";
-import { withdrawDisruption } from "./stale.ts";
+import { needsExpectedScale, reconcileBudget } from "./core.ts";
+import { ScaleClient } from "./scale.ts";
+import { syncStalePodDisruption } from "./stale.ts";
 
 export function disruptionController(ctx: ControllerContext, workers: number): Controller {
   const sink = ctx.events("controllermanager");
@@ -35,8 +35,8 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
 
   const replicas = (o: KubeObject) => (o as { spec?: { replicas?: number } }).spec?.replicas ?? 1;
 
-  /** The controller that decides on a pod's number: a ReplicaSet's Deployment, else its own. */
-  const decider = (pod: coreV1.Pod): KubeObject | undefined => {
+  /** The controller that sets a pod's replica count: its ReplicaSet's Deployment, or else its direct controller. */
+  const scaleController = (pod: coreV1.Pod): KubeObject | undefined => {
     const find = (o: KubeObject) => {
       const ref = controllerOf(o);
       const found = ref && owners.get(ref.kind)?.lister.get(`${pod.metadata.namespace}/${ref.name}`);
@@ -46,15 +46,15 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
     return first && (find(first) ?? first);
   };
 
-  const scales = new Scales(ctx.transport);
+  const scales = new ScaleClient(ctx.transport);
 
-  /** Pods that nobody controls are not wanted by anybody, and so left out. */
-  const scaleOf = async (all: readonly coreV1.Pod[]): Promise<number | Error> => {
+  /** Unmanaged pods do not count toward the expected scale. */
+  const getExpectedScale = async (all: readonly coreV1.Pod[]): Promise<number | Error> => {
     const found = new Map<string, number>();
     for (const pod of all) {
       const ref = controllerOf(pod);
       if (!ref || found.has(ref.uid)) continue;
-      const owner = decider(pod);
+      const owner = scaleController(pod);
       if (owner) {
         found.set(owner.metadata.uid ?? "", replicas(owner));
         continue;
@@ -74,25 +74,25 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
     "stale_pod_disruption",
     async (key) => {
       const pod = allPods.lister.get(key);
-      const plan = pod && withdrawDisruption(pod, ctx.clock.now());
+      const plan = pod && syncStalePodDisruption(pod, ctx.clock.now());
       if (!plan) return;
       await executeAll(ctx.transport, sink, plan.writes);
       return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
     },
     queueOptions(ctx, 1),
   );
-  const look = (pod: coreV1.Pod) => {
-    if (withdrawDisruption(pod, ctx.clock.now())) stale.add(keyOf(pod));
+  const enqueueIfStale = (pod: coreV1.Pod) => {
+    if (syncStalePodDisruption(pod, ctx.clock.now())) stale.add(keyOf(pod));
   };
 
-  /** Uids of pods that were told that several budgets have them. */
-  const told = new Set<string>();
-  const tellOfOthers = (budget: policyV1.PodDisruptionBudget, own: readonly coreV1.Pod[]) => {
+  /** UIDs of the pods that already have a MultiplePodDisruptionBudgets event. */
+  const warned = new Set<string>();
+  const warnOfMultipleBudgets = (budget: policyV1.PodDisruptionBudget, own: readonly coreV1.Pod[]) => {
     const others = budgets.lister.list(budget.metadata.namespace).flatMap((b) => (b === budget ? [] : labelMatcher(b.spec.selector)));
     for (const pod of others.length > 0 ? own : []) {
       const { uid = "", namespace, name, labels } = pod.metadata;
-      if (told.has(uid) || !others.some((matches) => matches(labels))) continue;
-      told.add(uid);
+      if (warned.has(uid) || !others.some((matches) => matches(labels))) continue;
+      warned.add(uid);
       const message = `Pod ${JSON.stringify(namespace)}/${JSON.stringify(name)} matches multiple PodDisruptionBudgets, so it can't be evicted.`;
       sink.event(referenceTo(pod, pods), "Warning", "MultiplePodDisruptionBudgets", message);
     }
@@ -105,39 +105,39 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
       if (!budget) return;
       const matches = labelMatcher(budget.spec.selector);
       const matching = allPods.lister.list(budget.metadata.namespace).filter((p) => matches(p.metadata.labels));
-      tellOfOthers(budget, matching);
-      const say = (type: EventType, reason: string, message: string) =>
+      warnOfMultipleBudgets(budget, matching);
+      const recordEvent = (type: EventType, reason: string, message: string) =>
         sink.event(referenceTo(budget, podDisruptionBudgets), type, reason, message);
-      if (matching.length === 0) say("Normal", "NoPods", "No matching pods found");
-      const scale = countsWanted(budget) ? await scaleOf(matching) : matching.length;
+      if (matching.length === 0) recordEvent("Normal", "NoPods", "No matching pods found");
+      const scale = needsExpectedScale(budget) ? await getExpectedScale(matching) : matching.length;
       if (scale instanceof Error)
-        say("Warning", "CalculateExpectedPodCountFailed", `Failed to calculate the number of expected pods: ${scale.message}`);
-      else if (countsWanted(budget) && matching.some((p) => !controllerOf(p)))
-        say("Warning", "UnmanagedPods", unmanaged(budget.spec.selector));
+        recordEvent("Warning", "CalculateExpectedPodCountFailed", `Failed to calculate the number of expected pods: ${scale.message}`);
+      else if (needsExpectedScale(budget) && matching.some((p) => !controllerOf(p)))
+        recordEvent("Warning", "UnmanagedPods", unmanagedPodsMessage(budget.spec.selector));
       const { status, requeueAfter } = reconcileBudget({ budget, pods: matching, scale, now: ctx.clock.now() });
       if (!deepEqual(status, budget.status)) await execute(ctx.transport, sink, updateStatus(podDisruptionBudgets, { ...budget, status }));
       return requeueAfter === undefined ? undefined : { requeueAfter };
     },
     queueOptions(ctx, workers),
   );
-  const wake = (pod: coreV1.Pod) => {
+  const enqueueBudgets = (pod: coreV1.Pod) => {
     for (const b of budgets.lister.list(pod.metadata.namespace))
       if (labelMatcher(b.spec.selector)(pod.metadata.labels)) queue.add(keyOf(b));
   };
   budgets.on({ add: (b) => queue.add(keyOf(b)), update: (_, b) => queue.add(keyOf(b)) });
   allPods.on({
     add: (pod) => {
-      wake(pod);
-      look(pod);
+      enqueueBudgets(pod);
+      enqueueIfStale(pod);
     },
     update: (before, after) => {
-      look(after);
-      if (!deepEqual(before.metadata.labels, after.metadata.labels)) wake(before);
-      wake(after);
+      enqueueIfStale(after);
+      if (!deepEqual(before.metadata.labels, after.metadata.labels)) enqueueBudgets(before);
+      enqueueBudgets(after);
     },
     delete: (pod) => {
-      wake(pod);
-      told.delete(pod.metadata.uid ?? "");
+      enqueueBudgets(pod);
+      warned.delete(pod.metadata.uid ?? "");
     },
   });
   for (const informer of owners.values()) {
@@ -158,8 +158,8 @@ export function disruptionController(ctx: ControllerContext, workers: number): C
   };
 }
 
-/** Upstream's words. */
-const unmanaged = (selector: metaV1.LabelSelector = {}): string =>
+/** The message is upstream's. */
+const unmanagedPodsMessage = (selector: metaV1.LabelSelector = {}): string =>
   `Pods selected by this PodDisruptionBudget (selector: ${selectorText(selector)}) were found to be unmanaged. ` +
   "As a result, the status of the PDB cannot be calculated correctly, which may result in undefined behavior. " +
   'To account for these pods please set ".spec.minAvailable" field of the PDB to an integer value.';

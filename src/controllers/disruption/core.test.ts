@@ -36,19 +36,19 @@ for (const [spec, ready, unready, scale, allowed, desired] of cases)
     expect(status.conditions?.[0]).toMatchObject({ type: "DisruptionAllowed", status: allowed > 0 ? "True" : "False" });
   });
 
-test("an eviction that was allowed counts until its pod goes, or for two minutes", () => {
+test("an allowed eviction counts until its pod is deleted, or for two minutes", () => {
   const b = budget({ minAvailable: 1 }, { disruptedPods: { p0: new Date(now - 60_000).toISOString(), p9: new Date(now).toISOString() } });
-  const look = reconcileBudget({ budget: b, pods: pods(3), scale: 3, now });
-  expect(look.status).toMatchObject({ currentHealthy: 2, disruptionsAllowed: 1 });
-  expect(Object.keys(look.status.disruptedPods!)).toEqual(["p0"]);
-  expect(look.requeueAfter).toBe(60_000);
+  const result = reconcileBudget({ budget: b, pods: pods(3), scale: 3, now });
+  expect(result.status).toMatchObject({ currentHealthy: 2, disruptionsAllowed: 1 });
+  expect(Object.keys(result.status.disruptedPods!)).toEqual(["p0"]);
+  expect(result.requeueAfter).toBe(60_000);
   expect(reconcileBudget({ budget: b, pods: pods(3), scale: 3, now: now + 60_000 }).status).toMatchObject({
     currentHealthy: 3,
     disruptionsAllowed: 2,
   });
 });
 
-test("where the wanted number is not known nothing may be evicted, unless the budget names a number", () => {
+test("an unknown scale allows no eviction, unless minAvailable is an integer", () => {
   const scale = new Error('found no controllers for pod "p0"');
   expect(reconcileBudget({ budget: budget({ maxUnavailable: 1 }), pods: pods(3), scale, now }).status).toMatchObject({
     disruptionsAllowed: 0,

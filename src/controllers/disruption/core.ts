@@ -4,7 +4,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as policyV1 from "../../api/gen/policy/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { allowing, SYNC_FAILED, withAllowed } from "../../api/rules/disruption-budgets.ts";
-import { scaled } from "../framework/scaled.ts";
+import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
 
 type Budget = policyV1.PodDisruptionBudget;
 
@@ -15,30 +15,27 @@ export interface DisruptionInput {
   budget: Budget;
   /** Pods that the selector matches. */
   pods: readonly coreV1.Pod[];
-  /**
-   * The wanted number of pods of all their controllers together. An Error when a pod has none that is known,
-   * and the budget is not a plain minAvailable.
-   */
+  /** The sum of the desired replicas of the pods' controllers, or an Error if a controller cannot be found. */
   scale: number | Error;
   now: number;
 }
 
-/** Whether the budget goes by how many pods there should be, and not by how many there are. */
-export const countsWanted = ({ spec }: Budget) => spec.maxUnavailable !== undefined || typeof spec.minAvailable === "string";
+/** Only an integer minAvailable can be evaluated without the controllers' scale. */
+export const needsExpectedScale = ({ spec }: Budget) => spec.maxUnavailable !== undefined || typeof spec.minAvailable === "string";
 
 export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodDisruptionBudgetStatus; requeueAfter?: number } {
   const { budget, pods, now } = input;
   const { minAvailable, maxUnavailable } = budget.spec;
-  const plain = !countsWanted(budget);
-  if (!plain && input.scale instanceof Error) return { status: failed(budget, input.scale.message, now) };
-  // One that names neither number expects no pods, and lets none go.
+  const plain = !needsExpectedScale(budget);
+  if (!plain && input.scale instanceof Error) return { status: failSafe(budget, input.scale.message, now) };
+  // A budget with neither minAvailable nor maxUnavailable expects no pods, and allows no disruption.
   const present = minAvailable === undefined ? 0 : pods.length;
   const expected = plain ? present : (input.scale as number);
   const desired =
     maxUnavailable !== undefined
-      ? Math.max(0, expected - scaled(maxUnavailable, expected, true))
+      ? Math.max(0, expected - scaledValueFromIntOrPercent(maxUnavailable, expected, true))
       : typeof minAvailable === "string"
-        ? scaled(minAvailable, expected, true)
+        ? scaledValueFromIntOrPercent(minAvailable, expected, true)
         : (minAvailable ?? 0);
 
   const disrupted: Record<string, string> = {};
@@ -66,10 +63,10 @@ export function reconcileBudget(input: DisruptionInput): { status: policyV1.PodD
   return requeueAfter === undefined ? { status } : { status, requeueAfter };
 }
 
-/** Where the numbers are not known, nothing may be evicted. */
-function failed(budget: Budget, message: string, now: number): policyV1.PodDisruptionBudgetStatus {
+/** Allows no disruption while the counts are unknown. */
+function failSafe(budget: Budget, message: string, now: number): policyV1.PodDisruptionBudgetStatus {
   const present = budget.status ?? { currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 };
-  // The numbers are those of an earlier look, if there was one.
+  // The counts remain those of the last successful sync.
   const seen = budget.status?.observedGeneration;
   return {
     ...present,

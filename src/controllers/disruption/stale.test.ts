@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { withdrawDisruption } from "./stale.ts";
+import { syncStalePodDisruption } from "./stale.ts";
 
 const now = Date.parse("2026-01-01T00:02:00Z");
-const told = (
+const disrupted = (
   condition: Partial<coreV1.PodCondition>,
   more: Partial<coreV1.Pod["metadata"]> = {},
   phase: coreV1.PodPhase = "Running",
@@ -13,22 +13,25 @@ const told = (
   status: { phase, conditions: [{ type: "DisruptionTarget", status: "True", lastTransitionTime: "2026-01-01T00:00:00Z", ...condition }] },
 });
 
-test("a pod that stays two minutes after it was told to go is told that it may", () => {
-  const [write] = withdrawDisruption(told({ reason: "EvictionByEvictionAPI" }), now)!.writes;
+test("DisruptionTarget is reset on a pod that is not deleted within two minutes", () => {
+  const [write] = syncStalePodDisruption(disrupted({ reason: "EvictionByEvictionAPI" }), now)!.writes;
   expect(write).toMatchObject({
     op: "patch",
     subresource: "status",
     patch: { status: { conditions: [{ type: "DisruptionTarget", status: "False" }] } },
   });
-  expect(withdrawDisruption(told({ lastTransitionTime: "2026-01-01T00:01:30Z" }), now)).toEqual({ writes: [], requeueAfter: 90_000 });
+  expect(syncStalePodDisruption(disrupted({ lastTransitionTime: "2026-01-01T00:01:30Z" }), now)).toEqual({
+    writes: [],
+    requeueAfter: 90_000,
+  });
 });
 
-test("one that goes, has ended, or leaves by its kubelet's will is left alone", () => {
+test("it is kept on a pod that is terminating, terminal, or terminated by its kubelet", () => {
   const others = [
-    told({}, { deletionTimestamp: "2026-01-01T00:00:10Z" }),
-    told({}, {}, "Failed"),
-    told({ reason: "TerminationByKubelet" }),
-    told({ status: "False" }),
+    disrupted({}, { deletionTimestamp: "2026-01-01T00:00:10Z" }),
+    disrupted({}, {}, "Failed"),
+    disrupted({ reason: "TerminationByKubelet" }),
+    disrupted({ status: "False" }),
   ];
-  expect(others.map((pod) => withdrawDisruption(pod, now))).toEqual([undefined, undefined, undefined, undefined]);
+  expect(others.map((pod) => syncStalePodDisruption(pod, now))).toEqual([undefined, undefined, undefined, undefined]);
 });

@@ -1,4 +1,4 @@
-// The shell of classic Endpoints.
+// The Endpoints controller: watches Services and pods, and writes what core.ts computes.
 
 import { matchesLabels } from "../../api/rules/label-matcher.ts";
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
@@ -6,11 +6,11 @@ import { isNamespaceTerminating, isNotFound } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import { endpoints, keyOf, pods, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
-import { type Components, DNS_SERVICE, followComponents } from "../endpointslice/components.ts";
-import { TriggerTimes } from "../endpointslice/trigger-time.ts";
-import { wakeServices } from "../endpointslice/wake.ts";
+import { type Components, DNS_SERVICE, watchComponents } from "../endpointslice/components.ts";
+import { enqueueServicesOnPodChange } from "../endpointslice/pod-events.ts";
+import { TriggerTimeTracker } from "../endpointslice/trigger-time.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { Pace } from "../framework/pace.ts";
+import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { remove } from "../framework/write.ts";
 import { reconcileDnsEndpoints, reconcileEndpoints } from "./core.ts";
 
@@ -20,9 +20,9 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
   const allPods = ctx.informers.for(pods);
   const allEndpoints = ctx.informers.for(endpoints);
 
-  const times = new TriggerTimes();
-  const pace = new Pace(ctx.clock);
-  const components: Components | undefined = followComponents(ctx, monitored, (key) => queue.add(key));
+  const times = new TriggerTimeTracker();
+  const throttle = new SyncThrottle(ctx.clock);
+  const components: Components | undefined = watchComponents(ctx, monitored, (key) => queue.add(key));
 
   const queue = new WorkQueue(
     "endpoint",
@@ -32,8 +32,8 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
       try {
         if (!service) {
           times.forget(key);
-          pace.forget(key);
-          // Also what was written by hand, for a Service without selector: the next one of that name must not get it.
+          throttle.forget(key);
+          // This also deletes manually written Endpoints, which a new Service of the same name must not inherit.
           if (present) await execute(ctx.transport, sink, remove(endpoints, present));
           return;
         }
@@ -44,9 +44,9 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
           return;
         }
         if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0) return;
-        const wait = pace.wait(key);
+        const wait = throttle.wait(key);
         if (wait !== undefined) return { requeueAfter: wait };
-        const write = pace.look(key, () => {
+        const write = throttle.run(key, () => {
           const matching = allPods.lister.list(splitKey(key).namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
           return reconcileEndpoints(service, matching.concat(components?.podsOf(service) ?? []), present, times.next(service, matching));
         });
@@ -60,15 +60,15 @@ export function endpointsController(ctx: ControllerContext, workers: number, mon
   const enqueue = (o: { metadata: { name?: string; namespace?: string } }) => queue.add(keyOf(o));
   allServices.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
   allEndpoints.on({
-    // One left over from a Service that was deleted while nobody watched.
+    // The Service may have been deleted while the controller was down.
     add: (e) => {
       if (e.metadata.labels?.["endpoints.kubernetes.io/managed-by"]) enqueue(e);
     },
-    // Those of a Service with a selector are made anew.
+    // The Endpoints of a Service with a selector are recreated.
     delete: (e) => {
       if (allServices.lister.get(keyOf(e))) enqueue(e);
     },
   });
-  wakeServices(allPods, allServices, (key) => queue.add(key));
+  enqueueServicesOnPodChange(allPods, allServices, (key) => queue.add(key));
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

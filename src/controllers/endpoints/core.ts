@@ -20,12 +20,12 @@ import { create, update, type Write } from "../framework/write.ts";
 
 const MANAGED_BY = "endpoints.kubernetes.io/managed-by";
 const OVER_CAPACITY = "endpoints.kubernetes.io/over-capacity";
-/** Most addresses in one Endpoints object. */
-const CAPACITY = 1000;
+/** The maximum number of addresses in one Endpoints object. */
+const MAX_CAPACITY = 1000;
 
 /**
- * The write that makes Endpoints say what is behind the Service; undefined when it does.
- * @param changedAt When the first change happened that it tells of.
+ * Returns the write that brings the Service's Endpoints up to date, or undefined if none is needed.
+ * @param changedAt The time of the earliest change that triggered this sync.
  */
 export function reconcileEndpoints(
   service: coreV1.Service,
@@ -56,15 +56,15 @@ export function reconcileEndpoints(
     });
   }
   const { annotations, ...metadata } = present.metadata;
-  const { [OVER_CAPACITY]: noted, ...others } = annotations ?? {};
-  const sameCut = (noted === "truncated") === cut;
+  const { [OVER_CAPACITY]: overCapacity, ...others } = annotations ?? {};
+  const sameCut = (overCapacity === "truncated") === cut;
   if (sameCut && deepEqual(sorted(present.subsets ?? []), subsets) && deepEqual(present.metadata.labels ?? {}, wanted)) return undefined;
   return update(endpoints, { ...present, metadata: { ...metadata, labels: wanted, ...annotated(others) }, subsets });
 }
 
 /**
- * The write that makes the Endpoints of kube-dns, a Service without a selector, equal to the slices of the DNS servers.
- * Endpoints that somebody else wrote are left alone.
+ * Returns the write that copies the DNS servers' slices to the Endpoints of kube-dns, a Service without a selector.
+ * Endpoints from another manager are left alone.
  */
 export function reconcileDnsEndpoints(
   { metadata: { name, namespace, labels: own } }: coreV1.Service,
@@ -138,13 +138,13 @@ function sorted(subsets: readonly coreV1.EndpointSubset[]): coreV1.EndpointSubse
     .sort((a, b) => compare(JSON.stringify(a.ports ?? []), JSON.stringify(b.ports ?? [])));
 }
 
-/** Keeps a thousand, ready ones before others: of each subset its share, so that no port loses all that serve it. */
+/** Keeps 1000 addresses, preferring ready ones. Subsets shrink in proportion, so that no port loses all its addresses. */
 function truncate(subsets: coreV1.EndpointSubset[]): { subsets: coreV1.EndpointSubset[]; cut: boolean } {
   const count = (key: "addresses" | "notReadyAddresses") => subsets.reduce((n, s) => n + (s[key]?.length ?? 0), 0);
   const [ready, unready] = [count("addresses"), count("notReadyAddresses")];
-  if (ready + unready <= CAPACITY) return { subsets, cut: false };
-  const short = ready > CAPACITY ? "addresses" : "notReadyAddresses";
-  const [room, total] = short === "addresses" ? [CAPACITY, ready] : [CAPACITY - ready, unready];
+  if (ready + unready <= MAX_CAPACITY) return { subsets, cut: false };
+  const short = ready > MAX_CAPACITY ? "addresses" : "notReadyAddresses";
+  const [room, total] = short === "addresses" ? [MAX_CAPACITY, ready] : [MAX_CAPACITY - ready, unready];
   let left = room;
   const kept = subsets.map((subset) => {
     const all = subset[short] ?? [];

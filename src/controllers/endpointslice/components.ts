@@ -15,7 +15,7 @@ import { findPort, labels } from "./endpoints.ts";
 const NAMESPACE = "kube-system";
 export const DNS_SERVICE = "kube-system/kube-dns";
 
-/** What tells where components run. */
+/** The objects that hold the components' addresses. */
 export interface Hosts {
   /** The slice of the Service default/kubernetes. */
   apiServers: discoveryV1.EndpointSlice | undefined;
@@ -42,7 +42,7 @@ const table: Record<MonitoredComponent, { labels: Record<string, string>; addres
   "kube-dns": { labels: { "k8s-app": "kube-dns" }, addresses: (hosts) => hosts.dnsSlices.flatMap(addressesOf) },
 };
 
-/** It has no name and no UID, because there is no such object for an endpoint to refer to. */
+/** The pod has no name or UID, because no object exists that an endpoint could refer to. */
 const standIn = (component: MonitoredComponent, podIP: string): coreV1.Pod => ({
   metadata: { namespace: NAMESPACE },
   spec: { containers: [{ name: component, ports: [{ name: "metrics", containerPort: metricsPorts[component] }] }] },
@@ -71,27 +71,27 @@ export interface Components {
 const isDnsSlice = (slice: discoveryV1.EndpointSlice): boolean =>
   serviceOf(slice) === DNS_SERVICE && slice.metadata.labels?.[labels.managedBy] === "kubun.dev";
 
-/** Calls `wake` with the Services of kube-system when a component comes or goes. Undefined if there are no components. */
-export function followComponents(
+/** Enqueues the Services of kube-system when a component's addresses change. Returns undefined if there are no components. */
+export function watchComponents(
   { informers }: ControllerContext,
   components: readonly MonitoredComponent[],
-  wake: (service: string) => void,
+  enqueue: (service: string) => void,
 ): Components | undefined {
   if (components.length === 0) return undefined;
   const [allServices, allSlices, allNodes] = [informers.for(services), informers.for(endpointSlices), informers.for(nodes)];
-  const wakeAll = () => {
-    for (const service of allServices.lister.list(NAMESPACE)) wake(keyOf(service));
+  const enqueueAll = () => {
+    for (const service of allServices.lister.list(NAMESPACE)) enqueue(keyOf(service));
   };
   const sliceChanged = (slice: discoveryV1.EndpointSlice) => {
-    if (isDnsSlice(slice) || keyOf(slice) === "default/kubernetes") wakeAll();
+    if (isDnsSlice(slice) || keyOf(slice) === "default/kubernetes") enqueueAll();
   };
   allSlices.on({ add: sliceChanged, update: (_, slice) => sliceChanged(slice), delete: sliceChanged });
   allNodes.on({
-    add: wakeAll,
+    add: enqueueAll,
     update: (before, after) => {
-      if (!deepEqual(proxyAddress(before), proxyAddress(after))) wakeAll();
+      if (!deepEqual(proxyAddress(before), proxyAddress(after))) enqueueAll();
     },
-    delete: wakeAll,
+    delete: enqueueAll,
   });
   const dnsSlices = () => allSlices.lister.list(NAMESPACE).filter(isDnsSlice);
   const hosts = (): Hosts => ({

@@ -1,4 +1,4 @@
-// The shell of EndpointSlices: watches Services, pods, nodes and its slices.
+// The EndpointSlice controller: watches Services, pods, nodes and slices, and writes what core.ts computes.
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
@@ -12,14 +12,14 @@ import type { Informer } from "../../client/informer.ts";
 import { endpointSlices, keyOf, nodes, pods, resource, services } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { Pace } from "../framework/pace.ts";
-import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
-import { type Components, followComponents } from "./components.ts";
+import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { SyncThrottle } from "../framework/sync-throttle.ts";
+import { type Components, watchComponents } from "./components.ts";
 import { HINTS_ENABLED, reconcileSlices } from "./core.ts";
 import { labels, SLICE_MANAGER } from "./endpoints.ts";
-import { followsTopology, zoneShares } from "./topology.ts";
-import { TriggerTimes } from "./trigger-time.ts";
-import { wakeServices } from "./wake.ts";
+import { enqueueServicesOnPodChange } from "./pod-events.ts";
+import { hintsEnabled, zoneShares } from "./topology.ts";
+import { TriggerTimeTracker } from "./trigger-time.ts";
 
 const SERVICE_INDEX = "service";
 
@@ -40,19 +40,19 @@ class EndpointSliceController implements Controller {
   readonly #slices: Informer<discoveryV1.EndpointSlice>;
   readonly #nodes: Informer<coreV1.Node>;
   readonly #components: Components | undefined;
-  readonly #unseen: UnseenWrites;
-  readonly #times = new TriggerTimes();
-  readonly #pace: Pace;
-  /** By Service, what its events said last. */
-  readonly #told = new Map<string, readonly string[]>();
-  /** What the nodes say; undefined when they have changed since. */
+  readonly #expectations: Expectations;
+  readonly #triggerTimes = new TriggerTimeTracker();
+  readonly #throttle: SyncThrottle;
+  /** The event messages of each Service's last sync, which are not repeated. */
+  readonly #lastEvents = new Map<string, readonly string[]>();
+  /** Caches `zoneShares`. Undefined after a node has changed. */
   #shares: { of: ReadonlyMap<string, number> | undefined } | undefined;
 
   constructor(ctx: ControllerContext, workers: number, components: readonly MonitoredComponent[]) {
     this.#ctx = ctx;
     this.#events = ctx.events("endpoint-slice-controller");
-    this.#unseen = new UnseenWrites(ctx.clock);
-    this.#pace = new Pace(ctx.clock);
+    this.#expectations = new Expectations(ctx.clock);
+    this.#throttle = new SyncThrottle(ctx.clock);
     this.#queue = new WorkQueue("endpoint_slice", (key) => this.#reconcile(key), queueOptions(ctx, workers));
     this.#services = ctx.informers.for(services);
     this.#pods = ctx.informers.for(pods);
@@ -60,43 +60,43 @@ class EndpointSliceController implements Controller {
     this.#slices = ctx.informers.for(endpointSlices).addIndex(SERVICE_INDEX, (s) => (serviceKey(s) ? [serviceKey(s)!] : []));
     const enqueue = (s: coreV1.Service) => this.#queue.add(keyOf(s));
     this.#services.on({ add: enqueue, update: (_, s) => enqueue(s), delete: enqueue });
-    wakeServices(this.#pods, this.#services, (key) => this.#queue.add(key));
-    this.#components = followComponents(ctx, components, (key) => this.#queue.add(key));
-    const wake = (slice: discoveryV1.EndpointSlice) => {
+    enqueueServicesOnPodChange(this.#pods, this.#services, (key) => this.#queue.add(key));
+    this.#components = watchComponents(ctx, components, (key) => this.#queue.add(key));
+    const enqueueSlice = (slice: discoveryV1.EndpointSlice) => {
       const key = serviceKey(slice);
       if (key) this.#queue.add(key);
     };
     this.#slices.on({
-      add: wake,
+      add: enqueueSlice,
       update: (before, after) => {
-        wake(before);
-        wake(after);
+        enqueueSlice(before);
+        enqueueSlice(after);
       },
-      delete: wake,
+      delete: enqueueSlice,
     });
-    const wakeAll = () => {
+    const enqueueAll = () => {
       for (const s of this.#services.lister.list()) enqueue(s);
     };
-    const wakeHinted = () => {
+    const enqueueHinted = () => {
       this.#shares = undefined;
-      for (const s of this.#services.lister.list()) if (followsTopology(s)) enqueue(s);
+      for (const s of this.#services.lister.list()) if (hintsEnabled(s)) enqueue(s);
     };
     this.#nodes.on({
-      // Pods may have been seen before their node, and are left when it goes.
+      // A pod may reach the cache before its node, and may outlive it.
       add: (_, initial) => {
-        wakeHinted();
-        if (!initial) wakeAll();
+        enqueueHinted();
+        if (!initial) enqueueAll();
       },
       update: (before, after) => {
         if (before.metadata.labels?.[labels.zone] !== after.metadata.labels?.[labels.zone]) {
           this.#shares = undefined;
-          wakeAll();
+          enqueueAll();
         }
-        if (isReady(before) !== isReady(after) || before.status?.allocatable?.cpu !== after.status?.allocatable?.cpu) wakeHinted();
+        if (isReady(before) !== isReady(after) || before.status?.allocatable?.cpu !== after.status?.allocatable?.cpu) enqueueHinted();
       },
       delete: () => {
         this.#shares = undefined;
-        wakeAll();
+        enqueueAll();
       },
     });
   }
@@ -112,11 +112,11 @@ class EndpointSliceController implements Controller {
   async #reconcile(key: string): Promise<Outcome> {
     const service = this.#services.lister.get(key);
     if (!service) {
-      this.#unseen.forget(key);
-      this.#times.forget(key);
-      this.#pace.forget(key);
-      this.#told.delete(key);
-      return; // Its slices go with it, by their owner reference.
+      this.#expectations.forget(key);
+      this.#triggerTimes.forget(key);
+      this.#throttle.forget(key);
+      this.#lastEvents.delete(key);
+      return; // The garbage collector deletes its slices.
     }
     const selector = service.spec?.selector;
     if (service.spec?.type === "ExternalName" || !selector || Object.keys(selector).length === 0 || service.metadata.deletionTimestamp)
@@ -125,42 +125,43 @@ class EndpointSliceController implements Controller {
     const cached = () => this.#slices.lister.byIndex(SERVICE_INDEX, key);
     const live = async () =>
       (await resource(this.#ctx.transport, endpointSlices, service.metadata.namespace).list({ labelSelector })).items;
-    await this.#unseen.confirm(key, live, cached);
-    if (this.#unseen.pending(key, this.#slices).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+    await this.#expectations.confirm(key, live, cached);
+    if (this.#expectations.pending(key, this.#slices).length > 0) return { requeueAfter: RECHECK_INTERVAL };
     const slices = cached();
-    const wait = this.#pace.wait(key);
+    const wait = this.#throttle.wait(key);
     if (wait !== undefined) return { requeueAfter: wait };
-    const writes = this.#pace.look(key, () => {
+    const writes = this.#throttle.run(key, () => {
       const matching = this.#pods.lister.list(service.metadata.namespace).filter((p) => matchesLabels(selector, p.metadata.labels));
       return reconcileSlices({
         service,
         pods: matching.concat(this.#components?.podsOf(service) ?? []),
         slices,
         node: (name) => this.#nodes.lister.get(name),
-        shares: followsTopology(service) ? this.#zoneShares() : undefined,
-        changedAt: this.#times.next(service, matching),
+        shares: hintsEnabled(service) ? this.#zoneShares() : undefined,
+        changedAt: this.#triggerTimes.next(service, matching),
       });
     });
-    const told = writes.flatMap((w) => (w.op === "event" ? [w.message] : []));
-    const before = this.#told.get(key) ?? [];
-    this.#told.set(key, told);
-    if (told.length === 0 && before.some((m) => m.startsWith(HINTS_ENABLED))) this.#say(service, "Topology Aware Hints has been disabled");
+    const messages = writes.flatMap((w) => (w.op === "event" ? [w.message] : []));
+    const before = this.#lastEvents.get(key) ?? [];
+    this.#lastEvents.set(key, messages);
+    if (messages.length === 0 && before.some((m) => m.startsWith(HINTS_ENABLED)))
+      this.#recordHintsDisabled(service, "Topology Aware Hints has been disabled");
     for (const write of writes) {
       if (write.op === "event" && before.includes(write.message)) continue;
       try {
         const done = await execute(this.#ctx.transport, this.#events, write);
-        if (done) this.#unseen.wrote(key, done);
-        else if (write.op === "delete") this.#unseen.deleted(key, write.on);
+        if (done) this.#expectations.wrote(key, done);
+        else if (write.op === "delete") this.#expectations.deleted(key, write.on);
       } catch (error) {
         if (isNamespaceTerminating(error)) return;
-        this.#unseen.failed(key, error);
+        this.#expectations.failed(key, error);
         throw error;
       }
     }
     return;
   }
 
-  #say(service: coreV1.Service, message: string): void {
+  #recordHintsDisabled(service: coreV1.Service, message: string): void {
     this.#events.event(referenceTo(service, services), "Warning", "TopologyAwareHintsDisabled", message);
   }
 

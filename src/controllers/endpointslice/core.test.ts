@@ -6,7 +6,7 @@ import { reconcileEndpoints } from "../endpoints/core.ts";
 import type { Write } from "../framework/write.ts";
 import { reconcileSlices } from "./core.ts";
 import { zoneShares } from "./topology.ts";
-import { TriggerTimes } from "./trigger-time.ts";
+import { TriggerTimeTracker } from "./trigger-time.ts";
 
 type Slice = discoveryV1.EndpointSlice;
 
@@ -97,7 +97,7 @@ test("a slice says of each pod whether it is ready, serving and terminating", ()
   ]);
 });
 
-test("a pod whose node is not there is no endpoint, unless addresses are published anyway", () => {
+test("a pod on a missing node gets no endpoint, unless publishNotReadyAddresses is set", () => {
   const lost = (s: coreV1.Service) => {
     const writes = reconcileSlices({ service: s, pods: [pod("1")], slices: [], node: () => undefined });
     return writes.flatMap((w) => (w.op === "create" ? endpointsOf(w.object as discoveryV1.EndpointSlice) : [])).length;
@@ -136,7 +136,7 @@ test("a Service without pods keeps one empty slice, which the first pod turns in
   expect(reconcile(service(), [pod("1")], slices)).toEqual([]);
 });
 
-test("slices of an earlier Service of the name are not taken over, as they go with it", () => {
+test("slices of an earlier Service with the same name are not reused", () => {
   const slices = applied([], reconcile(service(), [pod("1")]));
   const next = { ...service(), metadata: { ...service().metadata, uid: "next" } };
   const writes = reconcile(next, [pod("1")], slices);
@@ -156,7 +156,7 @@ test("both families of a dual-stack Service have slices, and a family it loses h
   expect(slices.map((s) => s.addressType)).toEqual(["IPv4"]);
 });
 
-test("250 pods fill three slices, and one that goes is one write", () => {
+test("250 pods fill three slices, and deleting a pod takes one write", () => {
   const many = Array.from({ length: 250 }, (_, i) => pod(String(i), { ip: `10.0.${i >> 8}.${i & 255}` }));
   const slices = applied([], reconcile(service(), many));
   expect(slices.map((s) => endpointsOf(s).length)).toEqual([100, 100, 50]);
@@ -164,7 +164,7 @@ test("250 pods fill three slices, and one that goes is one write", () => {
   expect(reconcile(service(), many.slice(1), slices).map((w) => w.op)).toEqual(["update"]);
 });
 
-test("whatever the pods do, slices hold each of them once, none is over its limit, and a second look writes nothing", () => {
+test("after any pod changes, slices hold each pod once and stay within their limit, and a second sync writes nothing", () => {
   const pods = fc.uniqueArray(fc.record({ n: fc.nat(30), ready: fc.boolean(), port: fc.constantFrom(8080, 9090) }), {
     selector: (p) => p.n,
   });
@@ -185,7 +185,7 @@ test("whatever the pods do, slices hold each of them once, none is over its limi
   );
 });
 
-test("classic Endpoints hold ready and other addresses apart, and say nothing of terminating pods", () => {
+test("Endpoints separate ready from unready addresses, and omit terminating pods", () => {
   const pods = [pod("2"), pod("1"), pod("3", { ready: false }), pod("4", { terminating: true })];
   const write = reconcileEndpoints(service(), pods, undefined);
   const made = (write as { object: coreV1.Endpoints }).object;
@@ -202,7 +202,7 @@ test("classic Endpoints hold ready and other addresses apart, and say nothing of
   expect([empty.op, empty.object.subsets]).toEqual(["update", []]);
 });
 
-test("more than a thousand addresses are cut off, with a note", () => {
+test("more than 1000 addresses are truncated, with an annotation", () => {
   const many = Array.from({ length: 1100 }, (_, i) => pod(String(i), { ip: `10.0.${i >> 8}.${i & 255}`, ready: i < 500 }));
   const made = (reconcileEndpoints(service(), many, undefined) as { object: coreV1.Endpoints }).object;
   expect(made.metadata.annotations).toEqual({ "endpoints.kubernetes.io/over-capacity": "truncated" });
@@ -219,24 +219,24 @@ test("more than a thousand addresses are cut off in proportion, so that no port 
   ]);
 });
 
-test("what is written says when the change happened, and forgets the time of an earlier one", () => {
+test("each write replaces the last-change-trigger-time annotation", () => {
   const key = "endpoints.kubernetes.io/last-change-trigger-time";
-  const times = new TriggerTimes();
+  const times = new TriggerTimeTracker();
   const created = { ...service(), metadata: { ...service().metadata, creationTimestamp: "2026-01-01T00:00:00Z" } };
   const readyAt = (lastTransitionTime: string): coreV1.Pod => {
     const p = pod("1");
     return { ...p, status: { ...p.status, conditions: [{ type: "Ready", status: "True", lastTransitionTime }] } };
   };
-  const look = (pods: coreV1.Pod[], present?: coreV1.Endpoints) => {
+  const sync = (pods: coreV1.Pod[], present?: coreV1.Endpoints) => {
     const changedAt = times.next(created, pods);
     const made = (reconcileEndpoints(created, pods, present, changedAt) as { object: coreV1.Endpoints }).object;
     const [write] = reconcileSlices({ service: created, pods, slices: [], node, changedAt });
     expect(sliceOf(write).metadata.annotations?.[key]).toBe(made.metadata.annotations?.[key]);
     return made;
   };
-  const first = look([readyAt("2026-01-01T00:00:05Z")]);
-  const second = look([{ ...readyAt("2026-01-01T00:00:09Z"), spec: { ...pod("1").spec, nodeName: "node-2" } }], first);
-  const third = look([], second);
+  const first = sync([readyAt("2026-01-01T00:00:05Z")]);
+  const second = sync([{ ...readyAt("2026-01-01T00:00:09Z"), spec: { ...pod("1").spec, nodeName: "node-2" } }], first);
+  const third = sync([], second);
   expect([first, second, third].map((e) => e.metadata.annotations?.[key])).toEqual([
     "2026-01-01T00:00:00Z",
     "2026-01-01T00:00:09Z",
@@ -251,7 +251,7 @@ describe("topology-mode Auto", () => {
     status: { allocatable: { cpu }, conditions: [{ type: "Ready", status: ready as "True" }] },
   });
   const auto = { ...service(), metadata: { ...service().metadata, annotations: { "service.kubernetes.io/topology-mode": "Auto" } } };
-  const look = (nodes: coreV1.Node[], onNodes: string[], slices: Slice[] = []) =>
+  const sync = (nodes: coreV1.Node[], onNodes: string[], slices: Slice[] = []) =>
     reconcileSlices({
       service: auto,
       pods: onNodes.map((nodeName, i) => ({ ...pod(String(i)), spec: { ...pod(String(i)).spec, nodeName } })),
@@ -263,21 +263,21 @@ describe("topology-mode Auto", () => {
     Map.groupBy(endpointsOf(applied([], writes)[0]!), (e) => e.hints?.forZones?.[0]?.name ?? "none");
   const event = (writes: readonly Write[]) => writes.flatMap((w) => (w.op === "event" ? [`${w.reason}: ${w.message}`] : []));
 
-  test("gives each zone endpoints by its CPUs, and leaves them as they are while that does no harm", () => {
+  test("allocates endpoints to zones by CPU, and keeps the hints while no zone is overloaded", () => {
     const nodes = [inZone(1, "a"), inZone(2, "b")];
     const pods = ["n1", "n1", "n1", "n1", "n1", "n1", "n1", "n1", "n2", "n2", "n2", "n2"];
-    const first = look(nodes, pods);
+    const first = sync(nodes, pods);
     expect([...hints(first)].map(([zone, e]) => [zone, e.length]).sort()).toEqual([
       ["a", 6],
       ["b", 6],
     ]);
     expect(event(first)).toEqual(["TopologyAwareHintsEnabled: Topology Aware Hints has been enabled, addressType: IPv4"]);
-    expect(look(nodes, pods, applied([], first)).filter((w) => w.op !== "event")).toEqual([]);
+    expect(sync(nodes, pods, applied([], first)).filter((w) => w.op !== "event")).toEqual([]);
   });
 
-  test("says why it gives none", () => {
+  test("reports why hints are disabled", () => {
     const why = (nodes: coreV1.Node[], pods: string[]) => {
-      const writes = look(nodes, pods);
+      const writes = sync(nodes, pods);
       expect([...hints(writes).keys()]).toEqual(["none"]);
       return event(writes)[0]!.replace(", addressType: IPv4", "").replace("TopologyAwareHintsDisabled: ", "");
     };

@@ -1,11 +1,10 @@
-// What the EndpointSlices of a Service should become, with as few writes as
-// will do (k8s.io/endpointslice, reconciler.go).
+// Brings a Service's EndpointSlices up to date with as few writes as possible (k8s.io/endpointslice, reconciler.go).
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { endpointSlices, services } from "../../client/resources.ts";
-import { controllerReference, isControlledBy } from "../framework/owners.ts";
+import { controllerReference, isControlledBy } from "../framework/controller-ref-manager.ts";
 import { create, event, remove, update, type Write } from "../framework/write.ts";
 import {
   type AddressType,
@@ -20,7 +19,7 @@ import {
   SLICE_MANAGER,
   sliceEndpoint,
 } from "./endpoints.ts";
-import { allotZones, followsTopology, hintOf } from "./topology.ts";
+import { allocateZones, hintedZone, hintsEnabled } from "./topology.ts";
 import { withTriggerTime } from "./trigger-time.ts";
 
 type Slice = discoveryV1.EndpointSlice;
@@ -33,17 +32,17 @@ export interface SliceInput {
   /** The slices that this controller made for the Service. */
   slices: readonly Slice[];
   node(name: string): coreV1.Node | undefined;
-  /** Most endpoints in one slice. */
+  /** The maximum number of endpoints per slice. */
   limit?: number;
-  /** The part of all CPUs that each zone has, where that is known. */
+  /** Each zone's fraction of the cluster's CPUs, if known. */
   shares?: ReadonlyMap<string, number> | undefined;
-  /** When the first change happened that the slices are written for. */
+  /** The time of the earliest change that triggered this sync. */
   changedAt?: string | undefined;
 }
 
 export function reconcileSlices(input: SliceInput): Write[] {
   const types = addressTypes(input.service);
-  // Those of an earlier Service of the name go with it, whatever they hold by then.
+  // Slices of an earlier Service with this name cannot be reused, because the garbage collector will delete them.
   const [ours, others] = [true, false].map((is) =>
     input.slices.filter((s) => (isControlledBy(s, input.service) && (types as string[]).includes(s.addressType)) === is),
   );
@@ -62,7 +61,7 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
   for (const pod of input.pods) {
     if (!isEligible(pod, true) || podAddresses(pod, type).length === 0) continue;
     const node = input.node(pod.spec.nodeName ?? "");
-    // Nobody runs a pod on a node that is not there, and nobody will say that it ended.
+    // A pod on a missing node is not running, and no kubelet will update its status.
     if (!node && !isStandIn(pod) && !service.spec?.publishNotReadyAddresses) continue;
     const ports = endpointPorts(service, pod);
     const key = portsKey(ports);
@@ -74,7 +73,7 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
     const endpoint = sliceEndpoint(pod, service, node, type);
     group.endpoints.set(endpointKey(endpoint), endpoint);
   }
-  const told = followsTopology(service) ? [hint(input, type, groups)] : [];
+  const events = hintsEnabled(service) ? [addHints(input, type, groups)] : [];
   const present = new Map<string, Slice[]>();
   for (const slice of input.slices) {
     if (slice.addressType !== type) continue;
@@ -84,27 +83,27 @@ function reconcileType(input: SliceInput, type: AddressType): Write[] {
   const plan = new SlicePlan(input, type);
   for (const [key, group] of groups) plan.fill(group, present.get(key) ?? []);
   for (const [key, slices] of present) if (!groups.has(key)) plan.drop(slices);
-  return [...plan.finish(), ...told];
+  return [...plan.finish(), ...events];
 }
 
-/** Begins what is said of a Service whose endpoints have hints. */
+/** The prefix of the event message for a Service that gets hints. */
 export const HINTS_ENABLED = "Topology Aware Hints has been enabled";
 
-/** Notes for whom each endpoint is meant, or says why that can't be told. */
-function hint({ service, slices, shares }: SliceInput, type: AddressType, groups: ReadonlyMap<string, Group>): Write {
+/** Sets the endpoints' zone hints. Returns an event that reports success or the reason for failure. */
+function addHints({ service, slices, shares }: SliceInput, type: AddressType, groups: ReadonlyMap<string, Group>): Write {
   const before = new Map(
-    slices.flatMap((s) => (s.addressType === type ? (s.endpoints ?? []).map((e) => [endpointKey(e), hintOf(e)]) : [])),
+    slices.flatMap((s) => (s.addressType === type ? (s.endpoints ?? []).map((e) => [endpointKey(e), hintedZone(e)]) : [])),
   );
   const ready = [...groups.values()].flatMap((g) => [...g.endpoints]).filter(([, e]) => e.conditions?.ready);
-  const allotted = allotZones(
+  const allotted = allocateZones(
     ready.map(([key, { zone }]) => ({ key, zone, hint: before.get(key) })),
     shares,
   );
-  const say = (kind: "Normal" | "Warning", reason: string, message: string) =>
+  const hintsEvent = (kind: "Normal" | "Warning", reason: string, message: string) =>
     event(services, service, kind, reason, `${message}, addressType: ${type}`);
-  if (typeof allotted === "string") return say("Warning", "TopologyAwareHintsDisabled", allotted);
+  if (typeof allotted === "string") return hintsEvent("Warning", "TopologyAwareHintsDisabled", allotted);
   for (const [, e] of ready) e.hints = { forZones: [{ name: allotted.get(endpointKey(e))! }] };
-  return say("Normal", "TopologyAwareHintsEnabled", HINTS_ENABLED);
+  return hintsEvent("Normal", "TopologyAwareHintsEnabled", HINTS_ENABLED);
 }
 
 const endpointKey = (e: Endpoint) => e.targetRef?.uid ?? e.addresses.join(",");
@@ -116,8 +115,8 @@ class SlicePlan {
   readonly #labels: Record<string, string>;
   /** Slices that stay, each with what it should hold. */
   readonly #kept: { before: Slice; after: Slice }[] = [];
-  readonly #made: Slice[] = [];
-  readonly #dropped: Slice[] = [];
+  readonly #toCreate: Slice[] = [];
+  readonly #toDelete: Slice[] = [];
 
   constructor(input: SliceInput, type: AddressType) {
     this.#input = input;
@@ -126,7 +125,7 @@ class SlicePlan {
     this.#labels = sliceLabels(input.service);
   }
 
-  /** Places a group's endpoints: where they are, then in slices that change anyway, then where there is room. */
+  /** Endpoints stay in their slices. New ones go first to slices that change anyway, then to others with free capacity. */
   fill(group: Group, present: readonly Slice[]): void {
     const left = new Map(group.endpoints);
     const drafts = present.map((slice) => {
@@ -148,29 +147,29 @@ class SlicePlan {
       draft.endpoints.push(...moved);
     };
     for (const draft of drafts) if (draft.changed && draft.endpoints.length > 0) take(draft);
-    // One more slice is written only when no less would do: the fullest with room for all that is left.
+    // Prefer the fullest unchanged slice that can hold all remaining endpoints to creating a slice.
     while (rest.length > 0) {
-      const room = drafts
+      const sliceToFill = drafts
         .filter((d) => !d.changed && d.endpoints.length > 0 && d.endpoints.length + Math.min(rest.length, this.#limit) <= this.#limit)
         .sort((a, b) => b.endpoints.length - a.endpoints.length)[0];
       const empty = drafts.find((d) => d.endpoints.length === 0);
-      if (room) take(room);
+      if (sliceToFill) take(sliceToFill);
       else if (empty) take(empty);
-      else this.#made.push(this.#newSlice(group.ports, rest.splice(0, this.#limit)));
+      else this.#toCreate.push(this.#newSlice(group.ports, rest.splice(0, this.#limit)));
     }
     for (const { slice, endpoints, changed } of drafts) {
-      if (endpoints.length === 0) this.#dropped.push(slice);
+      if (endpoints.length === 0) this.#toDelete.push(slice);
       else this.#keep(slice, changed ? endpoints : (slice.endpoints ?? []), slice.ports ?? []);
     }
   }
 
   drop(slices: readonly Slice[]): void {
-    this.#dropped.push(...slices);
+    this.#toDelete.push(...slices);
   }
 
   #keep(slice: Slice, endpoints: Endpoint[], ports: discoveryV1.EndpointPort[]): void {
     const metadata = sameLabels(slice.metadata.labels, this.#labels) ? slice.metadata : { ...slice.metadata, labels: this.#labels };
-    const same = alike(endpoints, slice.endpoints) && alike(ports, slice.ports) && metadata === slice.metadata;
+    const same = isSameList(endpoints, slice.endpoints) && isSameList(ports, slice.ports) && metadata === slice.metadata;
     this.#kept.push({ before: slice, after: same ? slice : { ...slice, metadata, endpoints, ports } });
   }
 
@@ -193,26 +192,28 @@ class SlicePlan {
 
   finish(): Write[] {
     // A Service without endpoints keeps one empty slice, so that its readers know it has none.
-    if (this.#kept.length === 0 && this.#made.length === 0) {
-      const spare = this.#dropped.shift();
-      if (!spare) this.#made.push(this.#newSlice([], []));
+    if (this.#kept.length === 0 && this.#toCreate.length === 0) {
+      const spare = this.#toDelete.shift();
+      if (!spare) this.#toCreate.push(this.#newSlice([], []));
       else if ((spare.endpoints ?? []).length === 0 && (spare.ports ?? []).length === 0)
         this.#keep(spare, spare.endpoints ?? [], spare.ports ?? []);
       else this.#keep(spare, [], []);
     }
-    // A slice to drop and one to make are one to update.
-    while (this.#made.length > 0 && this.#dropped.length > 0) {
-      const { endpoints, ports } = this.#made.shift()!;
-      this.#keep(this.#dropped.shift()!, endpoints ?? [], ports ?? []);
+    // Turn a deletion and a creation into one update.
+    while (this.#toCreate.length > 0 && this.#toDelete.length > 0) {
+      const { endpoints, ports } = this.#toCreate.shift()!;
+      this.#keep(this.#toDelete.shift()!, endpoints ?? [], ports ?? []);
     }
     return [
-      ...this.#made.map((s) => create(endpointSlices, this.#timed(s))),
-      ...this.#kept.filter(({ before, after }) => before !== after).map(({ after }) => update(endpointSlices, this.#timed(after))),
-      ...this.#dropped.map((s) => remove(endpointSlices, s)),
+      ...this.#toCreate.map((s) => create(endpointSlices, this.#withTriggerTime(s))),
+      ...this.#kept
+        .filter(({ before, after }) => before !== after)
+        .map(({ after }) => update(endpointSlices, this.#withTriggerTime(after))),
+      ...this.#toDelete.map((s) => remove(endpointSlices, s)),
     ];
   }
 
-  #timed(slice: Slice): Slice {
+  #withTriggerTime(slice: Slice): Slice {
     const { annotations, ...metadata } = slice.metadata;
     const next = withTriggerTime(annotations, this.#input.changedAt);
     return { ...slice, metadata: Object.keys(next).length > 0 ? { ...metadata, annotations: next } : metadata };
@@ -220,7 +221,7 @@ class SlicePlan {
 }
 
 /** The very same list, or both empty: the apiserver stores an empty list as null. */
-const alike = (a: readonly unknown[], b: readonly unknown[] | null | undefined) => a === b || (a.length === 0 && !b?.length);
+const isSameList = (a: readonly unknown[], b: readonly unknown[] | null | undefined) => a === b || (a.length === 0 && !b?.length);
 
 function sliceLabels(service: coreV1.Service): Record<string, string> {
   const next: Record<string, string> = {};

@@ -7,7 +7,7 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { isTerminal, sidecarsOf } from "../../api/rules/pods.ts";
 import { clusterIPsOf } from "../../api/rules/services.ts";
 import { SERVICE_NAME_LABEL, ZONE_LABEL } from "../../api/rules/well-known.ts";
-import { followsTopology } from "./topology.ts";
+import { hintsEnabled } from "./topology.ts";
 
 export type AddressType = "IPv4" | "IPv6";
 
@@ -71,7 +71,7 @@ export function endpointPorts(service: coreV1.Service, pod: coreV1.Pod): discove
 export const portsKey = (ports: readonly discoveryV1.EndpointPort[]): string =>
   JSON.stringify(ports.map((p) => [p.name ?? "", p.protocol ?? "TCP", p.port ?? null, p.appProtocol ?? ""]).sort());
 
-/** A pod has a name of its own under a Service that is its subdomain. */
+/** An endpoint has a hostname only if the pod's subdomain is the Service's name. */
 export function hostnameOf(pod: coreV1.Pod, service: coreV1.Service): string | undefined {
   const { hostname, subdomain } = pod.spec;
   return hostname && subdomain === service.metadata.name && pod.metadata.namespace === service.metadata.namespace ? hostname : undefined;
@@ -105,7 +105,7 @@ export function sliceEndpoint(
     ...(nodeName ? { nodeName } : {}),
     ...(zone ? { zone } : {}),
   };
-  const hints = ready && !followsTopology(service) ? hintsFor(service.spec?.trafficDistribution, nodeName, zone) : undefined;
+  const hints = ready && !hintsEnabled(service) ? hintsFor(service.spec?.trafficDistribution, nodeName, zone) : undefined;
   return hints ? { ...endpoint, hints } : endpoint;
 }
 

@@ -6,28 +6,28 @@ import { toMilli } from "../../api/quantity.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { ZONE_LABEL } from "../../api/rules/well-known.ts";
 
-/** By how much of its share an endpoint may have too much to do. */
-const OVERLOAD = 0.2;
+/** An endpoint may receive this fraction more traffic than its even share. */
+const OVERLOAD_THRESHOLD = 0.2;
 
-/** The second is what it was called before 1.27, and counts more. */
+/** The second annotation was deprecated in 1.27, but takes precedence. */
 const MODE = "service.kubernetes.io/topology-mode";
 const OLD_MODE = "service.kubernetes.io/topology-aware-hints";
 
-/** Nodes of these roles run none of the pods that ask. */
-const excluded = ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
+/** Nodes with these roles do not count, because they run no client workloads. */
+const excludedRoles = ["node-role.kubernetes.io/control-plane", "node-role.kubernetes.io/master"];
 
-export function followsTopology({ metadata }: coreV1.Service): boolean {
+export function hintsEnabled({ metadata }: coreV1.Service): boolean {
   const mode = metadata.annotations?.[OLD_MODE] ?? metadata.annotations?.[MODE];
   return mode === "Auto" || mode === "auto";
 }
 
-/** The part of all CPUs that each zone has; undefined when there are not two zones, or a node does not say. */
+/** Each zone's fraction of the CPUs. Undefined with fewer than two zones, or if a node lacks a zone or allocatable CPU. */
 export function zoneShares(nodes: readonly coreV1.Node[]): ReadonlyMap<string, number> | undefined {
   const cpus = new Map<string, number>();
   let total = 0;
   for (const node of nodes) {
     const { labels = {} } = node.metadata;
-    if (excluded.some((role) => role in labels) || !isReady(node)) continue;
+    if (excludedRoles.some((role) => role in labels) || !isReady(node)) continue;
     const zone = labels[ZONE_LABEL];
     const cpu = toMilli(node.status?.allocatable?.cpu ?? "0");
     if (!zone || cpu === 0) return undefined;
@@ -39,34 +39,33 @@ export function zoneShares(nodes: readonly coreV1.Node[]): ReadonlyMap<string, n
 
 export interface Candidate {
   key: string;
-  /** Where it is. */
   zone: string | undefined;
-  /** Whom it was meant for until now. */
+  /** The zone of the endpoint's current hint. */
   hint: string | undefined;
 }
 
-/** For whom each endpoint is meant, by its key; or why nobody can say. */
-export function allotZones(
+/** Returns each endpoint's hinted zone by key, or the reason why hints are disabled. */
+export function allocateZones(
   ready: readonly Candidate[],
   shares: ReadonlyMap<string, number> | undefined,
 ): ReadonlyMap<string, string> | string {
   if (!shares) return "Insufficient Node information: allocatable CPU or zone not specified on one or more nodes";
   const about = `(${ready.length} endpoints, ${shares.size} zones)`;
   if (shares.size > ready.length) return `Insufficient number of endpoints ${about}`;
-  const least = new Map([...shares].map(([zone, share]) => [zone, Math.ceil((share * ready.length) / (1 + OVERLOAD))]));
-  const spare = ready.length - sum(least.values());
+  const minimum = new Map([...shares].map(([zone, share]) => [zone, Math.ceil((share * ready.length) / (1 + OVERLOAD_THRESHOLD))]));
+  const spare = ready.length - sum(minimum.values());
   if (spare < 0) return `Unable to allocate minimum required endpoints to each zone without exceeding overload threshold ${about}`;
   if (ready.some((e) => !e.zone)) return "One or more endpoints do not have a zone specified";
 
-  // What was told already holds as long as it does no harm: each change is a write, and moves connections.
+  // Keep the current hints unless a zone is overloaded: each change costs a write and moves connections.
   const before = new Map(ready.map((e) => [e.key, e.hint && shares.has(e.hint) ? e.hint : e.zone!]));
   const had = count(before.values());
-  if ([...least].every(([zone, n]) => (had.get(zone) ?? 0) >= n && (had.get(zone) ?? 0) <= n + spare)) return before;
+  if ([...minimum].every(([zone, n]) => (had.get(zone) ?? 0) >= n && (had.get(zone) ?? 0) <= n + spare)) return before;
 
   const allotted = new Map(ready.map((e) => [e.key, e.zone!]));
-  const { giving, receiving } = exchange(
+  const { giving, receiving } = getGivingAndReceivingZones(
     count(allotted.values()),
-    new Map([...shares].map(([zone, share]) => [zone, Math.max(share * ready.length, least.get(zone)!)])),
+    new Map([...shares].map(([zone, share]) => [zone, Math.max(share * ready.length, minimum.get(zone)!)])),
   );
   for (const { key, zone } of ready) {
     const [to] = [...receiving].find(([, n]) => n > 0) ?? [];
@@ -79,14 +78,14 @@ export function allotZones(
 }
 
 /** How many whole endpoints each zone gives to others, and gets from them. */
-function exchange(has: ReadonlyMap<string, number>, wants: ReadonlyMap<string, number>) {
+function getGivingAndReceivingZones(has: ReadonlyMap<string, number>, wants: ReadonlyMap<string, number>) {
   const over = new Map([...wants].map(([zone, n]) => [zone, (has.get(zone) ?? 0) - n]));
   const under = new Map([...over].map(([zone, n]) => [zone, -n]));
   const giving = new Map<string, number>();
   const receiving = new Map<string, number>();
   for (;;) {
-    const [from, more] = most(over);
-    const [to, less] = most(under);
+    const [from, more] = largest(over);
+    const [to, less] = largest(under);
     if ((more < 1 && less < 1) || more < 0.5 || less < 0.5) return { giving, receiving };
     giving.set(from, (giving.get(from) ?? 0) + 1);
     receiving.set(to, (receiving.get(to) ?? 0) + 1);
@@ -95,8 +94,8 @@ function exchange(has: ReadonlyMap<string, number>, wants: ReadonlyMap<string, n
   }
 }
 
-/** Of equal ones the first by name, so that every look says the same. */
-const most = (zones: ReadonlyMap<string, number>): [zone: string, n: number] =>
+/** Ties are broken by name, so that every sync gives the same result. */
+const largest = (zones: ReadonlyMap<string, number>): [zone: string, n: number] =>
   [...zones].sort(([a, m], [b, n]) => n - m || (a < b ? -1 : 1))[0] ?? ["", 0];
 
 const sum = (numbers: Iterable<number>) => [...numbers].reduce((a, b) => a + b, 0);
@@ -107,5 +106,4 @@ function count(zones: Iterable<string>): Map<string, number> {
   return found;
 }
 
-/** Whom an endpoint is meant for by its slice. */
-export const hintOf = (endpoint: discoveryV1.Endpoint): string | undefined => endpoint.hints?.forZones?.[0]?.name;
+export const hintedZone = (endpoint: discoveryV1.Endpoint): string | undefined => endpoint.hints?.forZones?.[0]?.name;

@@ -1,16 +1,16 @@
-// When the change happened that endpoints were written for, by which others
-// measure how long it took to reach the network (k8s.io/endpointslice/util, trigger_time_tracker.go).
+// Tracks the time of the change that triggered an endpoints update, from which kube-proxy measures network programming
+// latency (k8s.io/endpointslice/util, trigger_time_tracker.go).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { keyOf } from "../../client/resources.ts";
 
 const ANNOTATION = "endpoints.kubernetes.io/last-change-trigger-time";
 
-/** What each Service and its pods were like at the last look. */
-export class TriggerTimes {
+/** Remembers the timestamps of each Service and its pods from the last sync. */
+export class TriggerTimeTracker {
   readonly #services = new Map<string, { service: string; pods: Map<string, string> }>();
 
-  /** The earliest change since the last look, as RFC 3339 has it; undefined when none is known. */
+  /** Returns the RFC 3339 time of the earliest change since the last sync, if one is known. */
   next(service: coreV1.Service, pods: readonly coreV1.Pod[]): string | undefined {
     const key = keyOf(service);
     const before = this.#services.get(key);
@@ -33,7 +33,7 @@ export class TriggerTimes {
   }
 }
 
-/** The annotations with the time, or without the one of an earlier change. */
+/** Sets the annotation, or removes it if `time` is undefined. */
 export function withTriggerTime(annotations: Record<string, string> | undefined, time: string | undefined): Record<string, string> {
   const { [ANNOTATION]: _, ...others } = annotations ?? {};
   return time ? { ...others, [ANNOTATION]: time } : others;

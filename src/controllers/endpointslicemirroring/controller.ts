@@ -1,4 +1,4 @@
-// The shell of mirrored EndpointSlices: watches Endpoints, their Services and the slices.
+// The EndpointSlice mirroring controller: watches Endpoints, Services and slices, and writes what core.ts computes.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../../api/gen/discovery/v1.ts";
 import { serviceOf } from "../../api/rules/endpoint-slices.ts";
@@ -7,45 +7,45 @@ import { endpointSlices, endpoints, keyOf, resource, services, splitKey } from "
 import { WorkQueue } from "../../client/workqueue.ts";
 import { labels } from "../endpointslice/endpoints.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
+import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { remove } from "../framework/write.ts";
 import { MIRROR_MANAGER, mirror } from "./core.ts";
 
 const INDEX = "mirrored";
-/** With this annotation, Endpoints are a lock for who leads. */
+/** Marks Endpoints that serve as a leader election lock. */
 const LEADER_ANNOTATION = "control-plane.alpha.kubernetes.io/leader";
 
-/** @param limit Most addresses taken over from a subset. */
+/** @param limit The maximum number of addresses to mirror per subset. */
 export function endpointSliceMirroringController(ctx: ControllerContext, workers: number, limit: number): Controller {
   const sink = ctx.events("endpoint-slice-mirroring-controller");
-  const unseen = new UnseenWrites(ctx.clock);
+  const expectations = new Expectations(ctx.clock);
   const allServices = ctx.informers.for(services);
   const allEndpoints = ctx.informers.for(endpoints);
-  const mirrored = ctx.informers.for(endpointSlices).addIndex(INDEX, (s) => (mirroredOf(s) ? [mirroredOf(s)!] : []));
+  const mirrored = ctx.informers.for(endpointSlices).addIndex(INDEX, (s) => (endpointsKeyOf(s) ? [endpointsKeyOf(s)!] : []));
   const queue = new WorkQueue(
     "endpoint_slice_mirroring",
     async (key) => {
       const { namespace, name } = splitKey(key);
       const labelSelector = `${labels.serviceName}=${name},${labels.managedBy}=${MIRROR_MANAGER}`;
       const cached = () => mirrored.lister.byIndex(INDEX, key);
-      await unseen.confirm(
+      await expectations.confirm(
         key,
         async () => (await resource(ctx.transport, endpointSlices, namespace).list({ labelSelector })).items,
         cached,
       );
-      if (unseen.pending(key, mirrored).length > 0) return { requeueAfter: RECHECK_INTERVAL };
+      if (expectations.pending(key, mirrored).length > 0) return { requeueAfter: RECHECK_INTERVAL };
       const slices = cached();
       const found = allEndpoints.lister.get(key);
-      const wanted = found && isMirrored(found, allServices.lister.get(key));
+      const wanted = found && shouldMirror(found, allServices.lister.get(key));
       const writes = wanted ? mirror({ endpoints: found, slices, limit }) : slices.map((s) => remove(endpointSlices, s));
       for (const write of writes) {
         try {
           const done = await execute(ctx.transport, sink, write);
-          if (done) unseen.wrote(key, done);
-          else if (write.op === "delete") unseen.deleted(key, write.on);
+          if (done) expectations.wrote(key, done);
+          else if (write.op === "delete") expectations.deleted(key, write.on);
         } catch (error) {
           if (isNamespaceTerminating(error)) return;
-          unseen.failed(key, error);
+          expectations.failed(key, error);
           throw error;
         }
       }
@@ -53,32 +53,36 @@ export function endpointSliceMirroringController(ctx: ControllerContext, workers
     },
     queueOptions(ctx, workers),
   );
-  const wake = (o: coreV1.Endpoints | coreV1.Service) => queue.add(keyOf(o));
-  allEndpoints.on({ add: wake, update: (_, e) => wake(e), delete: wake });
-  allServices.on({ add: wake, update: (before, after) => !before.spec?.selector !== !after.spec?.selector && wake(after), delete: wake });
-  const wakeOwner = (slice: discoveryV1.EndpointSlice) => {
-    const key = mirroredOf(slice);
+  const enqueue = (o: coreV1.Endpoints | coreV1.Service) => queue.add(keyOf(o));
+  allEndpoints.on({ add: enqueue, update: (_, e) => enqueue(e), delete: enqueue });
+  allServices.on({
+    add: enqueue,
+    update: (before, after) => !before.spec?.selector !== !after.spec?.selector && enqueue(after),
+    delete: enqueue,
+  });
+  const enqueueOwner = (slice: discoveryV1.EndpointSlice) => {
+    const key = endpointsKeyOf(slice);
     if (key) queue.add(key);
   };
   mirrored.on({
-    add: wakeOwner,
+    add: enqueueOwner,
     update: (before, after) => {
-      wakeOwner(before);
-      wakeOwner(after);
+      enqueueOwner(before);
+      enqueueOwner(after);
     },
-    delete: wakeOwner,
+    delete: enqueueOwner,
   });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }
 
-/** Endpoints of a Service with a selector have slices of their own, from its pods. */
-const isMirrored = ({ metadata }: coreV1.Endpoints, service: coreV1.Service | undefined): boolean =>
+/** A Service with a selector gets its slices from the EndpointSlice controller instead. */
+const shouldMirror = ({ metadata }: coreV1.Endpoints, service: coreV1.Service | undefined): boolean =>
   service !== undefined &&
   !service.spec?.selector &&
   !metadata.deletionTimestamp &&
   metadata.labels?.[labels.skipMirror] !== "true" &&
   metadata.annotations?.[LEADER_ANNOTATION] === undefined;
 
-/** The Endpoints that this controller made a slice of. */
-const mirroredOf = (slice: discoveryV1.EndpointSlice): string | undefined =>
+/** The key of the Endpoints that the slice mirrors. */
+const endpointsKeyOf = (slice: discoveryV1.EndpointSlice): string | undefined =>
   slice.metadata.labels?.[labels.managedBy] === MIRROR_MANAGER ? serviceOf(slice) : undefined;

@@ -22,15 +22,15 @@ function run(endpoints: coreV1.Endpoints, slices: discoveryV1.EndpointSlice[] = 
     if (w.op === "create") after.push({ ...slice, metadata: { ...slice.metadata, name: `made-${after.length}` } });
     else after[at] = slice;
   }
-  const said = writes.map((w) => (w.op === "event" ? w.message : w.op));
+  const summary = writes.map((w) => (w.op === "event" ? w.message : w.op));
   const shown = after.map(
     (s) =>
       `${s.addressType} ${s.ports?.map((p) => p.port)}: ${s.endpoints!.map((e) => `${e.addresses}${e.conditions?.ready ? "" : "?"}`).join(" ")}`,
   );
-  return { after, said, shown };
+  return { after, summary, shown };
 }
 
-test("there is a slice for each family and set of ports, however the subsets are cut", () => {
+test("there is one slice per address family and set of ports, however the subsets are split", () => {
   const metrics = { name: "metrics", port: 9187 };
   const { shown, after } = run(
     written([
@@ -42,7 +42,7 @@ test("there is a slice for each family and set of ports, however the subsets are
   expect(after[0]!.endpoints![0]).toEqual({ addresses: ["10.0.0.2"], conditions: { ready: true }, hostname: "a" });
 });
 
-test("slices have the labels and annotations of the Endpoints, and go with them", () => {
+test("slices have the labels and annotations of the Endpoints, which own them", () => {
   const annotations = { team: "a", "kubectl.kubernetes.io/last-applied-configuration": "{}" };
   const [slice] = run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }], { labels: { app: "db" }, annotations })).after;
   expect(slice!.metadata).toMatchObject({
@@ -56,24 +56,24 @@ test("slices have the labels and annotations of the Endpoints, and go with them"
   expect(slice!.metadata.annotations).toEqual({ team: "a" });
 });
 
-test("a change is written into the slice that is there, and none without a change", () => {
+test("a change updates the existing slice, and no change writes nothing", () => {
   const before = run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }])).after;
-  expect(run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }]), before).said).toEqual([]);
+  expect(run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [port] }]), before).summary).toEqual([]);
   expect(run(written([{ addresses: [{ ip: "10.0.0.9" }], ports: [port] }]), before)).toMatchObject({
-    said: ["update"],
+    summary: ["update"],
     shown: ["IPv4 5432: 10.0.0.9"],
   });
   expect(run(written([{ addresses: [{ ip: "10.0.0.1" }], ports: [{ port: 80 }] }]), before)).toMatchObject({
-    said: ["update"],
+    summary: ["update"],
     shown: ["IPv4 80: 10.0.0.1"],
   });
-  expect(run(written([]), before).said).toEqual(["delete"]);
+  expect(run(written([]), before).summary).toEqual(["delete"]);
 });
 
-test("what a slice can't take is left out and told of", () => {
+test("invalid and excess addresses are skipped with a warning event", () => {
   const addresses = ["10.0.0.1", "10.0.0.2", "10.0.0.3"].map((ip) => ({ ip }));
   expect(run(written([{ addresses, ports: [port] }]), [], 2)).toMatchObject({
-    said: ["create", "A max of 2 addresses can be mirrored to EndpointSlices per Endpoints subset. 1 addresses were skipped"],
+    summary: ["create", "A max of 2 addresses can be mirrored to EndpointSlices per Endpoints subset. 1 addresses were skipped"],
     shown: ["IPv4 5432: 10.0.0.1 10.0.0.2"],
   });
 });

@@ -1,17 +1,16 @@
-// Claims for volumes that live as long as their pod
-// (k8s.io/kubernetes/pkg/controller/volume/ephemeral).
+// Creates the PVCs of generic ephemeral volumes (k8s.io/kubernetes/pkg/controller/volume/ephemeral).
 import type * as core from "../../api/gen/core/v1.ts";
 import { claimOf } from "../../api/rules/pod-references.ts";
 import { referenceTo } from "../../client/events.ts";
 import { keyOf, persistentVolumeClaims, pods } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { controllerReference, isControlledBy } from "../framework/owners.ts";
+import { controllerReference, isControlledBy } from "../framework/controller-ref-manager.ts";
 import { create } from "../framework/write.ts";
 
 const ephemeralOf = (pod: core.Pod) => (pod.spec.volumes ?? []).filter((volume) => volume.ephemeral);
 
-/** The claim of one such volume. The pod owns it, so they go together. */
+/** The pod owns the PVC, so that they are deleted together. */
 export function claimFor(pod: core.Pod, volume: core.Volume): core.PersistentVolumeClaim {
   const { metadata, spec } = volume.ephemeral!.volumeClaimTemplate!;
   return {
@@ -47,10 +46,10 @@ export function ephemeralVolumeController(ctx: ControllerContext, workers: numbe
     },
     queueOptions(ctx, workers),
   );
-  const wake = (pod: core.Pod) => {
+  const enqueue = (pod: core.Pod) => {
     if (ephemeralOf(pod).length > 0) queue.add(keyOf(pod));
   };
-  allPods.on({ add: wake });
+  allPods.on({ add: enqueue });
   claims.on({
     delete: (claim) => {
       const owner = claim.metadata.ownerReferences?.find((o) => o.controller && o.kind === "Pod");

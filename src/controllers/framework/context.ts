@@ -9,11 +9,11 @@ import type { Collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { QueueMetrics, QueueOptions } from "../../client/workqueue.ts";
 import type { Logger } from "../../platform/log.ts";
-import type { Claimed } from "./owners.ts";
+import type { Claimed } from "./controller-ref-manager.ts";
 import type { Write } from "./write.ts";
 
 export interface Controller {
-  /** Begins to work; its informers are synced. */
+  /** Starts the workers. The informers have synced by then. */
   start(): void;
   stop(): Promise<void>;
 }
@@ -29,7 +29,6 @@ export interface ControllerContext {
   events(component: string): EventSink;
 }
 
-/** How a controller's queue works: so many keys at once, by the context's clock. */
 export const queueOptions = ({ clock, log, metrics }: ControllerContext, workers: number): QueueOptions => ({
   workers,
   clock,
@@ -39,17 +38,17 @@ export const queueOptions = ({ clock, log, metrics }: ControllerContext, workers
 
 /** The name under which managedFields show what the controllers own. */
 export const FIELD_MANAGER = "kube-controller-manager";
-const as = { fieldManager: FIELD_MANAGER };
+const writeOptions = { fieldManager: FIELD_MANAGER };
 
-/** Carries out one write. Deleting what is gone already is done. Throws StatusError when refused. */
+/** Executes one write. Deleting a missing object succeeds. Throws StatusError if the API server rejects the write. */
 export async function execute(transport: ApiTransport, events: EventSink, write: Write): Promise<KubeObject | undefined> {
   switch (write.op) {
     case "create":
-      return transport.create({ ...write.of, namespace: write.object.metadata.namespace }, write.object, as);
+      return transport.create({ ...write.of, namespace: write.object.metadata.namespace }, write.object, writeOptions);
     case "update":
-      return transport.update(targetOf(write.of, write.object, write.subresource), write.object, as);
+      return transport.update(targetOf(write.of, write.object, write.subresource), write.object, writeOptions);
     case "patch":
-      return transport.patch(targetOf(write.of, write.on, write.subresource), write.type, write.patch, as);
+      return transport.patch(targetOf(write.of, write.on, write.subresource), write.type, write.patch, writeOptions);
     case "delete":
       try {
         await transport.delete(targetOf(write.of, write.on), write.options);
@@ -63,13 +62,13 @@ export async function execute(transport: ApiTransport, events: EventSink, write:
   }
 }
 
-/** Carries out writes in their order; the first refusal ends it. */
+/** Executes writes in order, and stops at the first error. */
 export async function executeAll(transport: ApiTransport, events: EventSink, writes: readonly Write[]): Promise<void> {
   for (const write of writes) await execute(transport, events, write);
 }
 
-/** Adopting on a cache's word could give objects to an owner that is gone. Throws when it is. */
-export async function confirmAlive<T extends KubeObject>(transport: ApiTransport, of: Collection<T>, owner: T): Promise<void> {
+/** Throws if the live owner is gone or being deleted. A stale cache could otherwise let it adopt objects. */
+export async function recheckDeletionTimestamp<T extends KubeObject>(transport: ApiTransport, of: Collection<T>, owner: T): Promise<void> {
   const { group, version, resource, kind } = of;
   const { namespace, name = "", uid } = owner.metadata;
   const fresh = await transport.get({ group, version, resource, namespace, name });
@@ -78,10 +77,10 @@ export async function confirmAlive<T extends KubeObject>(transport: ApiTransport
 }
 
 /**
- * Carries out what claim() found. A child that is gone, or that can't be changed any more, needs no letting go.
- * @returns By uid, what was adopted as it is now.
+ * Executes the adoptions and releases of `claimObjects`. A missing or replaced object needs no release.
+ * @returns The adopted objects as stored, by UID.
  */
-export async function settleClaims<T extends KubeObject>(
+export async function adoptAndRelease<T extends KubeObject>(
   transport: ApiTransport,
   events: EventSink,
   claimed: Claimed<T>,

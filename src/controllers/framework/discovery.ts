@@ -1,18 +1,18 @@
-// Which collections the apiserver has, from its discovery documents.
+// Lists the API server's resources from its discovery documents.
 import { parseApiVersion } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
-export interface Discovered extends Collection {
+export interface ApiResource extends Collection {
   readonly verbs: readonly string[];
 }
 
 export interface Discovery {
-  /** One row a collection, in its group's preferred version, or in the first that has it. */
-  resources: Discovered[];
+  /** Each resource once, in its group's preferred version or else in the first version that has it. */
+  resources: ApiResource[];
   /** Every collection in every version that is served. */
-  served: Discovered[];
-  /** Group versions whose documents could not be had: what they hold is not known. */
+  served: ApiResource[];
+  /** The group versions for which discovery failed. */
   failures: { groupVersion: string; error: unknown }[];
 }
 
@@ -23,7 +23,7 @@ interface GroupList {
   groups?: { name: string; preferredVersion?: { groupVersion: string }; versions?: { groupVersion: string }[] }[];
 }
 
-/** Asks for all groups, side by side. Throws when the list of groups itself can't be had. */
+/** Queries all groups in parallel. Throws only if the list of groups is unavailable. */
 export async function discover(transport: ApiTransport): Promise<Discovery> {
   const groups = (await transport.raw("/apis")) as GroupList;
   // The preferred version of each group comes before its others.
@@ -32,12 +32,12 @@ export async function discover(transport: ApiTransport): Promise<Discovery> {
     for (const v of [g.preferredVersion, ...(g.versions ?? [])]) if (v?.groupVersion) versions.add(v.groupVersion);
   const found: Discovery = { resources: [], served: [], failures: [] };
   const known = new Set<string>();
-  const asked = await Promise.all([...versions].map((v) => resourcesOf(transport, v)));
-  for (const answer of asked) {
-    if ("error" in answer) found.failures.push(answer);
+  const results = await Promise.all([...versions].map((v) => resourcesOf(transport, v)));
+  for (const result of results) {
+    if ("error" in result) found.failures.push(result);
     else {
-      found.served.push(...answer.resources);
-      for (const r of answer.resources) {
+      found.served.push(...result.resources);
+      for (const r of result.resources) {
         const key = `${r.group}/${r.resource}`;
         if (!known.has(key)) found.resources.push(r);
         known.add(key);
@@ -47,9 +47,9 @@ export async function discover(transport: ApiTransport): Promise<Discovery> {
   return found;
 }
 
-type Answer = { resources: Discovered[] } | { groupVersion: string; error: unknown };
+type GroupVersionResult = { resources: ApiResource[] } | { groupVersion: string; error: unknown };
 
-async function resourcesOf(transport: ApiTransport, groupVersion: string): Promise<Answer> {
+async function resourcesOf(transport: ApiTransport, groupVersion: string): Promise<GroupVersionResult> {
   try {
     const list = (await transport.raw(groupVersion.includes("/") ? `/apis/${groupVersion}` : `/api/${groupVersion}`)) as ResourceList;
     const { group, version } = parseApiVersion(groupVersion);

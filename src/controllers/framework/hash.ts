@@ -1,12 +1,11 @@
-// The name that a pod template gives to its ReplicaSet, and whether two
-// templates are the same but for it.
+// Computes the pod-template-hash, and compares templates without it.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { safeEncode } from "../../api/rules/generated-names.ts";
 import { fnv32a } from "../../api/rules/hash.ts";
 
 export const TEMPLATE_HASH_LABEL = "pod-template-hash";
 
-const written = new WeakMap<object, string>();
+const canonicalCache = new WeakMap<object, string>();
 
 /** JSON with sorted keys, without what is empty: equal for templates that mean the same. */
 function canonical(value: unknown): string | undefined {
@@ -23,21 +22,21 @@ function canonical(value: unknown): string | undefined {
 }
 
 function templateText(template: coreV1.PodTemplateSpec): string {
-  let text = written.get(template);
+  let text = canonicalCache.get(template);
   if (text === undefined) {
     const { [TEMPLATE_HASH_LABEL]: _, ...labels } = template.metadata?.labels ?? {};
     text = canonical({ ...template, metadata: { ...template.metadata, labels } }) ?? "";
-    if (Object.isFrozen(template)) written.set(template, text);
+    if (Object.isFrozen(template)) canonicalCache.set(template, text);
   }
   return text;
 }
 
 /** Whether two templates are the same, whatever their pod-template-hash. */
-export function sameTemplate(a: coreV1.PodTemplateSpec | undefined, b: coreV1.PodTemplateSpec | undefined): boolean {
+export function equalIgnoreHash(a: coreV1.PodTemplateSpec | undefined, b: coreV1.PodTemplateSpec | undefined): boolean {
   return a === b || (a !== undefined && b !== undefined && templateText(a) === templateText(b));
 }
 
-/** The pod-template-hash; `collisions` makes another one where a name is taken by a different template. */
-export function templateHash(template: coreV1.PodTemplateSpec, collisions: number | undefined): string {
+/** Increasing `collisions` gives another hash, for when a different template has taken the name. */
+export function computeHash(template: coreV1.PodTemplateSpec, collisions: number | undefined): string {
   return safeEncode(String(fnv32a(templateText(template) + (collisions === undefined ? "" : `#${collisions}`))));
 }

@@ -11,7 +11,7 @@ test("a revision has its template in the order that Go writes", () => {
 test.each([
   ["all", ["web-b"]],
   ["unused", []],
-] as const)("with a limit of 1 on %s old revisions, one that has pods stays, and %j go", (counted, deleted) => {
+] as const)("with a limit of 1 on %s old revisions, a revision with pods is kept and %j are deleted", (counted, deleted) => {
   const old = ["web-a", "web-b"].map((name, revision) => ({ metadata: { name }, revision }));
   expect(truncateHistory(old, new Set(["web-a"]), 1, counted)).toMatchObject(deleted.map((name) => ({ on: { metadata: { name } } })));
 });

@@ -1,5 +1,5 @@
-// Revisions of a template as ControllerRevisions, by which DaemonSets and
-// StatefulSets go back (k8s.io/kubernetes/pkg/controller/history).
+// Records templates as ControllerRevisions, for the rollback of DaemonSets and StatefulSets
+// (k8s.io/kubernetes/pkg/controller/history).
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
@@ -7,25 +7,25 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type Collection, controllerRevisions } from "../../client/resources.ts";
 import { byCreation } from "./by-creation.ts";
-import { templateHash } from "./hash.ts";
-import { controllerReference } from "./owners.ts";
+import { controllerReference } from "./controller-ref-manager.ts";
+import { computeHash } from "./hash.ts";
 import { create, remove, update, type Write } from "./write.ts";
 
 type Revision = appsV1.ControllerRevision;
 
-/** The same value with the members of its objects in the order that Go writes a map in. */
-function sorted(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(sorted);
+/** Sorts object keys recursively, as Go does when it encodes a map. */
+function sortKeys(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(sortKeys);
   if (typeof value !== "object" || value === null) return value;
   return Object.fromEntries(
     Object.entries(value)
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([key, member]) => [key, sorted(member)]),
+      .map(([key, member]) => [key, sortKeys(member)]),
   );
 }
 
-/** What a revision stores: a strategic merge patch that puts the template back. Clients find the present one by its bytes. */
-export const revisionData = (template: coreV1.PodTemplateSpec) => ({ spec: { template: sorted({ ...template, $patch: "replace" }) } });
+/** A strategic merge patch that restores the template. Clients compare its bytes to find the current revision. */
+export const revisionData = (template: coreV1.PodTemplateSpec) => ({ spec: { template: sortKeys({ ...template, $patch: "replace" }) } });
 
 export const byRevision = (a: Revision, b: Revision): number => a.revision - b.revision || byCreation(a, b);
 
@@ -35,24 +35,24 @@ export interface HistoryInput<T extends KubeObject> {
   template: coreV1.PodTemplateSpec;
   /** Labels that the owner's selector matches, for the revision itself. */
   labels: Record<string, string> | undefined;
-  /** The label by which the revision tells its hash. */
+  /** The label that holds the revision's hash. */
   hashLabel: string;
   collisions: number | undefined;
   revisions: readonly Revision[];
 }
 
 export interface History {
-  /** The revision of the present template; made or moved to the top by `writes`. */
+  /** The revision of the current template. `writes` creates it, or gives it the highest number. */
   current: Revision;
   /** All others, oldest first. */
   old: Revision[];
   writes: Write[];
 }
 
-/** The label by which pods tell their revision, and revisions of a DaemonSet their hash. */
+/** Holds the revision of a pod, and the hash of a DaemonSet's ControllerRevision. */
 export const REVISION_LABEL = "controller-revision-hash";
 
-/** The label by which revisions of a StatefulSet tell their hash; its pods name the revision itself. */
+/** Holds the hash of a StatefulSet's ControllerRevision. Its pods are labeled with the revision's name instead. */
 export const HASH_LABEL = "controller.kubernetes.io/hash";
 
 export function hashOf(revision: Revision): string {
@@ -72,8 +72,8 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
     const moved = { ...found, revision: next };
     return { current: moved, old, writes: [update(controllerRevisions, moved)] };
   }
-  const hash = templateHash(input.template, input.collisions);
-  const made: Revision = {
+  const hash = computeHash(input.template, input.collisions);
+  const created: Revision = {
     apiVersion: "apps/v1",
     kind: "ControllerRevision",
     metadata: {
@@ -86,7 +86,7 @@ export function syncHistory<T extends KubeObject>(input: HistoryInput<T>): Histo
     data,
     revision: next,
   };
-  return { current: made, old: sorted, writes: [create(controllerRevisions, made)] };
+  return { current: created, old: sorted, writes: [create(controllerRevisions, created)] };
 }
 
 function ownAnnotations(all: Record<string, string>): Record<string, string> {
@@ -95,8 +95,8 @@ function ownAnnotations(all: Record<string, string>): Record<string, string> {
 }
 
 /**
- * Deletes the oldest revisions that no pod is of, down to the limit.
- * @param counted which old revisions count against it: a DaemonSet's all do, a StatefulSet's only without pods
+ * Deletes the oldest revisions that no pod uses, down to the limit.
+ * @param counted Which old revisions count toward the limit: all for a DaemonSet, the unused ones for a StatefulSet.
  */
 export function truncateHistory(old: readonly Revision[], live: ReadonlySet<string>, limit: number, counted: "all" | "unused"): Write[] {
   const dead = old.filter((r) => !live.has(r.metadata.name ?? "") && !live.has(hashOf(r)));

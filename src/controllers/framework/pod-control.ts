@@ -1,5 +1,4 @@
-// What the shells of all kinds that own pods have in common: they hear of their
-// pods, claim them, and make and delete them without doing so twice.
+// Shared by the controllers that own pods: watches and claims pods, and creates and deletes them under expectations.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
@@ -8,21 +7,36 @@ import { isNamespaceTerminating } from "../../api/status.ts";
 import { type EventSink, referenceTo } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, keyOf, pods } from "../../client/resources.ts";
-import { type ControllerContext, confirmAlive, execute, settleClaims } from "./context.ts";
-import { byController, claim, controllerOf, isControlledBy } from "./owners.ts";
-import { slowStart } from "./slow-start.ts";
-import { UnseenWrites } from "./unseen-writes.ts";
+import { adoptAndRelease, type ControllerContext, execute, recheckDeletionTimestamp } from "./context.ts";
+import { byController, claimObjects, controllerOf, isControlledBy } from "./controller-ref-manager.ts";
+import { Expectations } from "./expectations.ts";
 import { create, remove } from "./write.ts";
 
-/** Why a try to make or delete pods did not work. */
-export interface Failed {
+/**
+ * Calls `fn` `count` times in batches of `first`, twice as many, and so on, each batch at once, and
+ * stops after the first batch with a failure: a template that the apiserver
+ * refuses costs one request and not a thousand.
+ * @returns The first failure, if there was one.
+ */
+async function slowStartBatch(count: number, fn: (i: number) => Promise<void>, first = 1): Promise<{ error?: unknown }> {
+  let done = 0;
+  for (let size = Math.min(count, first); size > 0; size = Math.min(2 * size, count - done)) {
+    const batch = Array.from({ length: size }, (_, i) => fn(done + i));
+    const failure = (await Promise.allSettled(batch)).find((result) => result.status === "rejected");
+    if (failure) return { error: failure.reason };
+    done += size;
+  }
+  return {};
+}
+
+export interface PodControlFailure {
   reason: "FailedCreate" | "FailedDelete";
   message: string;
   error: unknown;
 }
 
 export interface PodControlOptions<T extends KubeObject> {
-  /** The kind that owns. */
+  /** The owner's resource. */
   of: Collection<T>;
   events: EventSink;
   matcher(owner: T): LabelMatcher;
@@ -31,7 +45,7 @@ export interface PodControlOptions<T extends KubeObject> {
   /** Whether pods that have finished are adopted too. */
   adoptsFinished?: boolean;
   /** Called with the key of each owner that a pod's change concerns. */
-  wake(key: string, pod: coreV1.Pod): void;
+  enqueue(key: string, pod: coreV1.Pod): void;
 }
 
 export class PodControl<T extends KubeObject> {
@@ -39,14 +53,14 @@ export class PodControl<T extends KubeObject> {
   readonly pods: Informer<coreV1.Pod>;
   readonly #ctx: ControllerContext;
   readonly #options: PodControlOptions<T>;
-  readonly #unseen: UnseenWrites;
-  /** How many pods were made last, none of which was refused, and for which generation of the owner. */
+  readonly #expectations: Expectations;
+  /** The size of each owner's last fully successful creation, and the owner's generation at that time. */
   readonly #accepted = new Map<string, { generation: number | undefined; count: number }>();
 
   constructor(ctx: ControllerContext, options: PodControlOptions<T>) {
     this.#ctx = ctx;
     this.#options = options;
-    this.#unseen = new UnseenWrites(ctx.clock);
+    this.#expectations = new Expectations(ctx.clock);
     this.owners = ctx.informers.for(options.of).addIndex(byController.name, byController.values);
     this.pods = ctx.informers.for(pods).addIndex(byController.name, byController.values);
     this.owners.on({ delete: (o) => this.forget(keyOf(o)) });
@@ -57,22 +71,22 @@ export class PodControl<T extends KubeObject> {
     });
   }
 
-  /** The cache shows all that was done for this owner. */
-  async settled(key: string, owner: T): Promise<boolean> {
+  /** Whether the cache shows all creations and deletions for this owner. */
+  async satisfiedExpectations(key: string, owner: T): Promise<boolean> {
     const live = async (): Promise<coreV1.Pod[]> => {
       const { items } = await this.#ctx.transport.list<coreV1.Pod>({ ...pods, namespace: owner.metadata.namespace });
       return items.filter((pod) => isControlledBy(pod, owner));
     };
-    await this.#unseen.confirm(key, live, () => this.pods.lister.byIndex(byController.name, byController.of(owner)));
-    return this.#unseen.pending(key, this.pods).length === 0;
+    await this.#expectations.confirm(key, live, () => this.pods.lister.byIndex(byController.name, byController.of(owner)));
+    return this.#expectations.pending(key, this.pods).length === 0;
   }
 
   forget(key: string): void {
-    this.#unseen.forget(key);
+    this.#expectations.forget(key);
     this.#accepted.delete(key);
   }
 
-  /** The key of the owner that controls the pod, if it is of this kind and the very one. */
+  /** The key of the pod's controller, if its kind and UID match a cached owner. */
   ownerKey(pod: coreV1.Pod): string | undefined {
     const ref = controllerOf(pod);
     if (!ref || ref.kind !== this.#options.of.kind) return undefined;
@@ -86,84 +100,84 @@ export class PodControl<T extends KubeObject> {
       return;
     }
     const key = this.ownerKey(pod);
-    if (key) this.#options.wake(key, pod);
-    else if (!controllerOf(pod)) this.#wakeAdopters(pod);
+    if (key) this.#options.enqueue(key, pod);
+    else if (!controllerOf(pod)) this.#enqueueAdopters(pod);
   }
 
   #updated(before: coreV1.Pod, after: coreV1.Pod): void {
     const key = this.ownerKey(after);
     const past = this.ownerKey(before);
-    if (past && past !== key) this.#options.wake(past, after);
-    if (key) this.#options.wake(key, after);
-    else if (!controllerOf(after) && !after.metadata.deletionTimestamp) this.#wakeAdopters(after);
+    if (past && past !== key) this.#options.enqueue(past, after);
+    if (key) this.#options.enqueue(key, after);
+    else if (!controllerOf(after) && !after.metadata.deletionTimestamp) this.#enqueueAdopters(after);
   }
 
   #deleted(pod: coreV1.Pod): void {
     const key = this.ownerKey(pod);
-    if (key) this.#options.wake(key, pod);
+    if (key) this.#options.enqueue(key, pod);
   }
 
-  #wakeAdopters(pod: coreV1.Pod): void {
+  #enqueueAdopters(pod: coreV1.Pod): void {
     for (const owner of this.owners.lister.list(pod.metadata.namespace))
-      if (this.#options.matcher(owner)(pod.metadata.labels)) this.#options.wake(keyOf(owner), pod);
+      if (this.#options.matcher(owner)(pod.metadata.labels)) this.#options.enqueue(keyOf(owner), pod);
   }
 
-  /** All pods of the owner, after adopting those that match and letting go those that do not. */
-  async claim(owner: T, filter: (pod: coreV1.Pod) => boolean = () => true): Promise<coreV1.Pod[]> {
+  /** Adopts matching orphans, releases pods that no longer match, and returns the owner's pods. */
+  async claimPods(owner: T, filter: (pod: coreV1.Pod) => boolean = () => true): Promise<coreV1.Pod[]> {
     const { of, events, matcher, finalizer, adoptsFinished } = this.#options;
     const orphans = this.pods.lister.byIndex(byController.name, byController.orphans(owner.metadata.namespace));
     const children = [
       ...this.pods.lister.byIndex(byController.name, byController.of(owner)),
       ...(adoptsFinished ? orphans : orphans.filter(isActive)),
     ].filter(filter);
-    const claimed = claim(of, owner, pods, children, matcher(owner), finalizer);
-    if (claimed.adopt.length > 0) await confirmAlive(this.#ctx.transport, of, owner);
-    const adopted = await settleClaims(this.#ctx.transport, events, claimed);
+    const claimed = claimObjects(of, owner, pods, children, matcher(owner), finalizer);
+    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(this.#ctx.transport, of, owner);
+    const adopted = await adoptAndRelease(this.#ctx.transport, events, claimed);
     return claimed.owned.map((pod) => adopted.get(pod.metadata.uid ?? "") ?? pod);
   }
 
-  /** Makes the pods, in growing batches. */
-  async create(key: string, owner: T, wanted: readonly coreV1.Pod[]): Promise<Failed | undefined> {
+  /** Creates the pods in slow-start batches. */
+  async create(key: string, owner: T, wanted: readonly coreV1.Pod[]): Promise<PodControlFailure | undefined> {
     const { events } = this.#options;
     const { generation } = owner.metadata;
     const before = this.#accepted.get(key);
-    const make = async (i: number) => {
+    const createPod = async (i: number) => {
       try {
-        const made = await execute(this.#ctx.transport, events, create(pods, wanted[i]!));
-        if (made) this.#unseen.wrote(key, made);
-        this.#say(owner, "Normal", "SuccessfulCreate", `Created pod: ${made?.metadata.name}`);
+        const created = await execute(this.#ctx.transport, events, create(pods, wanted[i]!));
+        if (created) this.#expectations.wrote(key, created);
+        this.#recordEvent(owner, "Normal", "SuccessfulCreate", `Created pod: ${created?.metadata.name}`);
       } catch (error) {
         if (isNamespaceTerminating(error)) return;
-        this.#unseen.failed(key, error);
-        this.#say(owner, "Warning", "FailedCreate", `Error creating: ${messageOf(error)}`);
+        this.#expectations.failed(key, error);
+        this.#recordEvent(owner, "Warning", "FailedCreate", `Error creating: ${messageOf(error)}`);
         throw error;
       }
     };
-    // Pods like these were accepted a moment ago, so there is no need to begin with one.
-    const { error } = await slowStart(wanted.length, make, before?.generation === generation ? before?.count : 1);
+    // The API server has just accepted pods from this template, so the slow start need not begin at one.
+    const { error } = await slowStartBatch(wanted.length, createPod, before?.generation === generation ? before?.count : 1);
     if (error === undefined && wanted.length > 0) this.#accepted.set(key, { generation, count: wanted.length });
     else if (error !== undefined) this.#accepted.delete(key);
     if (error === undefined) return undefined;
     return { reason: "FailedCreate", message: messageOf(error), error };
   }
 
-  /** `prepare` is done to each pod before it is deleted. */
+  /** Calls `prepare` on each pod before deleting it. */
   async remove(
     key: string,
     owner: T,
     victims: readonly coreV1.Pod[],
     prepare?: (pod: coreV1.Pod) => Promise<void>,
-  ): Promise<Failed | undefined> {
+  ): Promise<PodControlFailure | undefined> {
     const results = await Promise.allSettled(
       victims.map(async (pod) => {
         await prepare?.(pod);
         try {
           await execute(this.#ctx.transport, this.#options.events, remove(pods, pod));
-          this.#unseen.deleted(key, pod);
-          this.#say(owner, "Normal", "SuccessfulDelete", `Deleted pod: ${pod.metadata.name}`);
+          this.#expectations.deleted(key, pod);
+          this.#recordEvent(owner, "Normal", "SuccessfulDelete", `Deleted pod: ${pod.metadata.name}`);
         } catch (error) {
-          this.#unseen.failed(key, error);
-          this.#say(owner, "Warning", "FailedDelete", `Error deleting: ${messageOf(error)}`);
+          this.#expectations.failed(key, error);
+          this.#recordEvent(owner, "Warning", "FailedDelete", `Error deleting: ${messageOf(error)}`);
           throw error;
         }
       }),
@@ -172,20 +186,20 @@ export class PodControl<T extends KubeObject> {
     return failed ? { reason: "FailedDelete", message: messageOf(failed.reason), error: failed.reason } : undefined;
   }
 
-  /** Both in one go, for kinds that replace pods. */
+  /** Creates and deletes pods concurrently. */
   async createAndRemove(
     key: string,
     owner: T,
     wanted: readonly coreV1.Pod[],
     victims: readonly coreV1.Pod[],
     prepare?: (pod: coreV1.Pod) => Promise<void>,
-  ): Promise<Failed | undefined> {
+  ): Promise<PodControlFailure | undefined> {
     if (wanted.length === 0 && victims.length === 0) return undefined;
-    const [made, gone] = await Promise.all([this.create(key, owner, wanted), this.remove(key, owner, victims, prepare)]);
-    return made ?? gone;
+    const [created, deleted] = await Promise.all([this.create(key, owner, wanted), this.remove(key, owner, victims, prepare)]);
+    return created ?? deleted;
   }
 
-  #say(owner: T, type: "Normal" | "Warning", reason: string, message: string): void {
+  #recordEvent(owner: T, type: "Normal" | "Warning", reason: string, message: string): void {
     this.#options.events.event(referenceTo(owner, this.#options.of), type, reason, message);
   }
 }

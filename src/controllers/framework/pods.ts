@@ -1,9 +1,9 @@
-// What controllers ask of a pod (k8s.io/kubernetes/pkg/api/v1/pod).
+// Pod helpers for controllers (k8s.io/kubernetes/pkg/api/v1/pod).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import type { Collection } from "../../client/resources.ts";
-import { controllerReference } from "./owners.ts";
+import { controllerReference } from "./controller-ref-manager.ts";
 
 /** When the Ready condition last changed, in milliseconds since the epoch; undefined when not ready or not known. */
 export function readySince(pod: coreV1.Pod): number | undefined {
@@ -11,7 +11,7 @@ export function readySince(pod: coreV1.Pod): number | undefined {
   return ready?.status === "True" && ready.lastTransitionTime ? Date.parse(ready.lastTransitionTime) : undefined;
 }
 
-/** Ready for at least so many seconds. */
+/** Whether the pod has been ready for `minReadySeconds`. */
 export function isAvailable(pod: coreV1.Pod, minReadySeconds: number, now: number): boolean {
   if (!isReady(pod)) return false;
   if (minReadySeconds === 0) return true;
@@ -32,7 +32,7 @@ export function untilAvailable(pods: Iterable<coreV1.Pod>, minReadySeconds: numb
   return soonest;
 }
 
-export function restarts(pod: coreV1.Pod): number {
+export function maxContainerRestarts(pod: coreV1.Pod): number {
   let n = 0;
   for (const s of pod.status?.containerStatuses ?? []) n = Math.max(n, s.restartCount ?? 0);
   return n;

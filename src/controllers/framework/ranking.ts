@@ -1,17 +1,17 @@
-// Which pods go first when there are too many
+// Ranks pods for deletion on a scale-down
 // (https://kubernetes.io/docs/concepts/workloads/controllers/replicaset/#scaling-a-replicaset).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { isActive } from "../../api/rules/pods.ts";
-import { readySince, restarts } from "./pods.ts";
+import { maxContainerRestarts, readySince } from "./pods.ts";
 
 const phases: Record<string, number> = { Pending: 0, Unknown: 1, Running: 2 };
 const COST_ANNOTATION = "controller.kubernetes.io/pod-deletion-cost";
 
 interface Ranked {
   pod: coreV1.Pod;
-  /** Active pods of the same family on its node. */
-  crowd: number;
+  /** The number of active related pods on the same node. */
+  colocated: number;
   cost: number;
 }
 
@@ -28,7 +28,7 @@ export function podsToDelete(pods: readonly coreV1.Pod[], related: readonly core
   }
   const ranked: Ranked[] = pods.map((pod) => ({
     pod,
-    crowd: perNode.get(pod.spec.nodeName ?? "") ?? 0,
+    colocated: perNode.get(pod.spec.nodeName ?? "") ?? 0,
     cost: deletionCost(pod),
   }));
   ranked.sort((a, b) => compare(a, b, now));
@@ -49,19 +49,19 @@ function compare(a: Ranked, b: Ranked, now: number): number {
   const ready = Number(isReady(a.pod)) - Number(isReady(b.pod));
   if (ready !== 0) return ready;
   if (a.cost !== b.cost) return a.cost - b.cost;
-  if (a.crowd !== b.crowd) return b.crowd - a.crowd;
+  if (a.colocated !== b.colocated) return b.colocated - a.colocated;
   if (isReady(a.pod)) {
     const byReady = youngerFirst(readySince(a.pod), readySince(b.pod), now, a.pod, b.pod);
     if (byReady !== 0) return byReady;
   }
-  const byRestarts = restarts(b.pod) - restarts(a.pod);
+  const byRestarts = maxContainerRestarts(b.pod) - maxContainerRestarts(a.pod);
   if (byRestarts !== 0) return byRestarts;
   return youngerFirst(created(a.pod), created(b.pod), now, a.pod, b.pod);
 }
 
 const created = (pod: coreV1.Pod) => (pod.metadata.creationTimestamp ? Date.parse(pod.metadata.creationTimestamp) : undefined);
 
-/** Ages compare by their logarithm, and equal ones by uid, so that not always the newest of a batch go. */
+/** Compares ages on a logarithmic scale, then UIDs, so that a scale-down does not always delete the newest pods of a batch. */
 function youngerFirst(a: number | undefined, b: number | undefined, now: number, podA: coreV1.Pod, podB: coreV1.Pod): number {
   if (a === b) return 0;
   if (a === undefined) return -1;

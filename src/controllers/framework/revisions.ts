@@ -1,5 +1,4 @@
-// The part of history that talks to the apiserver: which revisions an owner
-// has, and what to do when a name is taken.
+// The API calls behind history.ts: claims an owner's ControllerRevisions, creates them, and detects hash collisions.
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -8,9 +7,9 @@ import { isAlreadyExists } from "../../api/status.ts";
 import type { EventSink } from "../../client/events.ts";
 import type { Informer } from "../../client/informer.ts";
 import { type Collection, controllerRevisions } from "../../client/resources.ts";
-import { type ControllerContext, confirmAlive, execute, settleClaims } from "./context.ts";
+import { adoptAndRelease, type ControllerContext, execute, recheckDeletionTimestamp } from "./context.ts";
+import { byController, claimObjects, isControlledBy } from "./controller-ref-manager.ts";
 import type { History } from "./history.ts";
-import { byController, claim, isControlledBy } from "./owners.ts";
 
 export class Revisions<T extends KubeObject> {
   readonly #ctx: ControllerContext;
@@ -28,8 +27,8 @@ export class Revisions<T extends KubeObject> {
   }
 
   /**
-   * All revisions of the owner, after adopting those that match: pods that an owner before it left behind are
-   * of these, and would be replaced for nothing by a new one.
+   * Returns the owner's revisions after adopting matching orphans. Pods that an earlier owner orphaned refer to those,
+   * and a new revision would replace them needlessly.
    */
   async claim(owner: T): Promise<appsV1.ControllerRevision[]> {
     const { transport } = this.#ctx;
@@ -38,13 +37,13 @@ export class Revisions<T extends KubeObject> {
       ...lister.byIndex(byController.name, byController.of(owner)),
       ...lister.byIndex(byController.name, byController.orphans(owner.metadata.namespace)),
     ];
-    const claimed = claim(this.#of, owner, controllerRevisions, known, this.#matcher(owner));
-    if (claimed.adopt.length > 0) await confirmAlive(transport, this.#of, owner);
-    const adopted = await settleClaims(transport, this.#events, claimed);
+    const claimed = claimObjects(this.#of, owner, controllerRevisions, known, this.#matcher(owner));
+    if (claimed.adopt.length > 0) await recheckDeletionTimestamp(transport, this.#of, owner);
+    const adopted = await adoptAndRelease(transport, this.#events, claimed);
     return claimed.owned.map((r) => adopted.get(r.metadata.uid ?? "") ?? r);
   }
 
-  /** Writes what the history wants. Returns "collision" when another's revision has the name. */
+  /** Executes the history's writes. Returns "collision" if a different revision has the name. */
   async commit(owner: T, history: History): Promise<"done" | "collision"> {
     for (const write of history.writes) {
       try {

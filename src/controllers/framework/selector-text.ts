@@ -1,4 +1,4 @@
-// A label selector as upstream's messages have it, which is how Go prints one.
+// Formats a label selector as Go prints it in upstream's messages.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 
 export function selectorText(selector: metaV1.LabelSelector | undefined): string {

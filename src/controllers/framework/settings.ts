@@ -1,4 +1,4 @@
-// What kube-controller-manager can be told, by upstream's names and with its defaults.
+// The options of kube-controller-manager, with upstream's names and defaults.
 
 import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -8,8 +8,8 @@ import { parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import type { MonitoredComponent } from "../../api/rules/metrics-ports.ts";
 import type { KeyPair } from "../../platform/crypto/certificate.ts";
 
-/** Networks of addresses, with commas between them; an IPv4 and an IPv6 one at most. */
-const networks = (help: string): Option<string> => ({
+/** Comma-separated CIDRs, at most one per IP family. */
+const cidrs = (help: string): Option<string> => ({
   placeholder: "CIDR",
   fallback: "",
   help,
@@ -46,9 +46,9 @@ const syncs = (fallback: number, what: string) =>
 export const managerOptions = {
   kubernetesVersion,
   featureGates: planeGates,
-  clusterCidr: networks("pod CIDR of the cluster; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma"),
-  serviceClusterIpRange: networks("Service CIDR, which is excluded from the pod CIDRs allocated to nodes"),
-  loadBalancerCidr: networks(
+  clusterCidr: cidrs("pod CIDR of the cluster; for dual-stack, one IPv4 and one IPv6 CIDR separated by a comma"),
+  serviceClusterIpRange: cidrs("Service CIDR, which is excluded from the pod CIDRs allocated to nodes"),
+  loadBalancerCidr: cidrs(
     "CIDR from which LoadBalancer Services get addresses; may be the Service CIDR (default: no addresses are assigned)",
   ),
   loadBalancerNodeIp: address("address of a node that LoadBalancer Services share by port, besides having their own (default: none)"),
@@ -117,14 +117,14 @@ export interface ServiceClaims {
 }
 
 export interface ManagerSettings extends Settings<typeof managerOptions> {
-  /** PEM of what signs the apiserver's certificate; no kube-root-ca.crt is published without. */
+  /** The API server's CA as PEM. Without it, kube-root-ca.crt is not published. */
   readonly rootCaPem?: string;
-  /** PEM of the key that signs tokens in Secrets; they stay empty without. */
+  /** The PEM key that signs service account token Secrets. Without it, they stay empty. */
   readonly tokenKeyPem?: string;
-  /** The authority of a signer of CertificateSigningRequests, asked for each certificate; nobody signs without. */
+  /** Returns a signer's CA, and is called for each certificate. Without it, no CSR is signed. */
   readonly authorityOf?: (signer: string) => KeyPair | undefined;
   readonly loadBalancerClaims?: ServiceClaims;
-  /** Whether the nodes of `kubun join` get their certificates; false. */
+  /** Whether to approve the certificates of `kubun join`. Default: false. */
   readonly admitsNodes?: boolean;
   /** Components that run as processes, for the endpoints of Services that select them as if they were pods. */
   readonly components?: readonly MonitoredComponent[];

@@ -1,4 +1,4 @@
-// What a reconcile decides, as data: the shell carries it out.
+// The decisions of a reconcile, as data. `execute` in context.ts sends them to the API server.
 import type { KubeObject } from "../../api/object.ts";
 import type { EventDetails, EventType } from "../../client/events.ts";
 import type { Collection } from "../../client/resources.ts";
@@ -12,7 +12,7 @@ export type Write =
   | { op: "delete"; of: Collection; on: KubeObject; options?: DeleteOptions }
   | { op: "event"; of: Collection; on: KubeObject; type: EventType; reason: string; message: string; details?: EventDetails };
 
-/** What a reconcile wants: writes in their order, and when to look again. */
+/** The result of a reconcile: ordered writes, and when to requeue. */
 export interface Plan {
   writes: Write[];
   /** Milliseconds from now. */
@@ -35,7 +35,7 @@ export const patch = <T extends KubeObject>(of: Collection<T>, on: T, type: Patc
   patch: body,
   ...(subresource ? { subresource } : {}),
 });
-/** Deletes this very object, not one of the same name made since. */
+/** Deletes with a UID precondition, so that a recreated object is safe. */
 export const remove = <T extends KubeObject>(of: Collection<T>, on: T, options: DeleteOptions = {}): Write => ({
   op: "delete",
   of: of as Collection,

@@ -1,4 +1,4 @@
-// Which objects garbage collection takes, and which it must not.
+// Which objects the garbage collector deletes, and which it must keep.
 import { afterEach, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
@@ -52,10 +52,10 @@ async function find(api: MemoryApi, text: string): Promise<KubeObject | undefine
 type Owner = string | ((api: MemoryApi) => Promise<metaV1.OwnerReference>);
 
 /** The reference to an object that exists, with parts of it changed. */
-const but =
+const alteredReference =
   (text: string, changes: Partial<metaV1.OwnerReference>): Owner =>
   async (api) => ({ ...(await referenceTo(api, text)), ...changes });
-const stranger = (text: string, version?: string): Owner => {
+const missingOwner = (text: string, version?: string): Owner => {
   const { of, name } = parse(text);
   return async () => ({ apiVersion: version ?? apiVersion(of), kind: of.kind, name, uid: `never-${name}` });
 };
@@ -72,10 +72,10 @@ async function make(api: MemoryApi, text: string, owners: Owner[] = []) {
   await api.create(target, { metadata: { name, ownerReferences } });
 }
 
-/** Ends when the collector has nothing left to do: it takes what is garbage for sure, made after all else, twice. */
+/** Waits until the collector is idle, by twice creating an object with a missing owner and waiting for its deletion. */
 async function settle(api: MemoryApi) {
   for (const round of ["1", "2"]) {
-    await make(api, `cm settle/ghost${round}`, [stranger(`cm settle/none${round}`)]);
+    await make(api, `cm settle/ghost${round}`, [missingOwner(`cm settle/none${round}`)]);
     await until("the end of garbage", async () => !(await find(api, `cm settle/ghost${round}`)));
     await new Promise((resolve) => setTimeout(resolve, 5));
   }
@@ -88,13 +88,13 @@ interface Case {
   deleted?: string[];
   kept: string[];
   gone: string[];
-  /** By object, how many owners it is left with. */
+  /** The number of owner references that each object has at the end. */
   owners?: Record<string, number>;
 }
 
 const cases: Case[] = [
   {
-    name: "an owner that another namespace looks for in vain is still there for those of its own",
+    name: "an invalid reference from another namespace does not affect the owner's real dependents",
     objects: [
       ["cm g/owner"],
       ["cm g/x"],
@@ -108,18 +108,18 @@ const cases: Case[] = [
     owners: { "secret g/good": 1 },
   },
   {
-    name: "what names an owner of another namespace only is garbage",
+    name: "a dependent whose only owner is in another namespace is deleted",
     objects: [["cm g/owner"], ["cm g2/bad", ["cm g/owner"]]],
     kept: ["cm g/owner"],
     gone: ["cm g2/bad"],
   },
   {
-    name: "a wrong name or kind beside the right uid is another owner, which is not there",
+    name: "a reference with the right UID but the wrong name or kind is dangling",
     objects: [
       ["cm g/owner"],
       ["cm g/right", ["cm g/owner"]],
-      ["cm g/name", [but("cm g/owner", { name: "other" })]],
-      ["cm g/kind", [but("cm g/owner", { kind: "Secret" })]],
+      ["cm g/name", [alteredReference("cm g/owner", { name: "other" })]],
+      ["cm g/kind", [alteredReference("cm g/owner", { kind: "Secret" })]],
     ],
     kept: ["cm g/owner", "cm g/right"],
     gone: ["cm g/name", "cm g/kind"],
@@ -128,52 +128,52 @@ const cases: Case[] = [
     name: "a cluster-scoped object whose owner can only be in a namespace is never collected",
     objects: [
       ["cm g/owner"],
-      ["role unknown", [stranger("cm g/none")]],
+      ["role unknown", [missingOwner("cm g/none")]],
       ["role known", ["cm g/owner"]],
-      ["role both", ["cm g/owner", stranger("role none")]],
+      ["role both", ["cm g/owner", missingOwner("role none")]],
     ],
     deleted: ["cm g/owner"],
     kept: ["role unknown", "role known", "role both"],
     gone: ["cm g/owner"],
   },
   {
-    name: "an owner whose version is not served can't be missed",
+    name: "an owner whose version is not served is not treated as absent",
     objects: [
-      ["cm g/old", [stranger("widget g/w", "example.com/v1beta1")]],
-      ["cm g/foreign", [stranger("widget g/w", "nobody.example.com/v1")]],
-      ["cm g/odd", [stranger("widget g/w", "a/b/c")]],
-      ["cm g/served", [stranger("widget g/w")]],
-      ["cm g/mixed", [stranger("widget g/w", "example.com/v1beta1"), stranger("cm g/none")]],
+      ["cm g/old", [missingOwner("widget g/w", "example.com/v1beta1")]],
+      ["cm g/foreign", [missingOwner("widget g/w", "nobody.example.com/v1")]],
+      ["cm g/odd", [missingOwner("widget g/w", "a/b/c")]],
+      ["cm g/served", [missingOwner("widget g/w")]],
+      ["cm g/mixed", [missingOwner("widget g/w", "example.com/v1beta1"), missingOwner("cm g/none")]],
     ],
     kept: ["cm g/old", "cm g/foreign", "cm g/odd", "cm g/mixed"],
     gone: ["cm g/served"],
   },
   {
-    name: "a cluster-scoped owner is one for all namespaces",
+    name: "a cluster-scoped owner is valid in all namespaces",
     objects: [["node n"], ["role r", ["node n"]], ["cm g/a", ["node n"]], ["cm g2/b", ["node n"]]],
     kept: ["role r", "cm g/a", "cm g2/b"],
     gone: [],
   },
   {
-    name: "what a cluster-scoped owner had goes with it, everywhere",
+    name: "deleting a cluster-scoped owner deletes its dependents in all namespaces",
     objects: [["node n"], ["role r", ["node n"]], ["cm g/a", ["node n"]], ["cm g2/b", ["node n"]]],
     deleted: ["node n"],
     kept: [],
     gone: ["role r", "cm g/a", "cm g2/b"],
   },
   {
-    name: "a cluster-scoped owner that never was is missed by all",
+    name: "all dependents of a nonexistent cluster-scoped owner are deleted",
     objects: [
-      ["role r", [stranger("node n")]],
-      ["cm g/a", [stranger("node n")]],
-      ["cm g2/b", [stranger("node n")]],
+      ["role r", [missingOwner("node n")]],
+      ["cm g/a", [missingOwner("node n")]],
+      ["cm g2/b", [missingOwner("node n")]],
     ],
     kept: [],
     gone: ["role r", "cm g/a", "cm g2/b"],
   },
   {
-    name: "one uid under two names goes by the one that is there",
-    objects: [["cm g/owner"], ["secret g/s", ["cm g/owner", but("cm g/owner", { name: "other" })]]],
+    name: "of two names for one UID, only the existing object's is valid",
+    objects: [["cm g/owner"], ["secret g/s", ["cm g/owner", alteredReference("cm g/owner", { name: "other" })]]],
     kept: ["secret g/s"],
     gone: [],
     owners: { "secret g/s": 1 },
@@ -196,7 +196,7 @@ describe("garbage collection", () => {
         for (const [text, n] of Object.entries(c.owners ?? {})) expect((await find(api, text))?.metadata.ownerReferences?.length).toBe(n);
       });
 
-  test("tells of a reference that reaches into another namespace", async () => {
+  test("records an event for a cross-namespace owner reference", async () => {
     const api = await start();
     await make(api, "cm g/owner");
     await make(api, "cm g2/bad", ["cm g/owner"]);
@@ -211,7 +211,7 @@ describe("garbage collection", () => {
     ]);
   });
 
-  test("does not take an owner for gone while its kind is not served", async () => {
+  test("does not treat an owner as deleted while its kind is not served", async () => {
     const api = await start();
     await make(api, "widget g/w");
     const widget = await referenceTo(api, "widget g/w");
@@ -223,13 +223,13 @@ describe("garbage collection", () => {
       throw error;
     };
     await make(api, "cm g/child", [async () => widget]);
-    await make(api, "cm g/other", [async () => widget, stranger("cm g/none")]);
+    await make(api, "cm g/other", [async () => widget, missingOwner("cm g/none")]);
     await settle(api);
     expect(await find(api, "cm g/child")).toBeDefined();
     expect(await find(api, "cm g/other")).toBeDefined();
   });
 
-  test("orphans with the owners that a dependent has now, not those that were seen", async () => {
+  test("orphans a dependent based on its live owner references, not the cached ones", async () => {
     const api = await start();
     await make(api, "cm g/owner");
     await make(api, "cm g/second");
@@ -246,7 +246,7 @@ describe("garbage collection", () => {
     expect((await find(api, "cm g/child"))?.metadata.ownerReferences?.map((o) => o.name)).toEqual(["second"]);
   });
 
-  test("keeps what it knows of kinds that discovery does not tell of for a while, and watches them when it does again", async () => {
+  test("keeps the graph of kinds that are briefly missing from discovery, and watches them again afterwards", async () => {
     const clock = new SimulatedClock();
     const api = new MemoryApi(clock);
     for (const of of [configMaps, secrets, widgets]) api.resources.push(of);
@@ -273,7 +273,7 @@ describe("garbage collection", () => {
   });
 });
 
-test("an owner that a restored store gives back is not absent any more", () => {
+test("an owner that returns with an etcd restore is no longer absent", () => {
   const graph = new Graph();
   const owner: KubeObject = { metadata: { name: "owner", namespace: "g", uid: "U" } };
   const reference = { apiVersion: "v1", kind: "ConfigMap", name: "owner", uid: "U" };
@@ -281,7 +281,7 @@ test("an owner that a restored store gives back is not absent any more", () => {
   graph.upsert(secrets, { metadata: { name: "child", namespace: "g", uid: "C", ownerReferences: [reference] } }, noEffects());
   const effects = noEffects();
   graph.remove(configMaps, owner, effects);
-  expect([...effects.attempt].map((n) => n.identity.name)).toEqual(["child"]);
+  expect([...effects.attemptToDelete].map((n) => n.identity.name)).toEqual(["child"]);
   expect(graph.absent.has(identityOf(configMaps, owner))).toBe(true);
   graph.upsert(configMaps, owner, noEffects());
   expect(graph.absent.has(identityOf(configMaps, owner))).toBe(false);

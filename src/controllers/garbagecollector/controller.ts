@@ -1,5 +1,5 @@
-// The shell of garbage collection: watches every kind that can be deleted,
-// keeps the graph, and asks the apiserver before it deletes anything.
+// The garbage collector: watches every deletable resource, maintains the dependency graph, and checks with the API
+// server before it deletes anything.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { isConflict, isNotFound, StatusError } from "../../api/status.ts";
@@ -10,36 +10,36 @@ import type { Collection } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
-import { type Discovered, discover } from "../framework/discovery.ts";
+import { type ApiResource, discover } from "../framework/discovery.ts";
+import { type Decision, decideDeletion, FOREGROUND_FINALIZER, ORPHAN_FINALIZER, type OwnerState } from "./decision.ts";
 import { blockingDependents, type Effects, Graph, type GraphNode, noEffects } from "./graph.ts";
-import { describe, type Identity, referredTo } from "./identity.ts";
-import { RestMapper, UnknownKind } from "./mapper.ts";
-import { FOREGROUND_FINALIZER, judge, ORPHAN_FINALIZER, type OwnerState, type Verdict } from "./verdict.ts";
+import { formatIdentity, type Identity, ownerIdentity } from "./identity.ts";
+import { RestMapper, UnknownKind } from "./rest-mapper.ts";
 
-/** Milliseconds between looks for kinds that have come or gone. */
+/** Milliseconds between discoveries of added and removed resources. */
 const DISCOVERY_PERIOD = 30_000;
 /** Milliseconds from a change of a CRD to the next discovery. Upstream waits for the period, which outlasts most tests. */
 const CRD_DELAY = 500;
 const CRDS = "apiextensions.k8s.io/customresourcedefinitions";
-/** Milliseconds after which work begins although some kinds have not shown their objects. */
+/** Milliseconds after which the workers start even if some informers have not synced. */
 const SYNC_TIMEOUT = 30_000;
-/** Milliseconds between looks whether all kinds have. */
+/** Milliseconds between checks that all informers have synced. */
 const SYNC_PERIOD = 1_000;
 
 export function garbageCollector(ctx: ControllerContext, workers: number): Controller {
   return new GarbageCollector(ctx, workers);
 }
 
-/** An object that belongs to no namespace names an owner that can only be in one: which is not known. */
+/** A cluster-scoped object refers to a namespaced owner. */
 class UnknownNamespace extends Error {
   override readonly name = "UnknownNamespace";
 }
 
-interface Watched {
+interface Monitor {
   of: Collection;
   informer: Informer<KubeObject>;
-  /** No other controller looks at this kind, so its informer may end. */
-  alone: boolean;
+  /** No other controller uses the informer, so it can be stopped. */
+  ownsInformer: boolean;
   off: () => void;
 }
 
@@ -51,10 +51,9 @@ class GarbageCollector implements Controller {
   readonly #deletions: WorkQueue;
   readonly #orphanings: WorkQueue;
   /** By "group/resource". */
-  readonly #watched = new Map<string, Watched>();
+  readonly #monitors = new Map<string, Monitor>();
   #timer: Timer | undefined;
-  /** Ends the waiting for kinds that don't show their objects. */
-  #patience: Timer | undefined;
+  #syncTimer: Timer | undefined;
   /** Whether `#timer` waits for the whole period. */
   #isIdle = false;
   #crdsChanged = false;
@@ -68,12 +67,12 @@ class GarbageCollector implements Controller {
     const options = queueOptions(ctx, workers);
     this.#deletions = new WorkQueue(
       "garbage_collector_attempt_to_delete",
-      (uid) => this.#resolvable(uid, () => this.#attempt(uid)),
+      (uid) => this.#handleLookupErrors(uid, () => this.#attemptToDeleteItem(uid)),
       options,
     );
     this.#orphanings = new WorkQueue(
       "garbage_collector_attempt_to_orphan",
-      (uid) => this.#resolvable(uid, () => this.#orphan(uid)),
+      (uid) => this.#handleLookupErrors(uid, () => this.#attemptToOrphan(uid)),
       options,
     );
   }
@@ -85,32 +84,32 @@ class GarbageCollector implements Controller {
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
-    this.#patience?.cancel();
-    for (const { off } of this.#watched.values()) off();
+    this.#syncTimer?.cancel();
+    for (const { off } of this.#monitors.values()) off();
     await Promise.all([this.#deletions.stop(), this.#orphanings.stop()]);
   }
 
   async #begin(): Promise<void> {
     if (!(await this.#discover())) return;
-    // One kind that can't be listed must not keep the garbage of all others.
+    // One resource that cannot be listed must not block collection for all others.
     await Promise.race([
-      Promise.all(this.#watched.values().map(({ informer }) => informer.synced)),
+      Promise.all(this.#monitors.values().map(({ informer }) => informer.synced)),
       new Promise<void>((resolve) => {
-        this.#patience = this.#ctx.clock.after(SYNC_TIMEOUT, resolve);
+        this.#syncTimer = this.#ctx.clock.after(SYNC_TIMEOUT, resolve);
       }),
     ]);
-    this.#patience?.cancel();
+    this.#syncTimer?.cancel();
     if (this.#stopped) return;
     this.#deletions.start();
     this.#orphanings.start();
   }
 
-  /** Watches what is new, forgets what is gone, and comes back later. Keeps trying until the first one works. */
+  /** Resyncs the monitors with discovery, retrying until that succeeds, and schedules the next resync. */
   async #discover(): Promise<boolean> {
     [this.#isIdle, this.#crdsChanged] = [false, false];
     for (let delay = 500; !this.#stopped; delay = Math.min(delay * 2, DISCOVERY_PERIOD)) {
       try {
-        await this.#sync();
+        await this.#resyncMonitors();
         if (this.#stopped) break;
         this.#scheduleDiscovery();
         return true;
@@ -133,27 +132,27 @@ class GarbageCollector implements Controller {
     this.#timer = this.#ctx.clock.after(this.#isIdle ? DISCOVERY_PERIOD : CRD_DELAY, () => void this.#discover());
   }
 
-  async #sync(): Promise<void> {
+  async #resyncMonitors(): Promise<void> {
     const found = await discover(this.#ctx.transport);
     if (this.#stopped) return;
     this.#mapper.update(found);
-    const present = new Map<string, Discovered>();
+    const present = new Map<string, ApiResource>();
     for (const r of found.resources) {
       const collectable = ["list", "watch", "delete"].every((v) => r.verbs.includes(v));
       // Events own nothing, are owned by nothing, and there are very many.
       if (collectable && r.resource !== "events") present.set(`${r.group}/${r.resource}`, r);
     }
-    for (const [key, watched] of this.#watched) {
-      const { of, off, alone } = watched;
-      // A group that did not answer is not gone.
+    for (const [key, monitor] of this.#monitors) {
+      const { of, off, ownsInformer } = monitor;
+      // A group whose discovery failed may still exist.
       if (present.get(key)?.version === of.version || found.failures.some((f) => parseApiVersion(f.groupVersion).group === of.group))
         continue;
       off();
-      this.#watched.delete(key);
-      if (alone) await this.#ctx.informers.drop(of);
+      this.#monitors.delete(key);
+      if (ownsInformer) await this.#ctx.informers.drop(of);
     }
     if (this.#stopped) return;
-    const added = [...present].filter(([key]) => !this.#watched.has(key));
+    const added = [...present].filter(([key]) => !this.#monitors.has(key));
     for (const [key, r] of added) this.#watch(key, r);
     if (added.length === 0) return;
     for (const uid of this.#unresolved) this.#deletions.add(uid);
@@ -161,10 +160,10 @@ class GarbageCollector implements Controller {
   }
 
   #watch(key: string, of: Collection): void {
-    const alone = !this.#ctx.informers.has(of);
+    const ownsInformer = !this.#ctx.informers.has(of);
     const informer = this.#ctx.informers.for<KubeObject>(of);
     const upsert = (o: KubeObject) => {
-      this.#change((effects) => this.#graph.upsert(of, o, effects));
+      this.#processGraphChange((effects) => this.#graph.upsert(of, o, effects));
       if (key !== CRDS) return;
       this.#crdsChanged = true;
       if (this.#isIdle) this.#scheduleDiscovery();
@@ -172,26 +171,26 @@ class GarbageCollector implements Controller {
     const off = informer.on({
       add: upsert,
       update: (_, o) => upsert(o),
-      delete: (o) => this.#change((effects) => this.#graph.remove(of, o, effects)),
+      delete: (o) => this.#processGraphChange((effects) => this.#graph.remove(of, o, effects)),
     });
-    this.#watched.set(key, { of, informer, alone, off });
+    this.#monitors.set(key, { of, informer, ownsInformer, off });
   }
 
-  #change(apply: (effects: Effects) => void): void {
+  #processGraphChange(apply: (effects: Effects) => void): void {
     const effects = noEffects();
     apply(effects);
-    for (const n of effects.attempt) this.#deletions.add(n.identity.uid);
-    for (const n of effects.orphan) this.#orphanings.add(n.identity.uid);
-    for (const { dependent, ref } of effects.misplaced) {
+    for (const n of effects.attemptToDelete) this.#deletions.add(n.identity.uid);
+    for (const n of effects.attemptToOrphan) this.#orphanings.add(n.identity.uid);
+    for (const { dependent, ref } of effects.invalidNamespace) {
       const { namespace, ...about } = dependent.identity;
-      const owner = describe(referredTo(ref, namespace));
+      const owner = formatIdentity(ownerIdentity(ref, namespace));
       const message = `ownerRef ${owner} does not exist in namespace ${JSON.stringify(namespace ?? "")}`;
       this.#events.event({ ...about, ...(namespace ? { namespace } : {}) }, "Warning", "OwnerRefInvalidNamespace", message);
     }
   }
 
-  /** What can't be looked up is not gone: it is left alone, and looked up again where that may help. */
-  async #resolvable(uid: string, work: () => Promise<Outcome>): Promise<Outcome> {
+  /** An owner that cannot be looked up is not treated as deleted. Unknown kinds are retried after the next discovery. */
+  async #handleLookupErrors(uid: string, work: () => Promise<Outcome>): Promise<Outcome> {
     this.#unresolved.delete(uid);
     try {
       return await work();
@@ -204,97 +203,96 @@ class GarbageCollector implements Controller {
     }
   }
 
-  async #attempt(uid: string): Promise<Outcome> {
+  async #attemptToDeleteItem(uid: string): Promise<Outcome> {
     const node = this.#graph.get(uid);
     if (!node || (node.beingDeleted && !node.deletingDependents)) return;
     const of = this.#collectionOf(node.identity);
-    // Hearsay gave it the namespace of who named it.
+    // A virtual node has its dependent's namespace, which is wrong for a cluster-scoped owner.
     if (node.virtual && !of.namespaced) node.identity = { ...node.identity, namespace: undefined };
     const { identity } = node;
     const live = await this.#get(identity);
     if (!live) {
-      this.#change((effects) => this.#graph.missing(identity, effects));
+      this.#processGraphChange((effects) => this.#graph.missing(identity, effects));
       return;
     }
-    // It exists, and its informer will show it; unless it came and went while that was away.
+    // The informer should observe the object, but may miss it during a relist, so check again later.
     if (node.virtual) return { requeueAfter: DISCOVERY_PERIOD };
-    if (node.deletingDependents) return this.#waitForDependents(node);
+    if (node.deletingDependents) return this.#processDeletingDependentsItem(node);
     const owners: [metaV1.OwnerReference, OwnerState][] = [];
-    for (const ref of live.metadata.ownerReferences ?? []) owners.push([ref, await this.#ownerState(referredTo(ref, identity.namespace))]);
+    for (const ref of live.metadata.ownerReferences ?? [])
+      owners.push([ref, await this.#classifyReference(ownerIdentity(ref, identity.namespace))]);
     const finalizers = live.metadata.finalizers ?? [];
     const dependentsDelete = [...node.dependents].some((d) => d.deletingDependents);
-    await this.#carryOut(of, live, judge(owners, finalizers, node.dependents.size > 0, dependentsDelete));
+    await this.#execute(of, live, decideDeletion(owners, finalizers, node.dependents.size > 0, dependentsDelete));
   }
 
-  async #carryOut(of: Collection, live: KubeObject, verdict: Verdict): Promise<void> {
-    if (verdict.do === "nothing") return;
+  async #execute(of: Collection, live: KubeObject, decision: Decision): Promise<void> {
+    if (decision.do === "nothing") return;
     const target = targetOf(of, live.metadata.namespace, live.metadata.name ?? "");
     const { uid, resourceVersion } = live.metadata;
     try {
-      if (verdict.do === "unlink") {
+      if (decision.do === "unlink") {
         await this.#ctx.transport.patch(
           target,
           "merge",
-          { metadata: { uid, resourceVersion, ownerReferences: verdict.keep } },
+          { metadata: { uid, resourceVersion, ownerReferences: decision.keep } },
           { fieldManager: FIELD_MANAGER },
         );
         return;
       }
       let version = resourceVersion;
-      if (verdict.unblock) {
+      if (decision.unblock) {
         const owners = (live.metadata.ownerReferences ?? []).map((o) => ({ ...o, blockOwnerDeletion: false }));
         const body = { metadata: { uid, resourceVersion, ownerReferences: owners } };
         version = (await this.#ctx.transport.patch(target, "merge", body, { fieldManager: FIELD_MANAGER })).metadata.resourceVersion;
       }
       this.#ctx.log.info(
         "Deleting item",
-        { item: `${of.resource}/${live.metadata.namespace ?? ""}/${live.metadata.name}`, propagation: verdict.policy },
+        { item: `${of.resource}/${live.metadata.namespace ?? ""}/${live.metadata.name}`, propagation: decision.policy },
         2,
       );
-      // Of this version only: it may have been given another owner since.
-      await this.#ctx.transport.delete(target, { propagationPolicy: verdict.policy, preconditions: { uid, resourceVersion: version } });
+      // The resourceVersion precondition protects an object that has just gained another owner.
+      await this.#ctx.transport.delete(target, { propagationPolicy: decision.policy, preconditions: { uid, resourceVersion: version } });
     } catch (error) {
       if (!isNotFound(error)) throw error;
     }
   }
 
-  /** Foreground: once nothing blocks, the finalizer goes; until then the dependents are deleted. */
-  async #waitForDependents(node: GraphNode): Promise<void> {
+  /** Foreground deletion: deletes the blocking dependents, then removes the finalizer. */
+  async #processDeletingDependentsItem(node: GraphNode): Promise<void> {
     const blocking = blockingDependents(node);
-    if (blocking.length === 0) await this.#dropFinalizer(node.identity, FOREGROUND_FINALIZER);
+    if (blocking.length === 0) await this.#removeFinalizer(node.identity, FOREGROUND_FINALIZER);
     for (const d of blocking) if (!d.deletingDependents) this.#deletions.add(d.identity.uid);
   }
 
-  async #orphan(uid: string): Promise<Outcome> {
+  async #attemptToOrphan(uid: string): Promise<Outcome> {
     const owner = this.#graph.get(uid);
     if (!owner) return;
-    // A dependent that is not known yet would be taken for garbage later.
-    if (!this.#complete) return { requeueAfter: SYNC_PERIOD };
-    await Promise.all([...owner.dependents].map((d) => this.#letGo(d.identity, uid)));
-    await this.#dropFinalizer(owner.identity, ORPHAN_FINALIZER);
+    // A dependent that is not in the graph yet would later be collected instead of orphaned.
+    if (!this.#isSynced) return { requeueAfter: SYNC_PERIOD };
+    await Promise.all([...owner.dependents].map((d) => this.#removeOwnerReference(d.identity, uid)));
+    await this.#removeFinalizer(owner.identity, ORPHAN_FINALIZER);
   }
 
-  /** Every kind has shown all of its objects. */
-  get #complete(): boolean {
-    return [...this.#watched.values()].every((w) => w.informer.hasSynced);
+  get #isSynced(): boolean {
+    return [...this.#monitors.values()].every((w) => w.informer.hasSynced);
   }
 
-  /** Takes the owner out of the dependent's references. */
-  #letGo(dependent: Identity, owner: string): Promise<void> {
-    return this.#amend(dependent, ({ ownerReferences = [] }) => {
+  #removeOwnerReference(dependent: Identity, owner: string): Promise<void> {
+    return this.#patchMetadata(dependent, ({ ownerReferences = [] }) => {
       const left = ownerReferences.filter((o) => o.uid !== owner);
       return left.length < ownerReferences.length ? { ownerReferences: left } : undefined;
     });
   }
 
-  #dropFinalizer(identity: Identity, finalizer: string): Promise<void> {
-    return this.#amend(identity, ({ finalizers = [] }) =>
+  #removeFinalizer(identity: Identity, finalizer: string): Promise<void> {
+    return this.#patchMetadata(identity, ({ finalizers = [] }) =>
       finalizers.includes(finalizer) ? { finalizers: finalizers.filter((f) => f !== finalizer) } : undefined,
     );
   }
 
-  /** Changes the object as it is now, and again when another was quicker. */
-  async #amend(identity: Identity, change: (present: metaV1.ObjectMeta) => Partial<metaV1.ObjectMeta> | undefined): Promise<void> {
+  /** Patches the live object's metadata, and retries on conflicts. */
+  async #patchMetadata(identity: Identity, change: (present: metaV1.ObjectMeta) => Partial<metaV1.ObjectMeta> | undefined): Promise<void> {
     const of = this.#collectionOf(identity);
     for (let tries = 0; ; tries++) {
       const live = await this.#get(identity);
@@ -316,7 +314,7 @@ class GarbageCollector implements Controller {
     }
   }
 
-  async #ownerState(owner: Identity): Promise<OwnerState> {
+  async #classifyReference(owner: Identity): Promise<OwnerState> {
     const { absent } = this.#graph;
     const clusterScoped = { ...owner, namespace: undefined };
     if (absent.has(owner) || absent.has(clusterScoped)) return "dangling";
@@ -328,7 +326,7 @@ class GarbageCollector implements Controller {
     return live.metadata.deletionTimestamp && live.metadata.finalizers?.includes(FOREGROUND_FINALIZER) ? "waiting" : "solid";
   }
 
-  /** The very object, or undefined when it is gone or another has its name. Throws when nobody can tell. */
+  /** Returns undefined if the object was deleted or has another UID. Throws if that cannot be determined. */
   async #get(identity: Identity): Promise<KubeObject | undefined> {
     const of = this.#collectionOf(identity);
     const namespace = of.namespaced ? identity.namespace : undefined;
@@ -338,7 +336,7 @@ class GarbageCollector implements Controller {
       return found.metadata.uid === identity.uid ? found : undefined;
     } catch (error) {
       if (!isNotFound(error)) throw error;
-      // Only who has the collection can miss the object in it; a server without it says "not found" too.
+      // A resource that is not served is also a 404. Only a 404 that names the object proves its absence.
       if (error instanceof StatusError && error.status.details?.name === identity.name) return undefined;
       throw new UnknownKind(`${apiVersion(of)}/${of.kind} is not served at the moment: ${error instanceof Error ? error.message : error}`);
     }

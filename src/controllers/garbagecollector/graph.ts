@@ -1,10 +1,10 @@
-// Who owns whom, over all kinds, and what a change of it sets off
+// The graph of owners and dependents, and the work that each change to it causes
 // (k8s.io/kubernetes/pkg/controller/garbagecollector, graph_builder.go).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
-import { Absent, type Identity, identityOf, isSame, nextInTurn, referredTo, refersTo } from "./identity.ts";
-import { FOREGROUND_FINALIZER, ORPHAN_FINALIZER } from "./verdict.ts";
+import { FOREGROUND_FINALIZER, ORPHAN_FINALIZER } from "./decision.ts";
+import { AbsentOwnerCache, type Identity, identityOf, isSame, nextIdentity, ownerIdentity, refersTo } from "./identity.ts";
 
 export interface GraphNode {
   identity: Identity;
@@ -13,25 +13,25 @@ export interface GraphNode {
   beingDeleted: boolean;
   /** Its deletion waits for the dependents that block it. */
   deletingDependents: boolean;
-  /** Its deletion waits for its dependents to be let go. */
+  /** Its deletion waits until its dependents are orphaned. */
   orphaning: boolean;
-  /** Named by a dependent, not seen itself: what it is called is hearsay. */
+  /** The node is known only from an owner reference, so its identity may be wrong. */
   virtual: boolean;
 }
 
 export interface Effects {
-  /** To look at: whether they must be deleted. */
-  attempt: Set<GraphNode>;
-  /** Whose dependents must be let go. */
-  orphan: Set<GraphNode>;
+  /** Nodes that may need to be deleted. */
+  attemptToDelete: Set<GraphNode>;
+  /** Nodes whose dependents must be orphaned. */
+  attemptToOrphan: Set<GraphNode>;
   /** References to an owner that is in another namespace. */
-  misplaced: { dependent: GraphNode; ref: metaV1.OwnerReference }[];
+  invalidNamespace: { dependent: GraphNode; ref: metaV1.OwnerReference }[];
 }
 
-export const noEffects = (): Effects => ({ attempt: new Set(), orphan: new Set(), misplaced: [] });
+export const noEffects = (): Effects => ({ attemptToDelete: new Set(), attemptToOrphan: new Set(), invalidNamespace: [] });
 
 export class Graph {
-  readonly absent = new Absent();
+  readonly absent = new AbsentOwnerCache();
   readonly #nodes = new Map<string, GraphNode>();
 
   get size(): number {
@@ -42,105 +42,104 @@ export class Graph {
     return this.#nodes.get(uid);
   }
 
-  /** An object was made or has changed. */
+  /** Handles an add or update event. */
   upsert(of: Collection, object: KubeObject, effects: Effects): void {
     const m = object.metadata;
     const identity = identityOf(of, object);
     this.absent.delete(identity);
     let node = this.#nodes.get(identity.uid);
     const isNew = !node || node.virtual;
-    if (!node) node = this.#make(identity);
-    else if (node.virtual) this.#reveal(node, identity, effects);
+    if (!node) node = this.#insertNode(identity);
+    else if (node.virtual) this.#markObserved(node, identity, effects);
     node.identity = identity;
-    this.#relate(node, m.ownerReferences ?? [], effects);
+    this.#updateOwners(node, m.ownerReferences ?? [], effects);
     if (!m.deletionTimestamp) return;
     node.beingDeleted = true;
     const finalizers = m.finalizers ?? [];
     if (finalizers.includes(ORPHAN_FINALIZER)) {
-      if (!node.orphaning) effects.orphan.add(node);
+      if (!node.orphaning) effects.attemptToOrphan.add(node);
       node.orphaning = true;
     } else if (finalizers.includes(FOREGROUND_FINALIZER) && (!node.deletingDependents || isNew)) {
       node.deletingDependents = true;
-      for (const d of node.dependents) effects.attempt.add(d);
-      effects.attempt.add(node);
+      for (const d of node.dependents) effects.attemptToDelete.add(d);
+      effects.attemptToDelete.add(node);
     }
   }
 
-  /** An owner known by hearsay is seen: those who called it something else may have no such owner. */
-  #reveal(node: GraphNode, identity: Identity, effects: Effects): void {
+  /** Marks a virtual node as observed. Dependents that refer to its UID under another identity may be dangling. */
+  #markObserved(node: GraphNode, identity: Identity, effects: Effects): void {
     node.virtual = false;
-    for (const d of partition(node.dependents, identity).others) {
-      effects.attempt.add(d);
+    for (const d of partitionDependents(node.dependents, identity).others) {
+      effects.attemptToDelete.add(d);
       if (identity.namespace && d.identity.namespace !== identity.namespace)
-        for (const ref of d.owners) if (ref.uid === identity.uid) effects.misplaced.push({ dependent: d, ref });
+        for (const ref of d.owners) if (ref.uid === identity.uid) effects.invalidNamespace.push({ dependent: d, ref });
     }
   }
 
-  #relate(node: GraphNode, owners: readonly metaV1.OwnerReference[], effects: Effects): void {
+  #updateOwners(node: GraphNode, owners: readonly metaV1.OwnerReference[], effects: Effects): void {
     const before = node.owners;
     if (before === owners || (before.length === 0 && owners.length === 0)) return;
     node.owners = owners;
-    for (const o of owners) if (!before.some((b) => b.uid === o.uid)) this.#join(node, o, effects);
+    for (const o of owners) if (!before.some((b) => b.uid === o.uid)) this.#addDependentToOwner(node, o, effects);
     for (const b of before) {
       const now = owners.find((o) => o.uid === b.uid);
       if (!now) this.#nodes.get(b.uid)?.dependents.delete(node);
       // A dependent that no longer blocks may be the last that its owner waited for.
-      if (b.blockOwnerDeletion && !now?.blockOwnerDeletion) this.#wakeWaitingOwner(b.uid, effects);
-      // What it calls its owner has changed, and with that perhaps whether there is one.
-      if (now && !isSame(referredTo(b, undefined), referredTo(now, undefined))) effects.attempt.add(node);
+      if (b.blockOwnerDeletion && !now?.blockOwnerDeletion) this.#enqueueWaitingOwner(b.uid, effects);
+      // The reference has a new kind or name, so it may be dangling now.
+      if (now && !isSame(ownerIdentity(b, undefined), ownerIdentity(now, undefined))) effects.attemptToDelete.add(node);
     }
   }
 
-  #join(node: GraphNode, ref: metaV1.OwnerReference, effects: Effects): void {
+  #addDependentToOwner(node: GraphNode, ref: metaV1.OwnerReference, effects: Effects): void {
     let owner = this.#nodes.get(ref.uid);
     if (!owner) {
-      // Not seen yet, or never to be: the apiserver will tell.
-      owner = this.#make(referredTo(ref, node.identity.namespace));
+      // The owner has not been observed. The attempt to delete it will check whether it exists.
+      owner = this.#insertNode(ownerIdentity(ref, node.identity.namespace));
       owner.virtual = true;
-      effects.attempt.add(owner);
+      effects.attemptToDelete.add(owner);
     } else if (!refersTo(ref, node.identity.namespace, owner.identity) || (owner.virtual && !owner.identity.namespace)) {
-      // The uid is known by other words than these, so nobody has looked for this owner yet.
-      effects.attempt.add(node);
+      // The graph has this UID under another identity, so this reference has not been verified.
+      effects.attemptToDelete.add(node);
       const { namespace } = owner.identity;
-      if (!owner.virtual && namespace && namespace !== node.identity.namespace) effects.misplaced.push({ dependent: node, ref });
+      if (!owner.virtual && namespace && namespace !== node.identity.namespace) effects.invalidNamespace.push({ dependent: node, ref });
     }
     owner.dependents.add(node);
-    if (owner.deletingDependents) effects.attempt.add(node);
+    if (owner.deletingDependents) effects.attemptToDelete.add(node);
   }
 
-  /** An object is gone. */
+  /** Handles a delete event. */
   remove(of: Collection, object: KubeObject, effects: Effects): void {
     const node = this.#nodes.get(object.metadata.uid ?? "");
-    if (node) this.#drop(node, identityOf(of, object), effects);
+    if (node) this.#removeNode(node, identityOf(of, object), effects);
   }
 
-  /**
-   * The apiserver has no object of this identity. That says nothing about
-   * those who mean another by the same uid.
-   */
+  /** Records that no object has this identity. References to the same UID under another identity may still be valid. */
   missing(identity: Identity, effects: Effects): void {
     const node = this.#nodes.get(identity.uid);
     if (!node) return;
-    const { matching, others } = partition(node.dependents, identity);
+    const { matching, others } = partitionDependents(node.dependents, identity);
     if (node.virtual ? others.length === 0 : isSame(node.identity, identity)) {
-      this.#drop(node, identity, effects);
+      this.#removeNode(node, identity, effects);
       return;
     }
     this.absent.add(identity);
-    for (const d of matching) effects.attempt.add(d);
+    for (const d of matching) effects.attemptToDelete.add(d);
     if (!node.virtual || !isSame(node.identity, identity)) return;
-    const next = nextInTurn(this.#otherNames(others, identity), identity);
+    const next = nextIdentity(this.#alternateOwnerIdentities(others, identity), identity);
     if (!next) {
-      this.#drop(node, identity, effects);
+      this.#removeNode(node, identity, effects);
       return;
     }
     node.identity = next;
-    effects.attempt.add(node);
+    effects.attemptToDelete.add(node);
   }
 
-  /** By what else the dependents know the owner, without what was looked for in vain. */
-  #otherNames(dependents: readonly GraphNode[], missing: Identity): Identity[] {
-    const names = dependents.flatMap((d) => d.owners.filter((o) => o.uid === missing.uid).map((o) => referredTo(o, d.identity.namespace)));
+  /** The other identities under which dependents refer to the UID, except those known to be absent. */
+  #alternateOwnerIdentities(dependents: readonly GraphNode[], missing: Identity): Identity[] {
+    const names = dependents.flatMap((d) =>
+      d.owners.filter((o) => o.uid === missing.uid).map((o) => ownerIdentity(o, d.identity.namespace)),
+    );
     return names
       .map((i) =>
         !missing.namespace && i.kind === missing.kind && i.apiVersion === missing.apiVersion ? { ...i, namespace: undefined } : i,
@@ -148,17 +147,17 @@ export class Graph {
       .filter((i) => !this.absent.has(i));
   }
 
-  #drop(node: GraphNode, identity: Identity, effects: Effects): void {
+  #removeNode(node: GraphNode, identity: Identity, effects: Effects): void {
     this.#nodes.delete(identity.uid);
     if (node.dependents.size > 0) this.absent.add(identity);
-    for (const d of node.dependents) effects.attempt.add(d);
+    for (const d of node.dependents) effects.attemptToDelete.add(d);
     for (const o of node.owners) {
       this.#nodes.get(o.uid)?.dependents.delete(node);
-      this.#wakeWaitingOwner(o.uid, effects);
+      this.#enqueueWaitingOwner(o.uid, effects);
     }
   }
 
-  #make(identity: Identity): GraphNode {
+  #insertNode(identity: Identity): GraphNode {
     const node: GraphNode = {
       identity,
       owners: [],
@@ -172,14 +171,14 @@ export class Graph {
     return node;
   }
 
-  #wakeWaitingOwner(uid: string, effects: Effects): void {
+  #enqueueWaitingOwner(uid: string, effects: Effects): void {
     const owner = this.#nodes.get(uid);
-    if (owner?.deletingDependents) effects.attempt.add(owner);
+    if (owner?.deletingDependents) effects.attemptToDelete.add(owner);
   }
 }
 
-/** Dependents that mean this very owner, and those that mean another by its uid; one can be both. */
-function partition(dependents: Iterable<GraphNode>, owner: Identity): { matching: GraphNode[]; others: GraphNode[] } {
+/** Splits dependents by whether their reference to the owner's UID matches its identity. A dependent can be in both lists. */
+function partitionDependents(dependents: Iterable<GraphNode>, owner: Identity): { matching: GraphNode[]; others: GraphNode[] } {
   const found = { matching: [] as GraphNode[], others: [] as GraphNode[] };
   for (const d of dependents) {
     const refs = d.owners.filter((o) => o.uid === owner.uid).map((o) => refersTo(o, d.identity.namespace, owner));

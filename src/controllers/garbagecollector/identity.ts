@@ -1,5 +1,4 @@
-// What tells one object from all others. A uid alone does not: an owner
-// reference may pair it with a name, a kind or a namespace that it never had.
+// Identifies an object. A UID is not enough, because an owner reference may pair it with the wrong name, kind or namespace.
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type GroupVersionKind, type KubeObject } from "../../api/object.ts";
 
@@ -20,8 +19,8 @@ export const identityOf = (of: GroupVersionKind, { metadata: m }: KubeObject): I
   uid: m.uid ?? "",
 });
 
-/** Whom a reference means when an object of that namespace has it. */
-export const referredTo = (ref: metaV1.OwnerReference, namespace: string | undefined): Identity => ({
+/** The owner that a reference denotes for a dependent in `namespace`. */
+export const ownerIdentity = (ref: metaV1.OwnerReference, namespace: string | undefined): Identity => ({
   apiVersion: ref.apiVersion,
   kind: ref.kind,
   namespace,
@@ -29,27 +28,27 @@ export const referredTo = (ref: metaV1.OwnerReference, namespace: string | undef
   uid: ref.uid,
 });
 
-/** Orders by kind and version first, so that those of one kind stand together whatever their scope. */
-const keyOf = (i: Identity): string => [i.kind, i.apiVersion, i.namespace ?? "", i.name, i.uid].join("\0");
+/** Starts with kind and version, so that identities of one kind sort together. */
+const identityKey = (i: Identity): string => [i.kind, i.apiVersion, i.namespace ?? "", i.name, i.uid].join("\0");
 
-export const isSame = (a: Identity, b: Identity): boolean => keyOf(a) === keyOf(b);
+export const isSame = (a: Identity, b: Identity): boolean => identityKey(a) === identityKey(b);
 
-/** Whether an object of that namespace means the very one by this reference. */
+/** Whether a reference of a dependent in `namespace` denotes `owner`. */
 export const refersTo = (ref: metaV1.OwnerReference, namespace: string | undefined, owner: Identity): boolean =>
-  isSame(referredTo(ref, owner.namespace && namespace), owner);
+  isSame(ownerIdentity(ref, owner.namespace && namespace), owner);
 
-/** The first in order after `last`, or of all; so each gets its turn. */
-export function nextInTurn(all: readonly Identity[], last: Identity): Identity | undefined {
-  const sorted = [...all].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
-  return sorted.find((i) => keyOf(i) > keyOf(last)) ?? sorted[0];
+/** The next identity after `last` in round-robin order. */
+export function nextIdentity(all: readonly Identity[], last: Identity): Identity | undefined {
+  const sorted = [...all].sort((a, b) => (identityKey(a) < identityKey(b) ? -1 : 1));
+  return sorted.find((i) => identityKey(i) > identityKey(last)) ?? sorted[0];
 }
 
-/** As upstream's events name an owner. */
-export const describe = (i: Identity): string =>
+/** Formats an owner as in upstream's events. */
+export const formatIdentity = (i: Identity): string =>
   `[${i.apiVersion}/${i.kind}, namespace: ${i.namespace ?? ""}, name: ${i.name}, uid: ${i.uid}]`;
 
-/** Objects that the apiserver does not have, so that a burst of deletions asks for each once. */
-export class Absent {
+/** Caches the owners that do not exist, so that a burst of deletions looks each up once. */
+export class AbsentOwnerCache {
   readonly #keys = new Set<string>();
   readonly #limit: number;
 
@@ -58,16 +57,16 @@ export class Absent {
   }
 
   has(identity: Identity): boolean {
-    return this.#keys.has(keyOf(identity));
+    return this.#keys.has(identityKey(identity));
   }
 
   add(identity: Identity): void {
-    this.#keys.add(keyOf(identity));
+    this.#keys.add(identityKey(identity));
     if (this.#keys.size > this.#limit) this.#keys.delete(this.#keys.values().next().value!);
   }
 
-  /** It is there after all: a store that was restored gives objects back. */
+  /** An absent object can return when etcd is restored. */
   delete(identity: Identity): void {
-    this.#keys.delete(keyOf(identity));
+    this.#keys.delete(identityKey(identity));
   }
 }

@@ -4,20 +4,20 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { condition } from "../../api/rules/conditions.ts";
 import { sidecarsOf } from "../../api/rules/pods.ts";
 
-const BASE = 10_000;
-const LONGEST = 600_000;
+const INITIAL_BACKOFF = 10_000;
+const MAX_BACKOFF = 600_000;
 
-/** What is remembered of pods that are gone by now. */
-export interface Backoff {
+/** Remembers failures after their pods are deleted. */
+export interface BackoffRecord {
   /** A Job that is recreated under its name does not inherit the record. */
   readonly jobUid?: string | undefined;
-  /** Since a pod last succeeded. */
+  /** The number of failures since the last success. */
   readonly failures: number;
   /** Milliseconds since the epoch. */
   readonly lastFailure: number;
 }
 
-export const noBackoff: Backoff = { failures: 0, lastFailure: 0 };
+export const noBackoff: BackoffRecord = { failures: 0, lastFailure: 0 };
 
 /** When the pod ended, in milliseconds since the epoch: by its containers, its Ready condition, its deletion, or its creation. */
 export function finishedAt(pod: coreV1.Pod): number {
@@ -32,8 +32,8 @@ export function finishedAt(pod: coreV1.Pod): number {
   return Date.parse(m.creationTimestamp ?? "") || 0;
 }
 
-/** The record after these pods have ended too. */
-export function nextBackoff(before: Backoff, succeeded: readonly coreV1.Pod[], failed: readonly coreV1.Pod[]): Backoff {
+/** Adds newly finished pods to the record. */
+export function nextBackoff(before: BackoffRecord, succeeded: readonly coreV1.Pod[], failed: readonly coreV1.Pod[]): BackoffRecord {
   const lastSuccess = Math.max(Number.NEGATIVE_INFINITY, ...succeeded.map(finishedAt));
   const ends = failed.map(finishedAt).filter((end) => end > lastSuccess);
   const past = succeeded.length > 0 ? noBackoff : before;
@@ -41,9 +41,9 @@ export function nextBackoff(before: Backoff, succeeded: readonly coreV1.Pod[], f
 }
 
 /** Milliseconds left to wait: 10 s after the first failure, doubling up to 10 minutes. */
-export function remaining({ failures, lastFailure }: Backoff, now: number): number {
+export function getRemainingTime({ failures, lastFailure }: BackoffRecord, now: number): number {
   if (failures === 0) return 0;
-  const wait = Math.min(LONGEST, BASE * 2 ** (failures - 1));
-  // A clock that was set back must not make anybody wait longer than that.
+  const wait = Math.min(MAX_BACKOFF, INITIAL_BACKOFF * 2 ** (failures - 1));
+  // The cap matters if the clock was set back.
   return Math.min(wait, Math.max(0, lastFailure + wait - now));
 }

@@ -40,7 +40,7 @@ test("pods that fail within a second get no replacement if they fail the Job tog
   expect([status()?.failed, cluster.list(pods).length]).toEqual([3, 3]);
 });
 
-test("each of them fails its index", async () => {
+test("pods that fail within a second each fail their index", async () => {
   await start({ completionMode: "Indexed", backoffLimitPerIndex: 0 });
   for (let i = 0; i < 3; i++) await end("Failed", 300);
   expect(status()?.failedIndexes).toBe("0-2");
@@ -52,7 +52,7 @@ test("pods that succeed within a second all count, although the first meets the 
   expect(status()?.completedIndexes).toBe("0-2");
 });
 
-test("further failures do not extend the second", async () => {
+test("further failures do not extend the batch period", async () => {
   await start({ backoffLimit: 6 });
   await end("Failed", 600);
   expect(status()?.failed).toBeUndefined();
@@ -60,7 +60,7 @@ test("further failures do not extend the second", async () => {
   expect(status()).toMatchObject({ failed: 2, active: 3 });
 });
 
-test("a change of the spec does not wait for it", async () => {
+test("a change of the spec does not wait for the batch period", async () => {
   await start({});
   await end("Failed", 0);
   await cluster.edit(jobs, "j", (job) => ({ ...job, spec: { ...job.spec, suspend: true } }));
@@ -68,7 +68,7 @@ test("a change of the spec does not wait for it", async () => {
   expect(cluster.list(pods).filter(isActive)).toEqual([]);
 });
 
-test("nor does the pod after one that succeeded", async () => {
+test("the pod after a successful one does not wait for the batch period", async () => {
   await start({});
   await end("Succeeded", 0);
   expect(status()).toMatchObject({ succeeded: 1, active: 3 });

@@ -1,4 +1,4 @@
-// The shell of Jobs.
+// The Job controller: watches Jobs and pods, executes the plans of core.ts, and removes tracking finalizers.
 import { deepEqual } from "../../api/equal.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -9,28 +9,28 @@ import { type EventSink, referenceTo } from "../../client/events.ts";
 import { jobs, keyOf, pods } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { byController, controllerOf } from "../framework/owners.ts";
+import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
+import { Expectations, RECHECK_INTERVAL } from "../framework/expectations.ts";
 import { PodControl } from "../framework/pod-control.ts";
-import { RECHECK_INTERVAL, UnseenWrites } from "../framework/unseen-writes.ts";
 import { patch, updateStatus } from "../framework/write.ts";
-import type { Backoff } from "./backoff.ts";
+import type { BackoffRecord } from "./backoff.ts";
 import { finishedCondition, type JobPlan, reconcileJob } from "./core.ts";
-import { isTracked } from "./tally.ts";
 import { TRACKING_FINALIZER } from "./template.ts";
+import { hasTrackingFinalizer } from "./tracking.ts";
 
 export function jobController(ctx: ControllerContext, workers: number): Controller {
   return new JobController(ctx, workers);
 }
 
-const isOurs = ({ spec }: batchV1.Job) => !spec.managedBy || spec.managedBy === "kubernetes.io/job-controller";
+const isManagedByController = ({ spec }: batchV1.Job) => !spec.managedBy || spec.managedBy === "kubernetes.io/job-controller";
 
 /**
- * Milliseconds for which a Job waits for its other pods after one that may decide its outcome, so that pods
- * that end together are judged together. Upstream waits as long after every change of a pod.
+ * Milliseconds by which a sync is delayed after a pod finishes that may decide the Job's outcome, so that pods that
+ * finish together are evaluated together. Upstream waits as long after every pod change.
  */
 const BATCH_PERIOD = 1000;
 
-const mayDecide = (job: batchV1.Job, { status }: coreV1.Pod): boolean =>
+const mayDecideOutcome = (job: batchV1.Job, { status }: coreV1.Pod): boolean =>
   status?.phase === "Failed" || (status?.phase === "Succeeded" && !!job.spec.successPolicy);
 
 class JobController implements Controller {
@@ -40,24 +40,24 @@ class JobController implements Controller {
   readonly #queue: WorkQueue;
   /** Pods that no Job will count. */
   readonly #orphans: WorkQueue;
-  readonly #writes: UnseenWrites;
-  readonly #backoffs = new Map<string, Backoff>();
+  readonly #expectations: Expectations;
+  readonly #backoffs = new Map<string, BackoffRecord>();
   /** When each Job's batch period ends, in the clock's elapsed time. */
   readonly #batchEnds = new Map<string, number>();
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
-    this.#writes = new UnseenWrites(ctx.clock);
+    this.#expectations = new Expectations(ctx.clock);
     this.#events = ctx.events("job-controller");
     this.#queue = new WorkQueue("job", (key) => this.#reconcile(key), queueOptions(ctx, workers));
-    this.#orphans = new WorkQueue("job_orphan_pod", (key) => this.#free(key), queueOptions(ctx, 1));
+    this.#orphans = new WorkQueue("job_orphan_pod", (key) => this.#syncOrphanPod(key), queueOptions(ctx, 1));
     this.#control = new PodControl(ctx, {
       of: jobs,
       events: this.#events,
       matcher: (job) => labelMatcher(job.spec.selector),
       finalizer: TRACKING_FINALIZER,
       adoptsFinished: true,
-      wake: (key) => this.#queue.add(key),
+      enqueue: (key) => this.#queue.add(key),
     });
     const enqueue = (job: batchV1.Job) => this.#queue.add(keyOf(job));
     this.#control.owners.on({
@@ -69,17 +69,17 @@ class JobController implements Controller {
       delete: (job) => {
         this.#forget(keyOf(job));
         enqueue(job);
-        for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.of(job))) look(pod);
+        for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.of(job))) enqueueOrphanPod(pod);
       },
     });
-    const look = (pod: coreV1.Pod) => {
-      if (this.#isAbandoned(pod)) this.#orphans.add(keyOf(pod));
+    const enqueueOrphanPod = (pod: coreV1.Pod) => {
+      if (this.#isOrphanPod(pod)) this.#orphans.add(keyOf(pod));
     };
     this.#control.pods.on({
-      add: look,
+      add: enqueueOrphanPod,
       update: (before, pod) => {
         if (before.status?.phase !== pod.status?.phase) this.#startBatch(pod);
-        look(pod);
+        enqueueOrphanPod(pod);
       },
     });
   }
@@ -95,7 +95,7 @@ class JobController implements Controller {
 
   #forget(key: string): void {
     this.#control.forget(key);
-    this.#writes.forget(key);
+    this.#expectations.forget(key);
     this.#backoffs.delete(key);
     this.#batchEnds.delete(key);
   }
@@ -103,25 +103,25 @@ class JobController implements Controller {
   /** A period is never extended, so a steady stream of failures does not stall the Job. */
   #startBatch(pod: coreV1.Pod): void {
     const key = this.#control.ownerKey(pod);
-    if (key === undefined || this.#batchEnds.has(key) || !isTracked(pod)) return;
-    if (mayDecide(this.#control.owners.lister.get(key)!, pod)) this.#batchEnds.set(key, this.#ctx.clock.elapsed() + BATCH_PERIOD);
+    if (key === undefined || this.#batchEnds.has(key) || !hasTrackingFinalizer(pod)) return;
+    if (mayDecideOutcome(this.#control.owners.lister.get(key)!, pod)) this.#batchEnds.set(key, this.#ctx.clock.elapsed() + BATCH_PERIOD);
   }
 
-  /** Held for a Job that will not count it, and so would never let it go. */
-  #isAbandoned(pod: coreV1.Pod): boolean {
-    if (!isTracked(pod)) return false;
+  /** Whether the pod has a tracking finalizer that no Job will remove. */
+  #isOrphanPod(pod: coreV1.Pod): boolean {
+    if (!hasTrackingFinalizer(pod)) return false;
     const ref = controllerOf(pod);
     if (!ref) return true;
     if (ref.kind !== jobs.kind || ref.apiVersion !== "batch/v1") return false;
     const key = this.#control.ownerKey(pod);
     const job = key === undefined ? undefined : this.#control.owners.lister.get(key);
-    // A Job that is not here may be too new for our cache; the pods of one that is gone get deleted.
-    return job ? isOurs(job) && !!finishedCondition(job) : !!pod.metadata.deletionTimestamp;
+    // A missing Job may just be too new for the cache. If it was deleted, its pods will be deleted too.
+    return job ? isManagedByController(job) && !!finishedCondition(job) : !!pod.metadata.deletionTimestamp;
   }
 
-  async #free(key: string): Promise<void> {
+  async #syncOrphanPod(key: string): Promise<void> {
     const pod = this.#control.pods.lister.get(key);
-    if (pod && this.#isAbandoned(pod)) await this.#letGo(pod);
+    if (pod && this.#isOrphanPod(pod)) await this.#removeTrackingFinalizer(pod);
   }
 
   async #reconcile(key: string): Promise<Outcome> {
@@ -130,43 +130,43 @@ class JobController implements Controller {
       this.#forget(key);
       return;
     }
-    const job = this.#writes.latest(key, cached);
-    if (!isOurs(job)) return;
+    const job = this.#expectations.latest(key, cached);
+    if (!isManagedByController(job)) return;
     if (finishedCondition(job)) {
       this.#backoffs.delete(key);
       for (const pod of this.#control.pods.lister.byIndex(byController.name, byController.of(job)))
-        if (isTracked(pod)) this.#orphans.add(keyOf(pod));
+        if (hasTrackingFinalizer(pod)) this.#orphans.add(keyOf(pod));
       return;
     }
-    const settled = await this.#control.settled(key, job);
-    const owned = (await this.#control.claim(job)).map((pod) => this.#writes.latest(key, pod));
-    if (!settled) return { requeueAfter: RECHECK_INTERVAL };
+    const satisfied = await this.#control.satisfiedExpectations(key, job);
+    const owned = (await this.#control.claimPods(job)).map((pod) => this.#expectations.latest(key, pod));
+    if (!satisfied) return { requeueAfter: RECHECK_INTERVAL };
     const batchLeft = (this.#batchEnds.get(key) ?? 0) - this.#ctx.clock.elapsed();
     if (batchLeft > 0 && owned.some(isActive)) return { requeueAfter: batchLeft };
     this.#batchEnds.delete(key);
     const backoff = this.#backoffs.get(key);
     const plan = reconcileJob({ job, pods: owned, now: this.#ctx.clock.now(), gates: this.#ctx.gates, ...(backoff ? { backoff } : {}) });
-    const withdrawn = new Set(plan.withdraw);
-    const letGo = async (pod: coreV1.Pod) => {
-      const left = isTracked(pod) ? await this.#letGo(pod) : undefined;
-      if (left) this.#writes.wrote(key, left);
+    const uncounted = new Set(plan.removeUncounted);
+    const removeFinalizer = async (pod: coreV1.Pod) => {
+      const patched = hasTrackingFinalizer(pod) ? await this.#removeTrackingFinalizer(pod) : undefined;
+      if (patched) this.#expectations.wrote(key, patched);
     };
-    await Promise.all(plan.release.map(letGo));
-    const failed = await this.#control.createAndRemove(key, job, plan.create, [...plan.remove, ...plan.withdraw], async (pod) => {
-      if (withdrawn.has(pod)) await letGo(pod);
+    await Promise.all(plan.release.map(removeFinalizer));
+    const failed = await this.#control.createAndRemove(key, job, plan.create, [...plan.remove, ...plan.removeUncounted], async (pod) => {
+      if (uncounted.has(pod)) await removeFinalizer(pod);
     });
     if (!deepEqual(job.status ?? {}, plan.status)) {
       const written = await execute(this.#ctx.transport, this.#events, updateStatus(jobs, { ...job, status: plan.status }));
-      if (written) this.#writes.wrote(key, written);
+      if (written) this.#expectations.wrote(key, written);
     }
     this.#backoffs.set(key, plan.backoff);
-    this.#tell(job, plan);
+    this.#recordEvents(job, plan);
     if (failed) throw failed.error;
     return plan.requeueAfter === undefined ? undefined : { requeueAfter: plan.requeueAfter };
   }
 
-  /** Takes our finalizer from the pod as it was seen: one that has ended since is to be counted first. */
-  async #letGo(pod: coreV1.Pod): Promise<coreV1.Pod | undefined> {
+  /** The patch has a resourceVersion precondition, because a pod that has finished since must be counted first. */
+  async #removeTrackingFinalizer(pod: coreV1.Pod): Promise<coreV1.Pod | undefined> {
     const finalizers = (pod.metadata.finalizers ?? []).filter((f) => f !== TRACKING_FINALIZER);
     const { uid, resourceVersion } = pod.metadata;
     const write = patch(pods, pod, "merge", { metadata: { uid, resourceVersion, finalizers } });
@@ -178,13 +178,13 @@ class JobController implements Controller {
     }
   }
 
-  #tell(job: batchV1.Job, { suspended, finished, status }: JobPlan): void {
-    const say = (type: "Normal" | "Warning", reason: string, message: string) =>
+  #recordEvents(job: batchV1.Job, { suspended, finished, status }: JobPlan): void {
+    const recordEvent = (type: "Normal" | "Warning", reason: string, message: string) =>
       this.#events.event(referenceTo(job, jobs), type, reason, message);
-    if (suspended !== undefined) say("Normal", suspended ? "Suspended" : "Resumed", suspended ? "Job suspended" : "Job resumed");
+    if (suspended !== undefined) recordEvent("Normal", suspended ? "Suspended" : "Resumed", suspended ? "Job suspended" : "Job resumed");
     if (finished?.type === "Complete" && (status.succeeded ?? 0) > (job.spec.completions ?? Number.POSITIVE_INFINITY))
-      say("Warning", "TooManySucceededPods", "Too many succeeded pods running after completion count reached");
-    if (finished?.type === "Complete") say("Normal", "Completed", "Job completed");
-    else if (finished) say("Warning", finished.reason ?? "", finished.message ?? "");
+      recordEvent("Warning", "TooManySucceededPods", "Too many succeeded pods running after completion count reached");
+    if (finished?.type === "Complete") recordEvent("Normal", "Completed", "Job completed");
+    else if (finished) recordEvent("Warning", finished.reason ?? "", finished.message ?? "");
   }
 }

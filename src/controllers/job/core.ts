@@ -1,4 +1,4 @@
-// What a Job should do about its pods (k8s.io/kubernetes/pkg/controller/job).
+// Decides which pods a Job creates and deletes, and computes its status (k8s.io/kubernetes/pkg/controller/job).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -6,11 +6,11 @@ import { isReady } from "../../api/rules/conditions.ts";
 import { isActive, isTerminating } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { podsToDelete } from "../framework/ranking.ts";
-import { type Backoff, finishedAt, nextBackoff, noBackoff, remaining } from "./backoff.ts";
-import { freeIndexes, indexOf } from "./indexes.ts";
-import { isFailed, judgeFailure, replacesOnlyFailed, restartedTooOften, successRule } from "./policies.ts";
-import { failureAnnotations, failures, isTracked, type Tally, tally } from "./tally.ts";
+import { type BackoffRecord, finishedAt, getRemainingTime, nextBackoff, noBackoff } from "./backoff.ts";
+import { firstPendingIndexes, getCompletionIndex } from "./indexes.ts";
+import { isPodFailed, matchPodFailurePolicy, matchSuccessPolicy, onlyReplaceFailedPods, pastBackoffLimitOnFailure } from "./policies.ts";
 import { newPod } from "./template.ts";
+import { absoluteFailureCount, failureAnnotations, hasTrackingFinalizer, type PodCounts, trackJobStatus } from "./tracking.ts";
 
 type Job = batchV1.Job;
 type Condition = batchV1.JobCondition;
@@ -20,48 +20,47 @@ export interface JobInput {
   pods: readonly coreV1.Pod[];
   now: number;
   gates?: FeatureGates;
-  backoff?: Backoff;
+  backoff?: BackoffRecord;
 }
 
 export interface JobPlan {
   create: coreV1.Pod[];
-  /** Pods to delete that count: the status that is stored has noted them as failed. */
+  /** Pods to delete that the stored status already records as failed. */
   remove: coreV1.Pod[];
-  /** Pods to delete that do not count, as nobody needs them any more: their finalizer goes first. */
-  withdraw: coreV1.Pod[];
-  /** Pods whose finalizer may go. */
+  /** Unneeded pods to delete. Their finalizer is removed first, so that they do not count as failed. */
+  removeUncounted: coreV1.Pod[];
+  /** Pods whose tracking finalizer can be removed. */
   release: coreV1.Pod[];
   status: batchV1.JobStatus;
-  backoff: Backoff;
-  /** What just came to an end, for an event. */
+  backoff: BackoffRecord;
+  /** The terminal condition that this sync added. */
   finished?: Condition;
   suspended?: boolean;
   requeueAfter?: number;
 }
 
-/** Pods made or deleted at a time. */
-const BURST = 500;
+const MAX_POD_CREATE_DELETE_PER_SYNC = 500;
 
-const holding = (conditions: readonly Condition[] | undefined, ...types: string[]) =>
+const findTrueCondition = (conditions: readonly Condition[] | undefined, ...types: string[]) =>
   conditions?.find((c) => types.includes(c.type) && c.status === "True");
 
-export const finishedCondition = (job: Job): Condition | undefined => holding(job.status?.conditions, "Complete", "Failed");
+export const finishedCondition = (job: Job): Condition | undefined => findTrueCondition(job.status?.conditions, "Complete", "Failed");
 
-/** For a Job that is not finished. */
+/** The Job must not be finished. */
 export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: JobInput): JobPlan {
   const { status: present = {}, spec } = job;
   const active = pods.filter(isActive);
   let conditions = present.conditions ?? [];
-  const was = holding(conditions, "Suspended");
-  // Being suspended stops the clock of activeDeadlineSeconds, and being resumed sets it back.
-  const resumed = was && !spec.suspend;
+  const wasSuspended = findTrueCondition(conditions, "Suspended");
+  // Suspending stops the timer of activeDeadlineSeconds, and resuming resets it.
+  const resumed = wasSuspended && !spec.suspend;
   let startTime = present.startTime ?? (spec.suspend ? undefined : timestamp(now));
-  let target = holding(conditions, "SuccessCriteriaMet") ?? holding(conditions, "FailureTarget");
-  let counts = tally(job, pods, endingOf(target));
+  let target = findTrueCondition(conditions, "SuccessCriteriaMet") ?? findTrueCondition(conditions, "FailureTarget");
+  let counts = trackJobStatus(job, pods, targetType(target));
   const plan: JobPlan = {
     create: [],
     remove: [],
-    withdraw: [],
+    removeUncounted: [],
     release: [],
     status: {},
     backoff: {
@@ -70,42 +69,43 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
     },
   };
   if (!target) {
-    target = failure(job, pods, counts, resumed ? undefined : startTime, now) ?? success(job, counts, active.length, now);
-    if (target) counts = tally(job, pods, endingOf(target));
+    target = failureTarget(job, pods, counts, resumed ? undefined : startTime, now) ?? successCriteriaMet(job, counts, active.length, now);
+    if (target) counts = trackJobStatus(job, pods, targetType(target));
   }
   plan.release = counts.release;
 
   if (target) {
     conditions = withCondition(conditions, target);
-    const noted = new Set(present.uncountedTerminatedPods?.failed);
-    if (target.type === "FailureTarget") plan.remove = active.filter((p) => !isTracked(p) || noted.has(p.metadata.uid ?? ""));
-    else plan.withdraw = active;
-    // The end is told only when every pod is, and is counted.
+    const uncountedFailed = new Set(present.uncountedTerminatedPods?.failed);
+    if (target.type === "FailureTarget")
+      plan.remove = active.filter((p) => !hasTrackingFinalizer(p) || uncountedFailed.has(p.metadata.uid ?? ""));
+    else plan.removeUncounted = active;
+    // The terminal condition waits until every pod has terminated and is counted.
     const { succeeded = [], failed = [] } = counts.status.uncountedTerminatedPods ?? {};
     if (active.length === 0 && !pods.some(isTerminating) && succeeded.length + failed.length === 0) {
-      plan.finished = condition(target.type === "FailureTarget" ? "Failed" : "Complete", target.reason ?? "", target.message ?? "", now);
+      plan.finished = newCondition(target.type === "FailureTarget" ? "Failed" : "Complete", target.reason ?? "", target.message ?? "", now);
       conditions = withCondition(conditions, plan.finished);
     }
   } else if (!job.metadata.deletionTimestamp) {
     if (spec.suspend) {
-      plan.withdraw = active;
-      if (!was) plan.suspended = true;
+      plan.removeUncounted = active;
+      if (!wasSuspended) plan.suspended = true;
       // Without a start time, the scheduling directives of its template can be changed again.
-      if (!was && gates?.enabled("MutableSchedulingDirectivesForSuspendedJobs")) startTime = undefined;
-      conditions = withCondition(conditions, condition("Suspended", "JobSuspended", "Job suspended", now));
+      if (!wasSuspended && gates?.enabled("MutableSchedulingDirectivesForSuspendedJobs")) startTime = undefined;
+      conditions = withCondition(conditions, newCondition("Suspended", "JobSuspended", "Job suspended", now));
     } else {
-      if (was) {
+      if (wasSuspended) {
         plan.suspended = false;
         startTime = timestamp(now);
-        conditions = withCondition(conditions, { ...condition("Suspended", "JobResumed", "Job resumed", now), status: "False" });
+        conditions = withCondition(conditions, { ...newCondition("Suspended", "JobResumed", "Job resumed", now), status: "False" });
       }
-      manage(job, pods, active, counts, now, plan);
+      manageJob(job, pods, active, counts, now, plan);
       if (spec.activeDeadlineSeconds !== undefined && startTime)
-        soonest(plan, Date.parse(startTime) + spec.activeDeadlineSeconds * 1000 - now);
+        requeueWithin(plan, Date.parse(startTime) + spec.activeDeadlineSeconds * 1000 - now);
     }
   }
 
-  const leaving = new Set([...plan.remove, ...plan.withdraw]);
+  const leaving = new Set([...plan.remove, ...plan.removeUncounted]);
   const staying = active.filter((p) => !leaving.has(p));
   plan.status = {
     ...counts.status,
@@ -119,21 +119,27 @@ export function reconcileJob({ job, pods, now, backoff = noBackoff, gates }: Job
   return plan;
 }
 
-const endingOf = (target: Condition | undefined) => target?.type as "SuccessCriteriaMet" | "FailureTarget" | undefined;
+const targetType = (target: Condition | undefined) => target?.type as "SuccessCriteriaMet" | "FailureTarget" | undefined;
 
 /** The API server rejects a completion before the start, so a Job could not finish after the clock was set back. */
 const notBefore = (start: string | undefined, time: string): string => (start && Date.parse(start) > Date.parse(time) ? start : time);
 
 /** Why the Job has failed, if it has. */
-function failure(job: Job, pods: readonly coreV1.Pod[], counts: Tally, startTime: string | undefined, now: number): Condition | undefined {
+function failureTarget(
+  job: Job,
+  pods: readonly coreV1.Pod[],
+  counts: PodCounts,
+  startTime: string | undefined,
+  now: number,
+): Condition | undefined {
   const { spec } = job;
-  const failed = (reason: string, message: string) => condition("FailureTarget", reason, message, now);
+  const failed = (reason: string, message: string) => newCondition("FailureTarget", reason, message, now);
   // A pod that the Job stopped itself has lost its finalizer, and its exit code says nothing about the work.
-  for (const pod of pods.filter(isTracked)) {
-    const message = isFailed(job, pod) ? judgeFailure(job, pod).message : undefined;
+  for (const pod of pods.filter(hasTrackingFinalizer)) {
+    const message = isPodFailed(job, pod) ? matchPodFailurePolicy(job, pod).message : undefined;
     if (message) return failed("PodFailurePolicy", message);
   }
-  if (counts.failed > (spec.backoffLimit ?? 6) || restartedTooOften(job, pods))
+  if (counts.failed > (spec.backoffLimit ?? 6) || pastBackoffLimitOnFailure(job, pods))
     return failed("BackoffLimitExceeded", "Job has reached the specified backoff limit");
   const deadline = spec.activeDeadlineSeconds;
   if (startTime && deadline !== undefined && !spec.suspend && now >= Date.parse(startTime) + deadline * 1000)
@@ -146,50 +152,57 @@ function failure(job: Job, pods: readonly coreV1.Pod[], counts: Tally, startTime
 }
 
 /** Why the Job has succeeded, if it has. */
-function success(job: Job, counts: Tally, active: number, now: number): Condition | undefined {
-  const rule = successRule(job, counts.completed);
-  if (rule) return condition("SuccessCriteriaMet", "SuccessPolicy", rule, now);
+function successCriteriaMet(job: Job, counts: PodCounts, active: number, now: number): Condition | undefined {
+  const rule = matchSuccessPolicy(job, counts.completed);
+  if (rule) return newCondition("SuccessCriteriaMet", "SuccessPolicy", rule, now);
   const { completions } = job.spec;
   const enough = completions === undefined ? counts.succeeded > 0 && active === 0 : counts.succeeded >= completions;
-  return enough ? condition("SuccessCriteriaMet", "CompletionsReached", "Reached expected number of succeeded pods", now) : undefined;
+  return enough ? newCondition("SuccessCriteriaMet", "CompletionsReached", "Reached expected number of succeeded pods", now) : undefined;
 }
 
-/** Makes the pods that are missing, or lets go those that are too many. */
-function manage(job: Job, pods: readonly coreV1.Pod[], active: readonly coreV1.Pod[], counts: Tally, now: number, plan: JobPlan): void {
+/** Creates missing pods, or deletes surplus ones. */
+function manageJob(
+  job: Job,
+  pods: readonly coreV1.Pod[],
+  active: readonly coreV1.Pod[],
+  counts: PodCounts,
+  now: number,
+  plan: JobPlan,
+): void {
   const { parallelism = 1, completions, backoffLimitPerIndex } = job.spec;
   const left = completions === undefined ? Number.POSITIVE_INFINITY : Math.max(0, completions - counts.succeeded);
-  // Without a number, one success is enough, and those that still run may end.
+  // Without `completions`, one success is enough, and running pods are left to finish.
   const wanted = completions === undefined && counts.succeeded > 0 ? active.length : Math.min(parallelism, left);
-  plan.withdraw = surplus(job, active, active.length - wanted, now).slice(0, BURST);
-  if (plan.withdraw.length > 0) return;
+  plan.removeUncounted = activePodsForRemoval(job, active, active.length - wanted, now).slice(0, MAX_POD_CREATE_DELETE_PER_SYNC);
+  if (plan.removeUncounted.length > 0) return;
 
-  const waitedFor = replacesOnlyFailed(job) ? pods.filter(isTerminating) : [];
-  const missing = Math.min(BURST, wanted - active.length - waitedFor.length);
+  const waitedFor = onlyReplaceFailedPods(job) ? pods.filter(isTerminating) : [];
+  const missing = Math.min(MAX_POD_CREATE_DELETE_PER_SYNC, wanted - active.length - waitedFor.length);
   if (missing <= 0) return;
-  const wait = backoffLimitPerIndex === undefined ? remaining(plan.backoff, now) : 0;
+  const wait = backoffLimitPerIndex === undefined ? getRemainingTime(plan.backoff, now) : 0;
   if (wait > 0) {
-    soonest(plan, wait);
+    requeueWithin(plan, wait);
     return;
   }
   if (job.spec.completionMode !== "Indexed") {
     plan.create = Array.from({ length: missing }, () => newPod(job));
     return;
   }
-  const busy = [...active, ...waitedFor].map((p) => indexOf(p, completions ?? 0)).filter((i) => i !== undefined);
-  for (const index of freeIndexes(new Set([...busy, ...counts.completed, ...counts.failedIndexes]), missing, completions ?? 0)) {
-    const before = counts.awaiting.get(index);
-    const pause = before ? remaining({ failures: failures(before) + 1, lastFailure: finishedAt(before) }, now) : 0;
-    if (pause > 0) soonest(plan, pause);
+  const busy = [...active, ...waitedFor].map((p) => getCompletionIndex(p, completions ?? 0)).filter((i) => i !== undefined);
+  for (const index of firstPendingIndexes(new Set([...busy, ...counts.completed, ...counts.failedIndexes]), missing, completions ?? 0)) {
+    const before = counts.delayedDeletion.get(index);
+    const pause = before ? getRemainingTime({ failures: absoluteFailureCount(before) + 1, lastFailure: finishedAt(before) }, now) : 0;
+    if (pause > 0) requeueWithin(plan, pause);
     else plan.create.push(newPod(job, index, failureAnnotations(job, before)));
   }
 }
 
-/** At least so many pods, those that have come the least far; and all that have no index of their own. */
-function surplus(job: Job, active: readonly coreV1.Pod[], count: number, now: number): coreV1.Pod[] {
+/** Selects every pod with an invalid or duplicate index, then the least advanced pods up to `count`. */
+function activePodsForRemoval(job: Job, active: readonly coreV1.Pod[], count: number, now: number): coreV1.Pod[] {
   const rest: coreV1.Pod[] = [];
   const out: coreV1.Pod[] = [];
   if (job.spec.completionMode === "Indexed") {
-    const byIndex = Map.groupBy(active, (p) => indexOf(p, job.spec.completions ?? 0));
+    const byIndex = Map.groupBy(active, (p) => getCompletionIndex(p, job.spec.completions ?? 0));
     for (const [index, same] of byIndex) {
       const extra = podsToDelete(same, [], index === undefined ? same.length : same.length - 1, now);
       out.push(...extra);
@@ -199,12 +212,12 @@ function surplus(job: Job, active: readonly coreV1.Pod[], count: number, now: nu
   return count > out.length ? [...out, ...podsToDelete(rest, [], count - out.length, now)] : out;
 }
 
-function soonest(plan: JobPlan, ms: number): void {
+function requeueWithin(plan: JobPlan, ms: number): void {
   const wait = Math.max(0, ms);
   plan.requeueAfter = plan.requeueAfter === undefined ? wait : Math.min(plan.requeueAfter, wait);
 }
 
-const condition = (type: string, reason: string, message: string, now: number): Condition => {
+const newCondition = (type: string, reason: string, message: string, now: number): Condition => {
   const time = timestamp(now);
   return { type: type as Condition["type"], status: "True", lastProbeTime: time, lastTransitionTime: time, reason, message };
 };

@@ -1,11 +1,10 @@
-// Completion indexes: how the status writes them, and which pod has which
-// (k8s.io/kubernetes/pkg/controller/job, indexed_job_utils.go).
+// Parses and formats completion indexes (k8s.io/kubernetes/pkg/controller/job, indexed_job_utils.go).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 
 export const INDEX_KEY = "batch.kubernetes.io/job-completion-index";
 
-/** The pod's index, or undefined when it has none that the Job knows. */
-export function indexOf(pod: coreV1.Pod, completions: number): number | undefined {
+/** Returns undefined if the pod's index is missing or out of range. */
+export function getCompletionIndex(pod: coreV1.Pod, completions: number): number | undefined {
   const text = pod.metadata.annotations?.[INDEX_KEY] ?? pod.metadata.labels?.[INDEX_KEY];
   const index = /^\d+$/.test(text ?? "") ? Number(text) : Number.NaN;
   return index < completions ? index : undefined;
@@ -24,7 +23,7 @@ export function parseRanges(text: string | undefined, completions = Number.POSIT
     .filter(([first, last]) => first <= last);
 }
 
-/** The same, each number by itself. */
+/** Like `parseRanges`, but expands the ranges. */
 export function parseIndexes(text: string | undefined, completions?: number): number[] {
   const out: number[] = [];
   for (const [first, last] of parseRanges(text, completions)) for (let i = first; i <= last; i++) out.push(i);
@@ -46,7 +45,7 @@ export function formatIndexes(indexes: Iterable<number>): string {
 }
 
 /** The first `count` indexes below `completions` that are not taken. */
-export function freeIndexes(taken: ReadonlySet<number>, count: number, completions: number): number[] {
+export function firstPendingIndexes(taken: ReadonlySet<number>, count: number, completions: number): number[] {
   const free: number[] = [];
   for (let index = 0; index < completions && free.length < count; index++) if (!taken.has(index)) free.push(index);
   return free;

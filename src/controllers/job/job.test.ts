@@ -1,13 +1,13 @@
-// Jobs by their core alone: a cluster of plain objects carries out its plans.
+// Tests core.ts alone. A model cluster of plain objects executes its plans.
 import { describe, expect, test } from "bun:test";
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
-import { type Backoff, noBackoff, remaining } from "./backoff.ts";
+import { type BackoffRecord, getRemainingTime, noBackoff } from "./backoff.ts";
 import { finishedCondition, reconcileJob } from "./core.ts";
-import { isTracked } from "./tally.ts";
 import { TRACKING_FINALIZER } from "./template.ts";
+import { hasTrackingFinalizer } from "./tracking.ts";
 
 class Cluster {
   job: batchV1.Job;
@@ -16,7 +16,7 @@ class Cluster {
   readonly made: string[] = [];
   readonly events: string[] = [];
   now = Date.parse("2026-01-01T00:00:00Z");
-  #backoff: Backoff = noBackoff;
+  #backoff: BackoffRecord = noBackoff;
 
   constructor(spec: Partial<batchV1.JobSpec>) {
     const template = { metadata: { labels: { app: "j" } }, spec: { containers: [{ name: "c" }], restartPolicy: "Never" as const } };
@@ -25,7 +25,7 @@ class Cluster {
     this.settle();
   }
 
-  /** Until the controller wants nothing more. */
+  /** Reconciles until nothing changes. */
   settle(): this {
     for (let round = 0; ; round++) {
       if (round > 50) throw new Error("it never comes to rest");
@@ -37,13 +37,13 @@ class Cluster {
 
   #look(): void {
     if (finishedCondition(this.job)) {
-      for (const p of this.pods.filter(isTracked)) this.#free(p);
+      for (const p of this.pods.filter(hasTrackingFinalizer)) this.#free(p);
       return;
     }
     const plan = reconcileJob({ job: this.job, pods: this.pods, now: this.now, backoff: this.#backoff });
     this.#backoff = plan.backoff;
-    for (const p of [...plan.release, ...plan.withdraw]) this.#free(p);
-    for (const p of [...plan.remove, ...plan.withdraw]) this.delete(p.metadata.name!);
+    for (const p of [...plan.release, ...plan.removeUncounted]) this.#free(p);
+    for (const p of [...plan.remove, ...plan.removeUncounted]) this.delete(p.metadata.name!);
     for (const p of plan.create) {
       const name = `${p.metadata.generateName}${this.made.length}`;
       this.made.push(name);
@@ -66,7 +66,7 @@ class Cluster {
     this.#change(pod.metadata.name!, (p) => ({ ...p, metadata: { ...p.metadata, finalizers: finalizers(p.metadata) } }));
   }
 
-  /** Somebody deletes a pod; it goes on until end() is called. */
+  /** Deletes a pod, which keeps terminating until end() is called. */
   delete(name: string): void {
     const deletion = { deletionTimestamp: timestamp(this.now + 30_000), deletionGracePeriodSeconds: 30 };
     this.#change(name, (p) => ({ ...p, metadata: { ...p.metadata, ...deletion } }));
@@ -98,15 +98,15 @@ class Cluster {
     return this.pods.filter((p) => !isTerminal(p) && !p.metadata.deletionTimestamp).map((p) => p.metadata.name!);
   }
 
-  /** The numbers of the status, and why it ended. */
+  /** The status counts, and the reason why the Job finished. */
   get status() {
     const { succeeded = 0, failed = 0, active = 0 } = this.job.status ?? {};
     return { succeeded, failed, active, end: finishedCondition(this.job)?.reason };
   }
 }
 
-describe("pods count by why they went", () => {
-  test("suspending ends them without a failure, and resuming starts again with a new start time", () => {
+describe("counting terminated pods", () => {
+  test("suspending deletes pods without counting failures, and resuming resets the start time", () => {
     const c = new Cluster({ parallelism: 3, completions: 3, backoffLimit: 0 });
     const started = c.job.status?.startTime;
     c.wait(5).spec({ suspend: true }).endAll("Failed");
@@ -119,14 +119,14 @@ describe("pods count by why they went", () => {
     expect(c.events).toEqual(["Suspended", "Resumed", "Complete CompletionsReached"]);
   });
 
-  test("lower parallelism ends some without a failure", () => {
+  test("lowering parallelism deletes pods without counting failures", () => {
     const c = new Cluster({ parallelism: 3, completions: 3, backoffLimit: 0 }).spec({ parallelism: 1 });
     expect(c.running.length).toBe(1);
     for (const p of c.pods.filter((x) => x.metadata.deletionTimestamp)) c.end(p.metadata.name!, "Failed");
     expect(c.status).toEqual({ succeeded: 0, failed: 0, active: 1, end: undefined });
   });
 
-  test("one that is deleted has failed, whatever its program says, and is replaced after the backoff", () => {
+  test("a deleted pod counts as failed whatever its exit code, and is replaced after the backoff", () => {
     for (const phase of ["Succeeded", "Failed"] as const) {
       const c = new Cluster({});
       c.delete(c.running[0]!);
@@ -147,7 +147,7 @@ describe("pods count by why they went", () => {
     expect(c.settle().running).toHaveLength(1);
   });
 
-  test("with podReplacementPolicy Failed one that is deleted counts by how it ends, and is replaced then", () => {
+  test("with podReplacementPolicy Failed, a deleted pod is counted and replaced only once it is terminal", () => {
     const c = new Cluster({ podReplacementPolicy: "Failed", completions: 2 });
     c.delete(c.running[0]!);
     c.wait(60);
@@ -155,7 +155,7 @@ describe("pods count by why they went", () => {
     expect(c.end(c.made[0]!, "Succeeded").status).toMatchObject({ succeeded: 1, failed: 0, active: 1 });
   });
 
-  test("past the deadline all count as failed, also those whose program ends well", () => {
+  test("past the deadline all pods count as failed, even if they exit with 0", () => {
     const c = new Cluster({ parallelism: 2, completions: 2, activeDeadlineSeconds: 10 }).wait(10);
     expect(c.running).toEqual([]);
     expect(c.job.status?.conditions?.map((x) => x.type)).toEqual(["FailureTarget"]);
@@ -170,11 +170,11 @@ describe("pods count by why they went", () => {
     expect(c.wait(1).running).toEqual([]);
   });
 
-  test("a Job that is deleted holds none of them", () => {
+  test("a deleted Job removes the finalizers of all its pods", () => {
     const c = new Cluster({ parallelism: 2, completions: 4 });
     c.job = { ...c.job, metadata: { ...c.job.metadata, deletionTimestamp: timestamp(c.now) } };
     c.settle();
-    expect([c.pods.filter(isTracked).length, c.made.length]).toEqual([0, 2]);
+    expect([c.pods.filter(hasTrackingFinalizer).length, c.made.length]).toEqual([0, 2]);
   });
 });
 
@@ -191,7 +191,7 @@ describe("an Indexed Job", () => {
     });
   });
 
-  test("does without pods of an index that it does not have, or has twice", () => {
+  test("deletes pods with an invalid or duplicate index", () => {
     const c = indexed({ parallelism: 3, completions: 3 }).spec({ completions: 1, parallelism: 1 });
     expect(c.running).toEqual(["j-0-0"]);
   });
@@ -220,7 +220,7 @@ describe("an Indexed Job", () => {
   });
 });
 
-test("a successPolicy over billions of indexes is looked at as quickly as any", () => {
+test("a successPolicy over billions of indexes is evaluated without expanding them", () => {
   const all = 2 ** 31 - 1;
   const successPolicy = { rules: [{ succeededIndexes: `0-${all - 1}`, succeededCount: 1 }] };
   const c = new Cluster({ completionMode: "Indexed", completions: all, parallelism: 2, successPolicy })
@@ -264,7 +264,7 @@ describe("failures", () => {
     expect([restarts(1), restarts(2)]).toEqual([undefined, "BackoffLimitExceeded"]);
   });
 
-  test("let successors wait longer each time, also when the failed pods are gone, until one succeeds", () => {
+  test("increase the backoff until a pod succeeds, even after the failed pods are deleted", () => {
     const c = new Cluster({ completions: 3 });
     const pauses: number[] = [];
     for (let i = 0; i < 3; i++) {
@@ -280,9 +280,9 @@ describe("failures", () => {
     expect(c.running.length).toBe(1);
   });
 
-  test("wait no longer for a clock that was set back", () => {
-    expect(remaining({ failures: 1, lastFailure: 1e12 }, 1e12 - 3_600_000)).toBe(10_000);
-    expect(remaining({ failures: 30, lastFailure: 1e12 }, 1e12)).toBe(600_000);
+  test("do not back off longer if the clock is set back", () => {
+    expect(getRemainingTime({ failures: 1, lastFailure: 1e12 }, 1e12 - 3_600_000)).toBe(10_000);
+    expect(getRemainingTime({ failures: 30, lastFailure: 1e12 }, 1e12)).toBe(600_000);
   });
 });
 

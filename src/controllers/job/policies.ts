@@ -1,28 +1,28 @@
-// What a Job's spec says of pods that fail, and of when enough have succeeded
-// (k8s.io/kubernetes/pkg/controller/job, pod_failure_policy.go and success_policy.go).
+// Evaluates a Job's podFailurePolicy and successPolicy (k8s.io/kubernetes/pkg/controller/job, pod_failure_policy.go and
+// success_policy.go).
 import type * as batchV1 from "../../api/gen/batch/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { parseRanges } from "./indexes.ts";
 
-/** A pod on its way out is replaced once it has ended, not before. */
-export const replacesOnlyFailed = (job: batchV1.Job) => job.spec.podReplacementPolicy === "Failed" || !!job.spec.podFailurePolicy;
+/** Whether a terminating pod is replaced only after it has reached a terminal phase. */
+export const onlyReplaceFailedPods = (job: batchV1.Job) => job.spec.podReplacementPolicy === "Failed" || !!job.spec.podFailurePolicy;
 
-/** Whether the pod is lost to the Job: it failed, or was deleted before it could succeed. */
-export function isFailed(job: batchV1.Job, pod: coreV1.Pod): boolean {
+/** A pod also counts as failed if it was deleted before it could succeed. */
+export function isPodFailed(job: batchV1.Job, pod: coreV1.Pod): boolean {
   const phase = pod.status?.phase;
-  return phase === "Failed" || (!replacesOnlyFailed(job) && phase !== "Succeeded" && !!pod.metadata.deletionTimestamp);
+  return phase === "Failed" || (!onlyReplaceFailedPods(job) && phase !== "Succeeded" && !!pod.metadata.deletionTimestamp);
 }
 
-export interface Judgement {
+export interface PodFailurePolicyMatch {
   action?: batchV1.PodFailurePolicyAction;
-  /** Why the whole Job fails, where it does. */
+  /** Set if the rule fails the whole Job. */
   message?: string;
   /** Whether the failure counts towards the limits. */
   counts: boolean;
 }
 
-/** What the first rule that matches says of a failed pod. */
-export function judgeFailure(job: batchV1.Job, pod: coreV1.Pod): Judgement {
+/** Applies the first rule that matches the failed pod. */
+export function matchPodFailurePolicy(job: batchV1.Job, pod: coreV1.Pod): PodFailurePolicyMatch {
   for (const [index, rule] of (job.spec.podFailurePolicy?.rules ?? []).entries()) {
     const why = matches(rule, pod);
     if (why === undefined) continue;
@@ -52,8 +52,8 @@ function matches(rule: batchV1.PodFailurePolicyRule, pod: coreV1.Pod): string | 
   return found && `Pod ${name} has condition ${found.type}`;
 }
 
-/** Containers that restart within their pods count too: whether they did so too often. */
-export function restartedTooOften(job: batchV1.Job, pods: readonly coreV1.Pod[]): boolean {
+/** With restartPolicy OnFailure, container restarts count toward backoffLimit. */
+export function pastBackoffLimitOnFailure(job: batchV1.Job, pods: readonly coreV1.Pod[]): boolean {
   if (job.spec.template.spec?.restartPolicy !== "OnFailure") return false;
   let restarts = 0;
   for (const { status } of pods) {
@@ -63,8 +63,8 @@ export function restartedTooOften(job: batchV1.Job, pods: readonly coreV1.Pod[])
   return restarts >= Math.max(1, job.spec.backoffLimit ?? 6);
 }
 
-/** Names the rule by which the succeeded indexes are enough, or gives undefined. */
-export function successRule(job: batchV1.Job, succeeded: ReadonlySet<number>): string | undefined {
+/** Returns a message that names the first satisfied rule, or undefined. */
+export function matchSuccessPolicy(job: batchV1.Job, succeeded: ReadonlySet<number>): string | undefined {
   if (succeeded.size === 0) return undefined;
   const met = (rule: batchV1.SuccessPolicyRule) => {
     const among = rule.succeededIndexes === undefined ? undefined : parseRanges(rule.succeededIndexes, job.spec.completions);

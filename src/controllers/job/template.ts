@@ -8,10 +8,10 @@ import { INDEX_KEY } from "./indexes.ts";
 /** Holds a pod until the Job has counted it. */
 export const TRACKING_FINALIZER = "batch.kubernetes.io/job-tracking";
 
-/** The apiserver cuts a generated name's prefix here; the index must not be what it loses. */
-const LONGEST_PREFIX = 58;
+/** The API server truncates generateName to this length, which must not cut off the index. */
+const MAX_GENERATED_NAME_LENGTH = 58;
 
-/** @param annotations What the pod has to know besides its template. */
+/** @param annotations Added to those of the template, for an indexed pod. */
 export function newPod(job: batchV1.Job, index?: number, annotations: Record<string, string> = {}): coreV1.Pod {
   const pod = podFromTemplate(jobs, job, job.spec.template);
   const finalizers = [...new Set([...(pod.metadata.finalizers ?? []), TRACKING_FINALIZER])];
@@ -28,7 +28,7 @@ export function newPod(job: batchV1.Job, index?: number, annotations: Record<str
     metadata: {
       ...pod.metadata,
       finalizers,
-      generateName: `${name.slice(0, LONGEST_PREFIX - suffix.length)}${suffix}`,
+      generateName: `${name.slice(0, MAX_GENERATED_NAME_LENGTH - suffix.length)}${suffix}`,
       annotations: { ...pod.metadata.annotations, ...annotations, [INDEX_KEY]: String(index) },
       labels: { ...pod.metadata.labels, [INDEX_KEY]: String(index) },
     },

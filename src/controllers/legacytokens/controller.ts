@@ -1,4 +1,4 @@
-// Once a day, looks for tokens of service accounts that were made for them long ago and serve nobody.
+// Once a day, invalidates or deletes auto-generated service account tokens that are no longer used.
 import { ACCOUNT_TOKEN, INVALID_SINCE, TOKEN_TRACKING } from "../../api/rules/account-secrets.ts";
 import { secretsOf } from "../../api/rules/pod-references.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
@@ -6,7 +6,7 @@ import { configMaps, pods, resource, secrets, serviceAccounts } from "../../clie
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { patch, remove } from "../framework/write.ts";
-import { dayOf, isTracked, verdict } from "./core.ts";
+import { dayOf, evaluateToken, isTracked } from "./core.ts";
 
 const INTERVAL = 86_400_000;
 
@@ -32,11 +32,11 @@ export function legacyTokenCleaner(ctx: ControllerContext, period: number): Cont
         const { namespace = "", name = "", uid, resourceVersion } = secret.metadata;
         const account = (of: string) => accounts.lister.get(`${namespace}/${of}`);
         const isMounted = () => allPods.lister.list(namespace).some((pod) => secretsOf(pod).has(name));
-        const todo = verdict({ secret, account, isMounted, now, period });
-        if (todo === "keep") continue;
+        const action = evaluateToken({ secret, account, isMounted, now, period });
+        if (action === "keep") continue;
         const label = { metadata: { uid, labels: { [INVALID_SINCE]: dayOf(now) } } };
         const write =
-          todo === "mark" ? patch(secrets, secret, "merge", label) : remove(secrets, secret, { preconditions: { resourceVersion } });
+          action === "mark" ? patch(secrets, secret, "merge", label) : remove(secrets, secret, { preconditions: { resourceVersion } });
         await execute(ctx.transport, sink, write).catch((error: unknown) => {
           // It was used or changed since.
           if (!isConflict(error) && !isNotFound(error)) throw error;

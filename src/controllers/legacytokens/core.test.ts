@@ -1,12 +1,12 @@
 import { expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
-import { isTracked, verdict } from "./core.ts";
+import { evaluateToken, isTracked } from "./core.ts";
 
 const DAY = 86_400_000;
 const now = Date.UTC(2026, 5, 1);
 const PERIOD = 365 * DAY;
 
-function judge(labels: Record<string, string>, more: { listed?: boolean; mounted?: boolean; age?: number } = {}) {
+function decide(labels: Record<string, string>, more: { listed?: boolean; mounted?: boolean; age?: number } = {}) {
   const { listed = true, mounted = false, age = 2 * 365 } = more;
   const secret: core.Secret = {
     metadata: {
@@ -18,23 +18,29 @@ function judge(labels: Record<string, string>, more: { listed?: boolean; mounted
     },
   };
   const account: core.ServiceAccount = { metadata: { name: "robot", uid: "R" }, secrets: listed ? [{ name: "robot-token" }] : [] };
-  return verdict({ secret, account: (name) => (name === "robot" ? account : undefined), isMounted: () => mounted, now, period: PERIOD });
+  return evaluateToken({
+    secret,
+    account: (name) => (name === "robot" ? account : undefined),
+    isMounted: () => mounted,
+    now,
+    period: PERIOD,
+  });
 }
 
-test("a token that nobody has used for a year is marked, and deleted when nobody misses it for another", () => {
+test("a token that is unused for a year is invalidated, and deleted after another year", () => {
   const used = (day: string) => ({ "kubernetes.io/legacy-token-last-used": day });
   const marked = (day: string) => ({ "kubernetes.io/legacy-token-invalid-since": day });
-  expect([judge({}), judge(used("2025-05-01")), judge(marked("2025-05-01")), judge(marked("?"))]).toEqual([
+  expect([decide({}), decide(used("2025-05-01")), decide(marked("2025-05-01")), decide(marked("?"))]).toEqual([
     "mark",
     "mark",
     "delete",
     "mark",
   ]);
-  const kept = [judge(used("2026-05-01")), judge(used("?")), judge(marked("2026-05-01"))];
-  expect([...kept, judge({}, { age: 10 }), judge({}, { mounted: true }), judge({}, { listed: false })]).toEqual(Array(6).fill("keep"));
+  const kept = [decide(used("2026-05-01")), decide(used("?")), decide(marked("2026-05-01"))];
+  expect([...kept, decide({}, { age: 10 }), decide({}, { mounted: true }), decide({}, { listed: false })]).toEqual(Array(6).fill("keep"));
 });
 
-test("nothing is decided before a whole period of use has been noted", () => {
+test("no token is cleaned up before usage has been tracked for a whole period", () => {
   const since = [undefined, "x", "2025-06-01", "2025-05-31"];
   expect(since.map((day) => isTracked(day, now, PERIOD))).toEqual([false, false, false, true]);
 });

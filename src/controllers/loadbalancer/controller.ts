@@ -1,5 +1,4 @@
-// The shell of load balancers' addresses: Services and IPAddresses in, writes out.
-// What comes to the addresses, the proxy of each node sees to.
+// Allocates addresses to LoadBalancer Services, and records them as IPAddress objects. kube-proxy handles their traffic.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as networking from "../../api/gen/networking/v1.ts";
 import { parseNetwork } from "../../api/rules/ip.ts";
@@ -7,8 +6,8 @@ import { isAlreadyExists, isConflict } from "../../api/status.ts";
 import { ipAddresses, keyOf, services, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
+import { Expectations } from "../framework/expectations.ts";
 import type { ServiceClaims } from "../framework/settings.ts";
-import { UnseenWrites } from "../framework/unseen-writes.ts";
 import { create, event, patch, remove } from "../framework/write.ts";
 import { hasAddress, plan } from "./core.ts";
 
@@ -16,7 +15,7 @@ const MANAGED_BY = "ipaddress.kubernetes.io/managed-by";
 const MANAGER = "load-balancer.kubun.dev";
 const INDEX = "load-balancer";
 
-/** The Service that one of our addresses is held for. */
+/** The key of the Service that this controller allocated the address to. */
 function holderOf({ metadata, spec }: networking.IPAddress): string | undefined {
   const { namespace, name } = spec?.parentRef ?? {};
   return metadata.labels?.[MANAGED_BY] === MANAGER ? `${namespace}/${name}` : undefined;
@@ -36,8 +35,8 @@ function addressFor(key: string, ip: string): networking.IPAddress {
 }
 
 /**
- * @param ranges networks of the addresses, with a comma between one of IPv4 and one of IPv6
- * @param nodeIp an address of a node that Services get too; "" for none
+ * @param ranges Comma-separated CIDRs, at most one per IP family.
+ * @param nodeIp A node address that Services also share, or "" for none.
  */
 export function loadBalancerController(ctx: ControllerContext, ranges: string, nodeIp = "", claims?: ServiceClaims): Controller {
   const networks = ranges.split(",").map((text) => parseNetwork(text.trim()));
@@ -48,25 +47,27 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
     return holder ? [holder] : [];
   });
 
-  const balanced = () => all.lister.list().filter(({ spec }) => spec?.type === "LoadBalancer");
+  const loadBalancers = () => all.lister.list().filter(({ spec }) => spec?.type === "LoadBalancer");
 
-  const unseen = new UnseenWrites(ctx.clock);
-  const hold = async (key: string, ip: string) =>
-    unseen.wrote(INDEX, (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!);
+  const expectations = new Expectations(ctx.clock);
+  const allocate = async (key: string, ip: string) =>
+    expectations.wrote(INDEX, (await execute(ctx.transport, sink, create(ipAddresses, addressFor(key, ip))))!);
 
   const reconcile = async (key: string): Promise<void> => {
     const service = all.lister.get(key);
     const held = addresses.lister.byIndex(INDEX, key);
-    const fresh = new Map(unseen.pending(INDEX, addresses).map((a) => [a.metadata.name!, holderOf(a as networking.IPAddress)]));
+    const fresh = new Map(expectations.pending(INDEX, addresses).map((a) => [a.metadata.name!, holderOf(a as networking.IPAddress)]));
     const own = [...fresh].flatMap(([ip, holder]) => (holder === key ? [ip] : []));
     const isTaken = (ip: string) => fresh.has(ip) || addresses.lister.get(ip) !== undefined;
-    const shared = nodeIp ? { ip: nodeIp, users: balanced().filter((other) => other !== service && hasAddress(other, nodeIp)) } : undefined;
+    const shared = nodeIp
+      ? { ip: nodeIp, users: loadBalancers().filter((other) => other !== service && hasAddress(other, nodeIp)) }
+      : undefined;
     const isClaimed = service && claims?.has(service);
     const next = plan({ service, held: [...held.map((a) => a.metadata.name!), ...own], isTaken, isClaimed, networks, shared });
-    for (const ip of next.take) await hold(key, ip);
+    for (const ip of next.take) await allocate(key, ip);
     if (service && next.ingress) {
       const { ingress } = next;
-      // Never over an address that the other controller has just written.
+      // The precondition keeps this patch from overwriting an address that the other controller has just written.
       const unchanged = claims && { metadata: { resourceVersion: service.metadata.resourceVersion } };
       await execute(
         ctx.transport,
@@ -101,17 +102,17 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
         throw error;
       }
     },
-    // One after the other: each sees what the ones before have taken.
+    // With one worker, each sync sees all earlier allocations.
     queueOptions(ctx, 1),
   );
-  const wake = (...versions: coreV1.Service[]) => {
+  const enqueue = (...versions: coreV1.Service[]) => {
     queue.add(keyOf(versions[0]!));
     // It may have taken or freed a port of the node.
-    if (nodeIp && versions.some((service) => hasAddress(service, nodeIp))) for (const other of balanced()) queue.add(keyOf(other));
+    if (nodeIp && versions.some((service) => hasAddress(service, nodeIp))) for (const other of loadBalancers()) queue.add(keyOf(other));
   };
-  all.on({ add: (s) => wake(s), update: wake, delete: (s) => wake(s) });
+  all.on({ add: (s) => enqueue(s), update: enqueue, delete: (s) => enqueue(s) });
   addresses.on({
-    // Its Service may have gone while nobody looked.
+    // The Service may have been deleted while the controller was down.
     add: (a) => {
       const holder = holderOf(a);
       if (holder) queue.add(holder);
@@ -122,11 +123,11 @@ export function loadBalancerController(ctx: ControllerContext, ranges: string, n
       for (const key of waiting) queue.add(key);
     },
   });
-  const wakeAll = () => {
-    for (const service of balanced()) queue.add(keyOf(service));
+  const enqueueAll = () => {
+    for (const service of loadBalancers()) queue.add(keyOf(service));
   };
   return {
-    start: () => (claims ? void claims.start(wakeAll).then(() => queue.start()) : queue.start()),
+    start: () => (claims ? void claims.start(enqueueAll).then(() => queue.start()) : queue.start()),
     stop: () => queue.stop().then(() => claims?.stop()),
   };
 }

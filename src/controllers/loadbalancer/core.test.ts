@@ -24,7 +24,7 @@ test("a Service gets the last free address of each of its families, and keeps it
   expect(planOf(service({}, "10.96.0.7"))).toEqual({ take: ["10.96.0.7"], free: [] });
 });
 
-test("an address that the user asks for is given, or why not is said", () => {
+test("spec.loadBalancerIP is allocated, or the reason against it is reported", () => {
   expect(planOf(service({ loadBalancerIP: "10.96.0.9" }))).toEqual({ take: ["10.96.0.9"], free: [], ingress: given("10.96.0.9") });
   expect(planOf(service({ loadBalancerIP: "10.96.0.9" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({
     take: ["10.96.0.9"],
@@ -37,7 +37,7 @@ test("an address that the user asks for is given, or why not is said", () => {
   expect(planOf(service({ loadBalancerIP: "34.1.2.3" }, "10.96.0.14"), ["10.96.0.14"])).toEqual({ take: [], free: [] });
 });
 
-test("addresses go with their Service, its type, or to another balancer", () => {
+test("addresses are released when the Service is deleted, changes type or moves to another load balancer", () => {
   const claimed = { service: service({}, "10.96.0.14"), held: ["10.96.0.14"], isTaken: () => false, isClaimed: true, networks };
   expect(plan(claimed)).toEqual({ take: [], free: ["10.96.0.14"], ingress: [] });
   const held = ["10.96.0.14"];
@@ -51,7 +51,7 @@ test("addresses go with their Service, its type, or to another balancer", () => 
   expect(planOf(service({ loadBalancerClass: LOAD_BALANCER_CLASS })).take).toEqual(held);
 });
 
-test("no two Services have the same address, none has one that it may not have, and a full network says so", () => {
+test("allocated addresses are unique and valid, and an exhausted CIDR is reported", () => {
   const step = fc.record({ name: fc.nat(19), wanted: fc.boolean(), asked: fc.option(fc.integer({ min: 0, max: 15 }), { nil: undefined }) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {

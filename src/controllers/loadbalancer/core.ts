@@ -1,17 +1,15 @@
-// Which addresses a Service of type LoadBalancer gets from the networks that are
-// there for it. Each that is taken is an IPAddress object, as those of Services are.
+// Chooses a LoadBalancer Service's addresses from the configured CIDRs. Like cluster IPs, each is recorded as an IPAddress object.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { contains, type Family, formatAddress, formatNetwork, type Network, nthAddress, parseAddress, sizeOf } from "../../api/rules/ip.ts";
 
-/** Services without a class are ours as well. */
+/** This controller also handles Services without a class. */
 export const LOAD_BALANCER_CLASS = "kubun.dev/load-balancer";
 
 export interface Input {
-  /** Undefined once it is gone. */
+  /** Undefined if the Service was deleted. */
   service: coreV1.Service | undefined;
-  /** Addresses that are held for it. */
+  /** The addresses that are already allocated to the Service. */
   held: readonly string[];
-  /** Whether anybody holds an address. */
   isTaken(ip: string): boolean;
   /** Whether another controller is to serve it. */
   isClaimed?: boolean | undefined;
@@ -22,17 +20,17 @@ export interface Input {
 }
 
 export interface Plan {
-  /** Addresses to hold for it from now on. */
+  /** Addresses to allocate. */
   take: string[];
-  /** What its status is to say; undefined where that is right already. */
+  /** The new `status.loadBalancer.ingress`, or undefined if it is up to date. */
   ingress?: coreV1.LoadBalancerIngress[];
-  /** Addresses to let go afterwards. */
+  /** Addresses to release after the status update. */
   free: string[];
-  /** What the user asked for and doesn't get. */
+  /** Explains why the Service does not get a requested address. */
   warning?: string;
 }
 
-const isOurs = ({ metadata, spec }: coreV1.Service): boolean =>
+const wantsLoadBalancer = ({ metadata, spec }: coreV1.Service): boolean =>
   spec?.type === "LoadBalancer" &&
   !metadata.deletionTimestamp &&
   (spec.loadBalancerClass === undefined || spec.loadBalancerClass === LOAD_BALANCER_CLASS);
@@ -40,9 +38,9 @@ const isOurs = ({ metadata, spec }: coreV1.Service): boolean =>
 const familiesOf = (spec: coreV1.ServiceSpec | undefined): readonly string[] =>
   spec?.ipFamilies ?? [parseAddress(spec?.clusterIP ?? "")?.family ?? "IPv4"];
 
-/** From the end, where the apiserver takes none before it has to look for one. */
+/** Searches from the end of the CIDR, where the API server is least likely to allocate cluster IPs. */
 function lastFree(network: Network, isTaken: (ip: string) => boolean): string {
-  // The first address is the network's own, and the last one of IPv4 everybody's.
+  // Skip the network address and the IPv4 broadcast address.
   for (let n = sizeOf(network) - 2n; n > 0n; n--) {
     const ip = formatAddress(nthAddress(network, n));
     if (!isTaken(ip)) return ip;
@@ -59,8 +57,8 @@ const age = ({ metadata }: coreV1.Service) => `${metadata.creationTimestamp} ${m
 export const hasAddress = (service: coreV1.Service, address: string): boolean =>
   service.status?.loadBalancer?.ingress?.some(({ ip }) => ip === address) === true;
 
-/** Why a Service cannot have the shared address. Whoever has a port keeps it; of two that got it at once, the older. */
-function obstacle(service: coreV1.Service, { ip, users }: NonNullable<Input["shared"]>): string | undefined {
+/** Returns why a Service cannot use the shared address. A port's current user keeps it, and the older Service wins a tie. */
+function portConflict(service: coreV1.Service, { ip, users }: NonNullable<Input["shared"]>): string | undefined {
   const rivals = hasAddress(service, ip) ? users.filter((other) => age(other) < age(service)) : users;
   for (const port of portsOf(service)) {
     if (reservedPorts.some((reserved) => port === `${reserved}/TCP`)) return `port ${port} of ${ip} is reserved for the node`;
@@ -70,26 +68,26 @@ function obstacle(service: coreV1.Service, { ip, users }: NonNullable<Input["sha
   return undefined;
 }
 
-/** Throws an Error in words for the user where there is no address to be had. */
+/** Throws an Error with a user-facing message if no address is available. */
 export function plan({ service, held, isTaken, isClaimed, networks, shared }: Input): Plan {
   const ingress = service?.status?.loadBalancer?.ingress ?? [];
   const networkOf = (ip: string) => {
     const address = parseAddress(ip);
     return address && networks.find((n) => contains(n, address));
   };
-  // Somebody else may serve it, and says so in its status.
-  const isOthers = ingress.length > 0 && !ingress.some(({ ip = "" }) => held.includes(ip) || networkOf(ip));
-  if (!service || !isOurs(service) || isOthers || isClaimed) {
+  // A foreign address in the status means that another controller serves the Service.
+  const isForeign = ingress.length > 0 && !ingress.some(({ ip = "" }) => held.includes(ip) || networkOf(ip));
+  if (!service || !wantsLoadBalancer(service) || isForeign || isClaimed) {
     const isStale = service !== undefined && ingress.some(({ ip = "" }) => held.includes(ip));
     return { take: [], free: [...held], ...(isStale ? { ingress: [] } : {}) };
   }
-  const asked = service.spec?.loadBalancerIP || undefined;
+  const requested = service.spec?.loadBalancerIP || undefined;
   const isFree = (ip: string) => held.includes(ip) || !isTaken(ip);
   const has = [...ingress.map(({ ip = "" }) => ip), ...held].filter(isFree);
   const choose = (network: Network): string => {
-    if (asked && networkOf(asked) === network) {
-      const ip = formatAddress(parseAddress(asked)!);
-      if (!isFree(ip)) throw new Error(`spec.loadBalancerIP ${asked} is in use: see 'kubectl get ipaddress ${ip}'`);
+    if (requested && networkOf(requested) === network) {
+      const ip = formatAddress(parseAddress(requested)!);
+      if (!isFree(ip)) throw new Error(`spec.loadBalancerIP ${requested} is in use: see 'kubectl get ipaddress ${ip}'`);
       return ip;
     }
     return has.find((ip) => networkOf(ip) === network) ?? lastFree(network, isTaken);
@@ -97,16 +95,16 @@ export function plan({ service, held, isTaken, isClaimed, networks, shared }: In
   const wanted = familiesOf(service.spec).flatMap((family) => networks.find((n) => n.family === (family as Family)) ?? []);
   const ips = wanted.map(choose);
   const sharing = shared && familiesOf(service.spec).includes(parseAddress(shared.ip)!.family) ? shared : undefined;
-  const blocked = sharing && obstacle(service, sharing);
-  // Its own address stays in the status, and shows whose it is after the node's has changed.
+  const blocked = sharing && portConflict(service, sharing);
+  // The Service's own address stays in the status, so that this controller recognizes it after the node's address changes.
   const all = sharing && !blocked ? [sharing.ip, ...ips] : ips;
-  const isSaid = ingress.length === all.length && ingress.every(({ ip }, i) => ip === all[i]);
-  const isUnknown = asked !== undefined && !networkOf(asked) && asked !== sharing?.ip;
-  const why = isUnknown ? `spec.loadBalancerIP ${asked} is not in ${networks.map(formatNetwork).join(" or ")}` : blocked;
+  const isUpToDate = ingress.length === all.length && ingress.every(({ ip }, i) => ip === all[i]);
+  const isUnknown = requested !== undefined && !networkOf(requested) && requested !== sharing?.ip;
+  const why = isUnknown ? `spec.loadBalancerIP ${requested} is not in ${networks.map(formatNetwork).join(" or ")}` : blocked;
   return {
     take: ips.filter((ip) => !held.includes(ip)),
     free: held.filter((ip) => !ips.includes(ip)),
-    ...(isSaid ? {} : { ingress: all.map((ip) => ({ ip, ipMode: "VIP" })) }),
-    ...(why && !isSaid ? { warning: `${why}, so the Service has ${all.join(" and ")}` } : {}),
+    ...(isUpToDate ? {} : { ingress: all.map((ip) => ({ ip, ipMode: "VIP" })) }),
+    ...(why && !isUpToDate ? { warning: `${why}, so the Service has ${all.join(" and ")}` } : {}),
   };
 }

@@ -1,4 +1,4 @@
-// Empties namespaces that are being deleted, then lets them go.
+// Deletes the contents of terminating namespaces, then finalizes them.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { GroupVersionResource, KubeObject } from "../../api/object.ts";
 import { isConflict, isNotFound, isReason } from "../../api/status.ts";
@@ -6,27 +6,27 @@ import { keyOf, namespaces, pods } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import type { Controller, ControllerContext } from "../framework/context.ts";
 import { FIELD_MANAGER, queueOptions } from "../framework/context.ts";
-import { type Discovered, type Discovery, discover } from "../framework/discovery.ts";
+import { type ApiResource, type Discovery, discover } from "../framework/discovery.ts";
 import { nextConditions, type Sweep } from "./core.ts";
 
 const FINALIZER = "kubernetes";
-/** What a discovery found is believed for this many milliseconds. */
+/** Milliseconds for which discovery is cached. */
 const DISCOVERY_LIFETIME = 5_000;
-/** Collections emptied at the same time. */
-const WIDTH = 8;
+/** The number of resources that are deleted in parallel. */
+const DELETE_CONCURRENCY = 8;
 
 export function namespaceController(ctx: ControllerContext, workers: number): Controller {
   const all = ctx.informers.for(namespaces);
   const queue = new WorkQueue("namespace", (name) => reconcile(ctx, all.lister.get(name)), queueOptions(ctx, workers));
-  const look = (n: coreV1.Namespace) => {
+  const enqueue = (n: coreV1.Namespace) => {
     if (n.metadata.deletionTimestamp) queue.add(keyOf(n));
   };
-  all.on({ add: look, update: (_, n) => look(n) });
-  // Pods take the longest to go; the last one's end is worth another look at once.
+  all.on({ add: enqueue, update: (_, n) => enqueue(n) });
+  // Pods take longest to delete, so each pod's deletion requeues its namespace.
   ctx.informers.for(pods).on({
     delete: (pod) => {
       const n = all.lister.get(pod.metadata.namespace ?? "");
-      if (n) look(n);
+      if (n) enqueue(n);
     },
   });
   return { start: () => queue.start(), stop: () => queue.stop() };
@@ -37,7 +37,7 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
   const { transport } = ctx;
   const name = namespace.metadata.name ?? "";
   try {
-    // One of the same name may have been made since the cache saw this one, and is not to be emptied.
+    // The namespace may have been recreated since it was cached, and must then not be emptied.
     let current = await transport.get<coreV1.Namespace>({ ...namespaces, name });
     if (current.metadata.uid !== namespace.metadata.uid || !current.spec?.finalizers?.includes(FINALIZER)) return;
     if (current.status?.phase !== "Terminating") {
@@ -47,7 +47,7 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
         { fieldManager: FIELD_MANAGER },
       );
     }
-    const { sweep, wait } = await empty(ctx, name, Date.parse(namespace.metadata.deletionTimestamp));
+    const { sweep, wait } = await deleteAllContent(ctx, name, Date.parse(namespace.metadata.deletionTimestamp));
     const done = sweep.remaining.size === 0 && sweep.deletionFailures.length === 0 && sweep.discoveryFailures.length === 0;
     if (done) {
       const spec = { ...current.spec, finalizers: current.spec?.finalizers?.filter((f) => f !== FINALIZER) };
@@ -65,7 +65,7 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
     return { requeueAfter: (wait / 2 + 1) * 1000 };
   } catch (error) {
     if (isNotFound(error)) return;
-    // Our own write of the status has changed it; the event of that is on its way.
+    // The conflict comes from this controller's own status update.
     if (isConflict(error)) return { requeueAfter: 50 };
     throw error;
   }
@@ -73,19 +73,19 @@ async function reconcile(ctx: ControllerContext, namespace: coreV1.Namespace | u
 
 const cached = new WeakMap<object, { at: number; discovery: Promise<Discovery> }>();
 
-/** A kind that came before the namespace's end, to the second, can have objects in it. */
-function discovered(ctx: ControllerContext, end: number): Promise<Discovery> {
+/** Cached discovery is valid only if it is newer than the deletion, whose timestamp is truncated to seconds. */
+function cachedDiscovery(ctx: ControllerContext, deletedAt: number): Promise<Discovery> {
   const known = cached.get(ctx.transport);
-  if (known && known.at >= end + 1000 && ctx.clock.now() - known.at < DISCOVERY_LIFETIME) return known.discovery;
+  if (known && known.at >= deletedAt + 1000 && ctx.clock.now() - known.at < DISCOVERY_LIFETIME) return known.discovery;
   const discovery = discover(ctx.transport);
   cached.set(ctx.transport, { at: ctx.clock.now(), discovery });
   discovery.catch(() => cached.delete(ctx.transport));
   return discovery;
 }
 
-/** Deletes all there is in the namespace; `wait` is how many seconds the pods left may need. */
-async function empty(ctx: ControllerContext, namespace: string, end: number): Promise<{ sweep: Sweep; wait: number }> {
-  const { resources, failures } = await discovered(ctx, end);
+/** `wait` estimates how many seconds the remaining pods need to terminate. */
+async function deleteAllContent(ctx: ControllerContext, namespace: string, deletedAt: number): Promise<{ sweep: Sweep; wait: number }> {
+  const { resources, failures } = await cachedDiscovery(ctx, deletedAt);
   const sweep: Sweep = {
     discoveryFailures: failures.map((f) => f.groupVersion),
     deletionFailures: [],
@@ -93,16 +93,16 @@ async function empty(ctx: ControllerContext, namespace: string, end: number): Pr
     finalizers: new Map(),
   };
   let wait = 0;
-  const note = (r: GroupVersionResource, left: readonly KubeObject[]) => {
+  const recordRemaining = (r: GroupVersionResource, left: readonly KubeObject[]) => {
     if (left.length > 0) sweep.remaining.set(`${r.resource}.${r.group}`, left.length);
     for (const o of left) for (const f of o.metadata.finalizers ?? []) sweep.finalizers.set(f, (sweep.finalizers.get(f) ?? 0) + 1);
   };
   const fail = (r: GroupVersionResource, error: unknown) =>
     sweep.deletionFailures.push(`${r.resource}.${r.group}: ${error instanceof Error ? error.message : String(error)}`);
-  // Pods go first, as until their end they need their configuration, and their network policies hold them.
+  // Delete pods first: until they exit, they need their configuration and their NetworkPolicies.
   try {
-    const left = await emptyCollection(ctx, { ...pods, verbs: ["deletecollection"] }, namespace);
-    note(pods, left);
+    const left = await deleteCollection(ctx, { ...pods, verbs: ["deletecollection"] }, namespace);
+    recordRemaining(pods, left);
     for (const pod of left) wait = Math.max(wait, graceOf(pod as coreV1.Pod));
     if (left.length > 0) return { sweep, wait };
   } catch (error) {
@@ -117,17 +117,17 @@ async function empty(ctx: ControllerContext, namespace: string, end: number): Pr
   const next = async () => {
     for (let r = todo.shift(); r; r = todo.shift()) {
       try {
-        note(r, await emptyCollection(ctx, r, namespace));
+        recordRemaining(r, await deleteCollection(ctx, r, namespace));
       } catch (error) {
         fail(r, error);
       }
     }
   };
-  await Promise.all(Array.from({ length: WIDTH }, next));
+  await Promise.all(Array.from({ length: DELETE_CONCURRENCY }, next));
   return { sweep, wait };
 }
 
-async function emptyCollection(ctx: ControllerContext, r: Discovered, namespace: string): Promise<KubeObject[]> {
+async function deleteCollection(ctx: ControllerContext, r: ApiResource, namespace: string): Promise<KubeObject[]> {
   const target = { group: r.group, version: r.version, resource: r.resource, namespace };
   const { items } = await ctx.transport.list(target);
   if (items.length === 0) return [];

@@ -1,15 +1,14 @@
-// The words and conditions of a namespace on its way out
-// (k8s.io/kubernetes/pkg/controller/namespace/deletion).
+// The conditions of a terminating namespace (k8s.io/kubernetes/pkg/controller/namespace/deletion).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { timestamp } from "../../api/rules/time.ts";
 
-/** What a sweep of the namespace found still there. */
+/** The result of one attempt to delete a namespace's contents. */
 export interface Sweep {
   discoveryFailures: string[];
   deletionFailures: string[];
-  /** "pods." or "deployments.apps", with how many of it are left. */
+  /** The number of remaining objects by resource, such as "pods." or "deployments.apps". */
   remaining: Map<string, number>;
-  /** By finalizer, on how many objects. */
+  /** The number of remaining objects by finalizer. */
   finalizers: Map<string, number>;
 }
 

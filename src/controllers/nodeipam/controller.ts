@@ -1,4 +1,4 @@
-// Gives each node a part of the cluster's pod range (spec.podCIDR, spec.podCIDRs).
+// Allocates each node's spec.podCIDR and spec.podCIDRs from the cluster CIDR.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -21,10 +21,10 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
 
   const sink = ctx.events("cidrAllocator");
   const all = ctx.informers.for(nodes);
-  /** What each node holds, so that it comes back when the node goes. */
+  /** Each node's CIDRs, to release when the node is deleted. */
   const held = new Map<string, string[]>();
 
-  const hold = (node: coreV1.Node) => {
+  const occupyCidrs = (node: coreV1.Node) => {
     const cidrs = cidrsOf(node);
     if (cidrs.length === 0) return;
     held.set(node.metadata.name ?? "", cidrs);
@@ -42,10 +42,10 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
       if (!node || cidrsOf(node).length > 0) return;
       let cidrs = held.get(name);
       if (!cidrs) {
-        const parts = sets.map((set) => set.allocate());
-        if (parts.includes(undefined)) {
-          parts.forEach((part, i) => {
-            if (part) sets[i]!.release(part);
+        const subnets = sets.map((set) => set.allocate());
+        if (subnets.includes(undefined)) {
+          subnets.forEach((subnet, i) => {
+            if (subnet) sets[i]!.release(subnet);
           });
           await execute(
             ctx.transport,
@@ -54,7 +54,7 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
           );
           throw new Error(`no pod CIDR is left in ${settings.clusterCidr} for node ${name}`);
         }
-        cidrs = parts.map((part) => formatNetwork(part!));
+        cidrs = subnets.map((subnet) => formatNetwork(subnet!));
         held.set(name, cidrs);
       }
       try {
@@ -68,12 +68,12 @@ export function nodeIpamController(ctx: ControllerContext, settings: ManagerSett
   );
   all.on({
     add: (node) => {
-      hold(node);
+      occupyCidrs(node);
       queue.add(keyOf(node));
     },
     update: (_, node) => {
       if (cidrsOf(node).length === 0) queue.add(keyOf(node));
-      else if (!held.has(node.metadata.name ?? "")) hold(node);
+      else if (!held.has(node.metadata.name ?? "")) occupyCidrs(node);
     },
     delete: (node) => release(node.metadata.name ?? ""),
   });

@@ -8,7 +8,7 @@ import { readRequest } from "../../platform/crypto/certificate-request.ts";
 import { pemOf } from "../certificates/core.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
-import { type ClusterFacts, objection, purposeOf } from "./core.ts";
+import { type ClusterFacts, denialReason, purposeOf } from "./core.ts";
 import { ignoreMissing, readmitNode, removeNode } from "./removal.ts";
 
 const isPending = ({ metadata, status }: certificates.CertificateSigningRequest): boolean =>
@@ -25,7 +25,7 @@ export function nodeJoinController(ctx: ControllerContext, { clusterCidr }: Mana
   async function factsAbout(name: string): Promise<ClusterFacts> {
     const inSystem = resource(transport, configMaps, settingsConfigMap.namespace);
     const [node, settings, departed, api, services] = await Promise.all([
-      // Not from the cache: a token must not get the identity of a node that registered a moment ago.
+      // Bypass the cache: a token must not get the identity of a node that registered a moment ago.
       name && resource(transport, nodes).get(name).catch(ignoreMissing),
       inSystem.get(settingsConfigMap.name),
       inSystem.get(departedConfigMap.name).catch(ignoreMissing),
@@ -44,11 +44,11 @@ export function nodeJoinController(ctx: ControllerContext, { clusterCidr }: Mana
   async function decide(key: string): Promise<void> {
     const request = requests.lister.get(key);
     if (!request || !isPending(request)) return;
-    const asked = readRequest(pemOf(request));
-    const purpose = purposeOf(request.spec, asked);
+    const csr = readRequest(pemOf(request));
+    const purpose = purposeOf(request.spec, csr);
     if (!purpose) return;
     const facts = await factsAbout(purpose.node);
-    const denial = objection(purpose, request.spec, asked, facts);
+    const denial = denialReason(purpose, request.spec, csr, facts);
     if (denial === undefined && facts.departed.includes(purpose.node)) await readmitNode(transport, purpose.node);
     const condition = denial
       ? { type: "Denied", reason: "KubunNodeDenied", message: denial }

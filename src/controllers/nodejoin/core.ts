@@ -1,4 +1,4 @@
-// Which certificates the nodes of `kubun join` get. A core.
+// Decides which CSRs of `kubun join` to approve.
 import type * as certificates from "../../api/gen/certificates/v1.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { contains, formatAddress, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
@@ -15,18 +15,18 @@ export interface Purpose {
 }
 
 /** Undefined for a request that no kubun node makes. The signers check usages and kinds of names. */
-export function purposeOf({ signerName, username = "", groups = [] }: Spec, asked: Requested): Purpose | undefined {
-  const is = (commonName: string, group: string) => asked.commonName === commonName && asked.organizations.join("\n") === group;
+export function purposeOf({ signerName, username = "", groups = [] }: Spec, csr: Requested): Purpose | undefined {
+  const is = (commonName: string, group: string) => csr.commonName === commonName && csr.organizations.join("\n") === group;
   const isClient = signerName === "kubernetes.io/kube-apiserver-client-kubelet";
   if (groups.includes(JOIN_GROUP)) {
-    const node = asked.commonName.slice(NODE_PREFIX.length);
+    const node = csr.commonName.slice(NODE_PREFIX.length);
     return isClient && is(NODE_PREFIX + node, NODE_GROUP) ? { kind: "join", node } : undefined;
   }
   if (!groups.includes(NODE_GROUP) || !username.startsWith(NODE_PREFIX)) return undefined;
   const node = username.slice(NODE_PREFIX.length);
   if (isClient && is(username, NODE_GROUP)) return { kind: "kubelet", node };
   if (signerName === "kubernetes.io/kubelet-serving" && is(username, NODE_GROUP)) return { kind: "serving", node };
-  const hasNames = [asked.dnsNames, asked.ipAddresses, asked.emailAddresses, asked.uris].some((names) => names.length > 0);
+  const hasNames = [csr.dnsNames, csr.ipAddresses, csr.emailAddresses, csr.uris].some((names) => names.length > 0);
   if (signerName === "kubernetes.io/kube-apiserver-client" && is(AGENT_PREFIX + node, AGENT_GROUP) && !hasNames)
     return { kind: "agent", node };
   return undefined;
@@ -45,7 +45,7 @@ export interface ClusterFacts {
 const isApiName = (name: string, { apiNames }: ClusterFacts): boolean =>
   apiNames.some((api) => [name, name.replace(/^[^.]*/, "*")].includes(api.toLowerCase()));
 
-function joinObjection(node: string, { groups = [] }: Spec, facts: ClusterFacts): string | undefined {
+function joinDenialReason(node: string, { groups = [] }: Spec, facts: ClusterFacts): string | undefined {
   const bound = boundNode(groups);
   if (bound !== undefined) return bound === node ? undefined : `the token is only valid for the node name ${bound}`;
   if (node === "" || nodeNameOf(node) !== node) return `${JSON.stringify(node)} is not a valid node name`;
@@ -59,8 +59,8 @@ const addressesOf = ({ metadata, status }: core.Node): string[] => [
   ...(status?.addresses ?? []).map(({ address }) => address),
 ];
 
-/** The CA also signs the API server's certificate, so a node must not get one for a name or address that is somebody else's. */
-function servingObjection(node: string, { dnsNames, ipAddresses }: Requested, facts: ClusterFacts): string | undefined {
+/** The CA also signs the API server's certificate, so a node must get certificates only for its own name and address. */
+function servingDenialReason(node: string, { dnsNames, ipAddresses }: Requested, facts: ClusterFacts): string | undefined {
   const address = ipAddresses.length === 1 ? parseAddress(ipAddresses[0]!) : undefined;
   if (!address || dnsNames.join("\n") !== node) return "a kubelet's certificate must be for the node's name and one IP address";
   if (isApiName(node, facts)) return `${node} is a name of the API server: choose another with --node-name`;
@@ -73,8 +73,8 @@ function servingObjection(node: string, { dnsNames, ipAddresses }: Requested, fa
 }
 
 /** Why the request is denied; undefined to approve it. */
-export function objection({ kind, node }: Purpose, spec: Spec, asked: Requested, facts: ClusterFacts): string | undefined {
-  if (kind === "join") return joinObjection(node, spec, facts);
+export function denialReason({ kind, node }: Purpose, spec: Spec, csr: Requested, facts: ClusterFacts): string | undefined {
+  if (kind === "join") return joinDenialReason(node, spec, facts);
   if (facts.departed.includes(node)) return `node ${node} has left the cluster, and needs a token to join again`;
-  return kind === "serving" ? servingObjection(node, asked, facts) : undefined;
+  return kind === "serving" ? servingDenialReason(node, csr, facts) : undefined;
 }

@@ -1,6 +1,5 @@
-// The shell of node lifecycle: looks at all nodes every few seconds for silence,
-// and at each node at once when it changes, so that a node that becomes ready
-// loses its taints without delay.
+// The node lifecycle controller: checks all nodes' heartbeats every few seconds. It also syncs each node when it
+// changes, so that a node that becomes ready loses its taints without delay.
 import type * as coordinationV1 from "../../api/gen/coordination/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isConflict, isNotFound } from "../../api/status.ts";
@@ -10,34 +9,37 @@ import { type Controller, type ControllerContext, execute, executeAll, queueOpti
 import { podsByNode } from "../framework/pods-by-node.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { event, type Write } from "../framework/write.ts";
-import { hear, readiness, zoneOf } from "./core.ts";
-import { type Budget, type State, step } from "./step.ts";
+import { readiness, updateNodeHealth, zoneOf } from "./core.ts";
+import { type EvictionLimiter, monitorNodeHealth, type State } from "./monitor.ts";
 
 export function nodeLifecycleController(ctx: ControllerContext, settings: ManagerSettings): Controller {
   const sink = ctx.events("node-controller");
   const all = ctx.informers.for(nodes);
   const allPods = ctx.informers.for(pods).addIndex(podsByNode.name, podsByNode.values);
   const nodeLeases = ctx.informers.for<coordinationV1.Lease>(leases, { namespace: "kube-node-lease" });
-  const states = new Map<string, Omit<State, "budget">>();
+  const states = new Map<string, Omit<State, "limiter">>();
   /** By zone. */
-  const budgets = new Map<string, Budget>();
+  const zoneLimiters = new Map<string, EvictionLimiter>();
 
-  // Neither what this process slept through nor what the clock was set by is a node's silence.
+  // Use monotonic time, so that neither a suspend nor a clock change counts as missed heartbeats.
   const began = ctx.clock.now() - ctx.clock.elapsed();
   const now = () => began + ctx.clock.elapsed();
   const renewTime = (name: string) => nodeLeases.lister.get(`kube-node-lease/${name}`)?.spec.renewTime;
 
-  /** Notes when a node speaks, however long it takes until it is looked at. */
-  const listen = (node: coreV1.Node) => {
+  /** Records a heartbeat on arrival, however long the node then waits in the queue. */
+  const recordHeartbeat = (node: coreV1.Node) => {
     const name = node.metadata.name ?? "";
     const before = states.get(name);
-    states.set(name, { released: before?.released ?? false, heard: hear(before?.heard, node, renewTime(name), now()) });
+    states.set(name, {
+      evictionAllowed: before?.evictionAllowed ?? false,
+      health: updateNodeHealth(before?.health, node, renewTime(name), now()),
+    });
   };
 
-  /** A watch that lags behind would make every node look silent, and have its pods evicted. */
+  /** A lagging watch would make every node seem unreachable, and evict its pods. */
   async function isLeaseStale(name: string): Promise<boolean> {
     if (!ctx.gates.enabled("NodeControllerLeaseCircuitBreaker")) return false;
-    const known = states.get(name)?.heard?.lease;
+    const known = states.get(name)?.health?.lease;
     try {
       const { spec } = await ctx.transport.get<coordinationV1.Lease>({ ...leases, namespace: "kube-node-lease", name });
       return (spec.renewTime ?? "") !== known;
@@ -54,8 +56,8 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
       return;
     }
     const zone = zoneOf(node);
-    const before = { released: false, heard: undefined, ...states.get(name), budget: budgets.get(zone) };
-    const next = step(
+    const before = { evictionAllowed: false, health: undefined, ...states.get(name), limiter: zoneLimiters.get(zone) };
+    const next = monitorNodeHealth(
       before,
       {
         node,
@@ -67,10 +69,10 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
       },
       settings,
     );
-    const { budget, ...state } = next.state;
+    const { limiter, ...state } = next.state;
     states.set(name, state);
-    if (budget) budgets.set(zone, budget);
-    if (next.silences && (await isLeaseStale(name))) return { requeueAfter: settings.nodeMonitorPeriod };
+    if (limiter) zoneLimiters.set(zone, limiter);
+    if (next.marksUnreachable && (await isLeaseStale(name))) return { requeueAfter: settings.nodeMonitorPeriod };
     try {
       await executeAll(ctx.transport, sink, next.writes);
     } catch (error) {
@@ -85,7 +87,7 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     try {
       await executeAll(ctx.transport, sink, writes);
     } catch (error) {
-      // It is gone, or its kubelet speaks again.
+      // The pod was deleted, or its kubelet is reporting again.
       if (!isNotFound(error) && !isConflict(error)) throw error;
     }
   }
@@ -95,7 +97,7 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     async (key) => {
       if (key !== "") return reconcile(key);
       for (const node of all.lister.list()) {
-        listen(node);
+        recordHeartbeat(node);
         queue.add(node.metadata.name ?? "");
       }
       return { requeueAfter: settings.nodeMonitorPeriod };
@@ -103,24 +105,24 @@ export function nodeLifecycleController(ctx: ControllerContext, settings: Manage
     queueOptions(ctx, 8),
   );
 
-  const tell = (node: coreV1.Node, reason: string, message: string) =>
+  const recordEvent = (node: coreV1.Node, reason: string, message: string) =>
     void execute(ctx.transport, sink, event(nodes, node, "Normal", reason, `Node ${node.metadata.name} ${message}`));
   all.on({
     add: (node) => {
       const name = node.metadata.name ?? "";
-      listen(node);
+      recordHeartbeat(node);
       queue.add(name);
-      tell(node, "RegisteredNode", `event: Registered Node ${name} in Controller`);
+      recordEvent(node, "RegisteredNode", `event: Registered Node ${name} in Controller`);
     },
     update: (before, after) => {
-      listen(after);
-      if (readiness(before) === "True" && readiness(after) === "Unknown") tell(after, "NodeNotReady", "status is now: NodeNotReady");
+      recordHeartbeat(after);
+      if (readiness(before) === "True" && readiness(after) === "Unknown") recordEvent(after, "NodeNotReady", "status is now: NodeNotReady");
       queue.add(after.metadata.name ?? "");
     },
     delete: (node) => {
       const name = node.metadata.name ?? "";
       queue.add(name);
-      tell(node, "RemovingNode", `event: Removing Node ${name} from Controller`);
+      recordEvent(node, "RemovingNode", `event: Removing Node ${name} from Controller`);
     },
   });
 

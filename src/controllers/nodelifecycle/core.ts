@@ -1,4 +1,4 @@
-// Judges nodes by what they last said (k8s.io/kubernetes/pkg/controller/nodelifecycle).
+// Derives a node's health, conditions and taints from its heartbeats (k8s.io/kubernetes/pkg/controller/nodelifecycle).
 
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -9,8 +9,8 @@ type Node = coreV1.Node;
 type Taint = coreV1.Taint;
 type Condition = coreV1.NodeCondition;
 
-/** Condition and status by which a NoSchedule taint is there. */
-const byCondition: readonly [type: string, status: string, key: string][] = [
+/** The NoSchedule taint for each condition and status. */
+const conditionTaints: readonly [type: string, status: string, key: string][] = [
   ["Ready", "False", nodeTaints.notReady],
   ["Ready", "Unknown", nodeTaints.unreachable],
   ["MemoryPressure", "True", nodeTaints.memory],
@@ -24,39 +24,39 @@ export const conditionOf = (node: Node, type: string): Condition | undefined => 
 export const readiness = (node: Node): "True" | "False" | "Unknown" =>
   (conditionOf(node, "Ready")?.status as "True" | "False" | undefined) ?? "Unknown";
 
-/** When this controller last heard of a node, by its own clock. */
-export interface Heard {
+/** A node's last heartbeat. `at` is by this controller's clock. */
+export interface NodeHealth {
   at: number;
-  /** What was heard; a change of it is a sign of life. */
+  /** A change of `status` or `lease` counts as a heartbeat. */
   status: string;
   lease: string;
 }
 
-/** What the node said last: the heartbeat and status of its Ready condition, its lease's renewal. */
-export function hear(before: Heard | undefined, node: Node, renewTime: string | undefined, now: number): Heard {
+/** Updates the record from the node's Ready condition and its Lease's renewTime. */
+export function updateNodeHealth(before: NodeHealth | undefined, node: Node, renewTime: string | undefined, now: number): NodeHealth {
   const ready = conditionOf(node, "Ready");
   const status = ready ? `${ready.status} ${ready.lastHeartbeatTime} ${ready.lastTransitionTime}` : "";
   const lease = renewTime ?? "";
   if (!before) {
-    // A node that has never said anything counts from its creation.
+    // For a node that has never reported, the grace period starts at its creation.
     const at = ready || lease ? now : Date.parse(node.metadata.creationTimestamp ?? "") || now;
     return { at, status, lease };
   }
-  // A condition that this controller itself set to Unknown is no sign of life.
-  const spoke = lease !== before.lease || (status !== before.status && ready?.status !== "Unknown");
-  return { at: spoke ? now : before.at, status, lease };
+  // This controller's own change to Unknown is not a heartbeat.
+  const hasHeartbeat = lease !== before.lease || (status !== before.status && ready?.status !== "Unknown");
+  return { at: hasHeartbeat ? now : before.at, status, lease };
 }
 
-export const hasSpoken = (h: Heard) => h.status !== "" || h.lease !== "";
+export const hasReported = (h: NodeHealth) => h.status !== "" || h.lease !== "";
 
-const watched = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
+const kubeletConditions = ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
-/** The conditions of a node that has gone silent; undefined when they say so already. */
-export function silenced(node: Node, now: number): Condition[] | undefined {
+/** Sets the conditions of an unresponsive node to Unknown. Returns undefined if they already are. */
+export function unknownConditions(node: Node, now: number): Condition[] | undefined {
   const time = timestamp(now);
   let changed = false;
   const next = [...(node.status?.conditions ?? [])];
-  for (const type of watched) {
+  for (const type of kubeletConditions) {
     const at = next.findIndex((c) => c.type === type);
     const present = next[at];
     if (!present) {
@@ -84,13 +84,14 @@ export function silenced(node: Node, now: number): Condition[] | undefined {
 }
 
 /**
- * The taints that the node should have; undefined when it has them.
- * @param evict Whether one that is not ready may lose its pods: from now on, not yet, or not at all.
+ * Returns the node's new taints, or undefined if they are up to date.
+ * @param evict Whether an unready node's NoExecute taint is added ("now"), only kept ("later"), or removed ("never").
  */
 export function nextTaints(node: Node, evict: "now" | "later" | "never", now: number): Taint[] | undefined {
   const present = node.spec?.taints ?? [];
   const wanted: Taint[] = [];
-  for (const [type, status, key] of byCondition) if (conditionOf(node, type)?.status === status) wanted.push({ key, effect: "NoSchedule" });
+  for (const [type, status, key] of conditionTaints)
+    if (conditionOf(node, type)?.status === status) wanted.push({ key, effect: "NoSchedule" });
   if (node.spec?.unschedulable) wanted.push({ key: nodeTaints.unschedulable, effect: "NoSchedule" });
   const ready = conditionOf(node, "Ready")?.status;
   const key = ready === "False" ? nodeTaints.notReady : ready === "Unknown" ? nodeTaints.unreachable : undefined;
@@ -102,7 +103,7 @@ export function nextTaints(node: Node, evict: "now" | "later" | "never", now: nu
   const managed = (t: Taint) => owned.has(t.key) && (t.effect === "NoSchedule" || (t.effect === "NoExecute" && isReadiness(t.key)));
   const kept = present.filter((t) => {
     if (!managed(t)) return true;
-    // Before the first word of a node its taint stands: it was put there at its registration.
+    // The not-ready taint from the node's registration stays until its first status report.
     if (ready === undefined && t.key === nodeTaints.notReady && t.effect === "NoSchedule") return true;
     return wanted.some((w) => w.key === t.key && w.effect === t.effect);
   });
@@ -117,13 +118,13 @@ const isReadiness = (key: string) => key === nodeTaints.notReady || key === node
 
 export type ZoneState = "Normal" | "PartialDisruption" | "FullDisruption";
 
-/** How bad a zone is: many nodes lost at once are rather the network's fault than theirs. */
-export function zoneState(ready: number, notReady: number, unhealthyThreshold = 0.55): ZoneState {
+/** If many nodes of a zone fail at once, a network partition is the likelier cause. */
+export function computeZoneState(ready: number, notReady: number, unhealthyThreshold = 0.55): ZoneState {
   if (ready === 0 && notReady > 0) return "FullDisruption";
   return notReady > 2 && notReady / (notReady + ready) >= unhealthyThreshold ? "PartialDisruption" : "Normal";
 }
 
-/** Nodes a second to evict from, by the zone's state. */
+/** The number of nodes per second whose pods may be evicted. */
 export function evictionRate(state: ZoneState, size: number, rate: number, secondary = 0.01, large = 50): number {
   if (state === "PartialDisruption") return size > large ? secondary : 0;
   return rate;
@@ -137,11 +138,11 @@ export function zoneOf(node: Node): string {
   return region === "" && zone === "" ? "" : `${region}:\u0000:${zone}`;
 }
 
-/** What the labels of a node were called before 1.14, by what they are called now. */
-const formerly = { "kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io/arch": "beta.kubernetes.io/arch" };
+/** Maps stable node labels to their names before 1.14. */
+const betaLabels = { "kubernetes.io/os": "beta.kubernetes.io/os", "kubernetes.io/arch": "beta.kubernetes.io/arch" };
 
-/** Labels by their older names that the node lacks or has otherwise; undefined when it has them. */
-export function olderLabels({ metadata: { labels = {} } }: Node): Record<string, string> | undefined {
-  const wrong = Object.entries(formerly).filter(([now, then]) => labels[now] !== undefined && labels[now] !== labels[then]);
+/** Returns the beta labels that are missing or differ from the stable ones, or undefined. */
+export function reconcileBetaLabels({ metadata: { labels = {} } }: Node): Record<string, string> | undefined {
+  const wrong = Object.entries(betaLabels).filter(([now, then]) => labels[now] !== undefined && labels[now] !== labels[then]);
   return wrong.length === 0 ? undefined : Object.fromEntries(wrong.map(([now, then]) => [then, labels[now]!]));
 }

@@ -36,7 +36,7 @@ const claim = (name: string, storage: string, more: Partial<core.PersistentVolum
 });
 const BINDER = "persistentvolume-binder-controller";
 
-test("a claim gets the smallest volume that will do, and both say so", async () => {
+test("a PVC and the smallest matching PV are bound to each other", async () => {
   const { claims, volumes } = await cluster(BINDER);
   for (const [name, size] of [
     ["large", "10Gi"],
@@ -60,7 +60,7 @@ test("a claim gets the smallest volume that will do, and both say so", async () 
   expect(v.spec.claimRef).toMatchObject({ namespace: "default", name: "db", uid: bound.metadata.uid! });
 });
 
-test("a claim that waits gets the volume that somebody makes later", async () => {
+test("a pending PVC is bound to a PV that is created later", async () => {
   const { api, claims, volumes } = await cluster(BINDER);
   await claims.create(claim("db", "1Gi"));
   await until("word of it", async () => (await api.list<core.Event>(coreEvents)).items.some((e) => e.reason === "FailedBinding"));
@@ -79,7 +79,7 @@ test("two claims never get one volume", async () => {
   expect(new Set(bound.map((c) => c.spec.volumeName)).size).toBe(15);
 });
 
-test("a volume is released when its claim goes, and one that is to be deleted without a provisioner fails in words", async () => {
+test("a PV is released when its PVC is deleted, and fails with a message if no provisioner can delete it", async () => {
   const { claims, volumes } = await cluster(BINDER);
   await volumes.create(volume("kept", "1Gi", { persistentVolumeReclaimPolicy: "Retain" }));
   await volumes.create(volume("deleted", "2Gi", { persistentVolumeReclaimPolicy: "Delete" }));
@@ -89,41 +89,41 @@ test("a volume is released when its claim goes, and one that is to be deleted wi
   await until("both bound", async () => (await phase("kept")) === "Bound" && (await phase("deleted")) === "Bound");
   for (const name of ["a", "b"]) await claims.delete(name);
   await until("both released", async () => (await phase("kept")) === "Released" && (await phase("deleted")) === "Failed");
-  // One of the same name is another claim: what the volume holds is not its own.
+  // A recreated PVC must not get the old one's data.
   await claims.create(claim("a", "1Gi"));
   await until("it to be looked at", async () => (await claims.get("a")).status?.phase === "Pending");
   expect(await phase("kept")).toBe("Released");
 });
 
-test("the folder of a hostPath volume goes with it where it lies below /tmp, and those of other volumes stay", async () => {
+test("deleting a hostPath PV removes its directory only below /tmp", async () => {
   const { api, claims, volumes } = await cluster(BINDER);
-  const folder = mkdtempSync("/tmp/kubun-volume-");
+  const directory = mkdtempSync("/tmp/kubun-volume-");
   try {
-    writeFileSync(join(folder, "data"), "x");
+    writeFileSync(join(directory, "data"), "x");
     const given = { persistentVolumeReclaimPolicy: "Delete" as const };
-    await volumes.create(volume("below", "1Gi", { ...given, hostPath: { path: folder } }));
+    await volumes.create(volume("below", "1Gi", { ...given, hostPath: { path: directory } }));
     await volumes.create(volume("elsewhere", "1Gi", { ...given, hostPath: { path: "/nosuch/folder" } }));
     await volumes.create(volume("csi", "1Gi", { ...given, hostPath: undefined, csi: { driver: "d", volumeHandle: "h" } }));
     const names = ["below", "elsewhere", "csi"];
     for (const name of names) await claims.create(claim(name, "1Gi", { volumeName: name }));
     const phase = async (name: string) => (await volumes.get(name)).status?.phase;
     await until("all bound", async () => (await Promise.all(names.map(phase))).every((p) => p === "Bound"));
-    expect(existsSync(folder)).toBe(true);
+    expect(existsSync(directory)).toBe(true);
     for (const name of names) await claims.delete(name);
     await until("one to go", async () => (await volumes.list()).items.length === 2);
-    expect(existsSync(folder)).toBe(false);
-    const told = await until("word of the other", async () =>
+    expect(existsSync(directory)).toBe(false);
+    const reported = await until("word of the other", async () =>
       (await api.list<core.Event>(coreEvents)).items.find((e) => e.reason === "VolumeFailedDelete"),
     );
-    expect(told.message).toBe("host_path deleter only supports /tmp/.+ but received provided /nosuch/folder");
+    expect(reported.message).toBe("host_path deleter only supports /tmp/.+ but received provided /nosuch/folder");
     // Its driver's provisioner deletes that one.
     await until("the release of the CSI volume", async () => (await phase("csi")) === "Released");
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });
 
-test("a claim whose class binds late waits for a node, then names its provisioner", async () => {
+test("a WaitForFirstConsumer PVC waits for a node, then names its provisioner", async () => {
   const { api, claims, classes } = await cluster(BINDER);
   await classes.create({
     metadata: { name: "local", annotations: { "storageclass.kubernetes.io/is-default-class": "true" } },
@@ -134,11 +134,11 @@ test("a claim whose class binds late waits for a node, then names its provisione
   await until("its class", async () => (await claims.get("db")).spec.storageClassName === "local");
   await until("word of it", async () => (await api.list<core.Event>(coreEvents)).items.some((e) => e.reason === "WaitForFirstConsumer"));
   await claims.patch("db", "merge", { metadata: { annotations: { "volume.kubernetes.io/selected-node": "one" } } });
-  const asked = await until("its provisioner", async () => {
+  const annotated = await until("its provisioner", async () => {
     const { annotations } = (await claims.get("db")).metadata;
     return annotations?.["volume.kubernetes.io/storage-provisioner"];
   });
-  expect(asked).toBe("example.com/disk");
+  expect(annotated).toBe("example.com/disk");
 });
 
 test("a bound claim whose volume is gone is lost", async () => {

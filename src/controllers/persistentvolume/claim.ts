@@ -1,5 +1,4 @@
-// What a claim needs next to get its volume, and to keep it
-// (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncClaim).
+// Computes the next step in binding a PVC (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncClaim).
 import { deepEqual } from "../../api/equal.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
@@ -18,7 +17,7 @@ export interface ClaimInput {
 
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
-/** The newest of those that say so, as upstream takes it. */
+/** As upstream, the newest wins if several are marked as the default. */
 export const defaultStorageClass = (classes: readonly storage.StorageClass[]): storage.StorageClass | undefined =>
   classes
     .filter((c) => c.metadata.annotations?.[DEFAULT_CLASS] === "true")
@@ -27,12 +26,12 @@ export const defaultStorageClass = (classes: readonly storage.StorageClass[]): s
       return x === y ? (a.metadata.name! < b.metadata.name! ? -1 : 1) : x > y ? -1 : 1;
     })[0];
 
-/** One step; what it writes brings the claim back for the next. */
-export function reconcileClaim(input: ClaimInput): Write[] {
+/** Takes one step. Each write requeues the PVC for the next. */
+export function syncClaim(input: ClaimInput): Write[] {
   const { claim, volumes } = input;
   const named = volumes.find((v) => v.metadata.name === claim.spec.volumeName);
-  if (claim.metadata.annotations?.[note.bindCompleted] !== undefined) return keep(claim, named);
-  if (!claim.spec.volumeName) return search(input);
+  if (claim.metadata.annotations?.[note.bindCompleted] !== undefined) return syncBoundClaim(claim, named);
+  if (!claim.spec.volumeName) return syncUnboundClaim(input);
   if (!named) return pending(claim);
   if (!named.spec.claimRef) {
     const wrong = mismatch(named, claim);
@@ -43,8 +42,7 @@ export function reconcileClaim(input: ClaimInput): Write[] {
   return pending(claim, "Warning", "FailedBinding", `volume ${JSON.stringify(named.metadata.name)} already bound to a different claim.`);
 }
 
-/** A claim that had its volume has it still, or has lost it for good. */
-function keep(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume | undefined): Write[] {
+function syncBoundClaim(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume | undefined): Write[] {
   if (!claim.spec.volumeName)
     return lost(claim, "ClaimLost", "Bound claim has lost reference to PersistentVolume. Data on the volume is lost!");
   if (!volume) return lost(claim, "ClaimLost", "Bound claim has lost its PersistentVolume. Data on the volume is lost!");
@@ -53,18 +51,19 @@ function keep(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume |
   return bind(claim, volume);
 }
 
-function search({ claim, volumes, classes, pods }: ClaimInput): Write[] {
+function syncUnboundClaim({ claim, volumes, classes, pods }: ClaimInput): Write[] {
   const name = storageClassOf(claim);
   const storageClass = classes.find((c) => c.metadata.name === name);
-  const late = bindsLate(storageClass);
-  const found = findVolume(claim, volumes, { reservedOnly: late });
+  const delayBinding = bindsLate(storageClass);
+  const found = findVolume(claim, volumes, { reservedOnly: delayBinding });
   if (found) return bind(claim, found);
   if (claim.spec.storageClassName === undefined && name === "") {
-    // A claim from before there was a default class.
-    const usual = defaultStorageClass(classes);
-    if (usual) return [update(persistentVolumeClaims, { ...claim, spec: { ...claim.spec, storageClassName: usual.metadata.name! } })];
+    // The PVC was created before there was a default StorageClass.
+    const defaultClass = defaultStorageClass(classes);
+    if (defaultClass)
+      return [update(persistentVolumeClaims, { ...claim, spec: { ...claim.spec, storageClassName: defaultClass.metadata.name! } })];
   }
-  if (late && !claim.metadata.annotations?.[note.selectedNode])
+  if (delayBinding && !claim.metadata.annotations?.[note.selectedNode])
     return pods.length === 0
       ? pending(claim, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding")
       : pending(
@@ -77,12 +76,12 @@ function search({ claim, volumes, classes, pods }: ClaimInput): Write[] {
     return pending(claim, "Normal", "FailedBinding", "no persistent volumes available for this claim and no storage class is set");
   if (!storageClass)
     return pending(claim, "Warning", "ProvisioningFailed", `storageclass.storage.k8s.io ${JSON.stringify(name)} not found`);
-  return provision(claim, storageClass.provisioner);
+  return provisionClaim(claim, storageClass.provisioner);
 }
 
-/** Whoever provisions watches for the annotation. */
-function provision(claim: core.PersistentVolumeClaim, provisioner: string): Write[] {
-  // There is nothing to wait for but volumes that somebody makes by hand.
+/** External provisioners watch for the annotation. */
+function provisionClaim(claim: core.PersistentVolumeClaim, provisioner: string): Write[] {
+  // This StorageClass has only manually created PVs.
   if (provisioner === "kubernetes.io/no-provisioner") return pending(claim);
   const annotations = { ...claim.metadata.annotations, [note.provisioner]: provisioner, [note.betaProvisioner]: provisioner };
   if (!deepEqual(annotations, claim.metadata.annotations))
@@ -93,7 +92,7 @@ function provision(claim: core.PersistentVolumeClaim, provisioner: string): Writ
   return pending(claim, "Normal", "ExternalProvisioning", message);
 }
 
-/** The volume learns of the claim first: a crash in between leaves it reserved for this one. */
+/** Updates the PV first, so that a crash in between leaves it reserved for this PVC. */
 function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): Write[] {
   const { metadata } = claim;
   if (volume.spec.claimRef?.uid !== metadata.uid) {
@@ -119,7 +118,7 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
     return [update(persistentVolumeClaims, { ...claim, metadata: { ...metadata, annotations }, spec })];
   }
   const { phase, accessModes, capacity } = claim.status ?? {};
-  // Later its size is what the volume has grown to, which whoever resizes it says.
+  // Once the PVC is bound, the resizer maintains its capacity.
   const size = phase === "Bound" && capacity?.storage ? capacity : { ...capacity, storage: volume.spec.capacity?.storage ?? "0" };
   const attributes = volume.spec.volumeAttributesClassName;
   const status = {
@@ -134,9 +133,9 @@ function bind(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume):
 }
 
 function pending(claim: core.PersistentVolumeClaim, type?: EventType, reason = "", message = ""): Write[] {
-  const told = type ? [event(persistentVolumeClaims, claim, type, reason, message)] : [];
-  if (claim.status?.phase === "Pending") return told;
-  return [...told, updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Pending" } })];
+  const events = type ? [event(persistentVolumeClaims, claim, type, reason, message)] : [];
+  if (claim.status?.phase === "Pending") return events;
+  return [...events, updateStatus(persistentVolumeClaims, { ...claim, status: { phase: "Pending" } })];
 }
 
 function lost(claim: core.PersistentVolumeClaim, reason: string, message: string): Write[] {

@@ -1,5 +1,4 @@
-// What becomes of a volume as its claim comes and goes
-// (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncVolume).
+// Computes a PV's phase, and reclaims it (k8s.io/kubernetes/pkg/controller/volume/persistentvolume, syncVolume).
 import type * as core from "../../api/gen/core/v1.ts";
 import { volumeAnnotations as note } from "../../api/rules/volumes.ts";
 import { persistentVolumes } from "../../client/resources.ts";
@@ -7,18 +6,18 @@ import { event, update, updateStatus, type Write } from "../framework/write.ts";
 
 type Volume = core.PersistentVolume;
 
-/** `claim` is the one of the name that the volume refers to, if there is one. */
-export function reconcileVolume(volume: Volume, claim: core.PersistentVolumeClaim | undefined): Write[] {
+/** `claim` is the PVC that has the name in the PV's claimRef, if it exists. */
+export function syncVolume(volume: Volume, claim: core.PersistentVolumeClaim | undefined): Write[] {
   const ref = volume.spec.claimRef;
-  if (!ref?.uid) return phase(volume, "Available");
-  // One of the same name made since is another claim.
-  if (claim?.metadata.uid !== ref.uid) return release(volume);
+  if (!ref?.uid) return updateVolumePhase(volume, "Available");
+  // A recreated PVC is a different claim.
+  if (claim?.metadata.uid !== ref.uid) return reclaimVolume(volume);
   if (!claim.spec.volumeName) return [];
-  if (claim.spec.volumeName === volume.metadata.name) return phase(volume, "Bound");
-  // Its claim found another one meanwhile.
+  if (claim.spec.volumeName === volume.metadata.name) return updateVolumePhase(volume, "Bound");
+  // The PVC is bound to another PV.
   const { provisionedBy, boundByController } = note;
   const { annotations = {} } = volume.metadata;
-  if (annotations[provisionedBy] !== undefined && volume.spec.persistentVolumeReclaimPolicy === "Delete") return release(volume);
+  if (annotations[provisionedBy] !== undefined && volume.spec.persistentVolumeReclaimPolicy === "Delete") return reclaimVolume(volume);
   if (annotations[boundByController] !== undefined) {
     const { [boundByController]: _, ...rest } = annotations;
     return [
@@ -29,48 +28,47 @@ export function reconcileVolume(volume: Volume, claim: core.PersistentVolumeClai
       }),
     ];
   }
-  // The user wants it for that claim, which only its uid can't have.
+  // A user pre-bound the PV, so clear only the UID.
   const { uid: _, ...reserved } = ref;
   return [update(persistentVolumes, { ...volume, spec: { ...volume.spec, claimRef: reserved } })];
 }
 
-/** Upstream's controller deletes the folders of hostPath volumes there, and no others. */
-const DELETABLE_FOLDER = /^\/tmp\/./;
+/** As upstream, only hostPath directories below /tmp are deleted. */
+const DELETABLE_HOST_PATH = /^\/tmp\/./;
 
 const wasReleased = ({ status }: Volume) => status?.phase === "Released" || status?.phase === "Failed";
 
-/** Whether somebody else deletes the volume once it is released. */
+/** Whether an external provisioner deletes the PV once it is released. */
 const hasDeleter = ({ metadata, spec }: Volume) => spec.csi !== undefined || metadata.annotations?.[note.provisionedBy] !== undefined;
 
-/** The folder of the controller's machine that goes first where the volume itself has to go; undefined for all others. */
-export function folderOf(volume: Volume, claim: core.PersistentVolumeClaim | undefined): string | undefined {
+/** The directory to remove on this machine before a released hostPath PV is deleted. Undefined for all other PVs. */
+export function hostPathToDelete(volume: Volume, claim: core.PersistentVolumeClaim | undefined): string | undefined {
   const { claimRef, hostPath, persistentVolumeReclaimPolicy: policy } = volume.spec;
   if (!claimRef?.uid || claim?.metadata.uid === claimRef.uid || policy !== "Delete" || !wasReleased(volume) || hasDeleter(volume))
     return undefined;
-  return hostPath && DELETABLE_FOLDER.test(hostPath.path) ? hostPath.path : undefined;
+  return hostPath && DELETABLE_HOST_PATH.test(hostPath.path) ? hostPath.path : undefined;
 }
 
-function noDeleter({ metadata, spec }: Volume): string {
+function noDeleterMessage({ metadata, spec }: Volume): string {
   if (spec.hostPath) return `host_path deleter only supports /tmp/.+ but received provided ${spec.hostPath.path}`;
   const why = spec.nfs || spec.local ? "no deletable volume plugin matched" : "no volume plugin matched";
   return `error getting deleter volume plugin for volume ${JSON.stringify(metadata.name)}: ${why}`;
 }
 
-/**
- * The provisioner that made a volume deletes it, once it sees that it is released. For others there is nobody who could:
- * what they hold is left alone, and the volume says so.
- */
-function release(volume: Volume): Write[] {
+/** A provisioner deletes its own released PVs. Other PVs that should be deleted or recycled become Failed, and keep their data. */
+function reclaimVolume(volume: Volume): Write[] {
   const policy = volume.spec.persistentVolumeReclaimPolicy;
-  if (!wasReleased(volume)) return phase(volume, "Released");
+  if (!wasReleased(volume)) return updateVolumePhase(volume, "Released");
   if (policy === "Retain" || (policy === "Delete" && hasDeleter(volume))) return [];
   if (volume.status?.phase === "Failed") return [];
   const [reason, message] =
-    policy === "Recycle" ? ["VolumeFailedRecycle", "No recycler plugin found for the volume!"] : ["VolumeFailedDelete", noDeleter(volume)];
-  return [...phase(volume, "Failed", message), event(persistentVolumes, volume, "Warning", reason, message)];
+    policy === "Recycle"
+      ? ["VolumeFailedRecycle", "No recycler plugin found for the volume!"]
+      : ["VolumeFailedDelete", noDeleterMessage(volume)];
+  return [...updateVolumePhase(volume, "Failed", message), event(persistentVolumes, volume, "Warning", reason, message)];
 }
 
-function phase(volume: Volume, to: core.PersistentVolumePhase, message?: string): Write[] {
+function updateVolumePhase(volume: Volume, to: core.PersistentVolumePhase, message?: string): Write[] {
   if (volume.status?.phase === to) return [];
   return [updateStatus(persistentVolumes, { ...volume, status: { phase: to, ...(message ? { message } : {}) } })];
 }

@@ -18,7 +18,7 @@ class ScalingApi extends MemoryApi {
   /** By path. */
   readonly custom = new Map<string, unknown>();
   scaledTo: number[] = [];
-  /** Writes of a scale that somebody else comes before. */
+  /** The number of scale updates that will fail with a conflict. */
   conflicts = 0;
 
   override async get<T>(target: Target & { name: string }): Promise<T> {
@@ -119,13 +119,13 @@ test("a busy Deployment gets the pods that bring it to its target", async () => 
   });
 });
 
-test("near its target it stays, and a pod without a sample speaks against a change", async () => {
+test("it does not scale within the tolerance, and a pod without metrics dampens scaling", async () => {
   expect((await cluster(2, ["53m", "53m"], {})).api.scaledTo).toEqual([]);
-  // Two idle pods alone would be one; the third may use all that it requests.
+  // The two idle pods alone would scale to one, but the third is assumed to use its whole request.
   expect((await cluster(3, ["10m", "10m", ""], {})).status.desiredReplicas).toBe(3);
 });
 
-test("it keeps within its range before it measures", async () => {
+test("it enforces minReplicas and maxReplicas before it reads metrics", async () => {
   expect((await cluster(12, [], {})).api.scaledTo).toEqual([10]);
   expect((await cluster(1, [], { minReplicas: 3 })).api.scaledTo).toEqual([3]);
   const off = await cluster(0, [], {});
@@ -142,7 +142,7 @@ test("without metrics it says why, and leaves the pods alone", async () => {
   expect(status.currentMetrics).toEqual([{ type: "" }]);
 });
 
-test("the metric that asks for most decides", async () => {
+test("the metric that proposes the most replicas wins", async () => {
   const metrics: autoscaling.MetricSpec[] = [
     { type: "Resource", resource: { name: "cpu", target: { type: "Utilization", averageUtilization: 50 } } },
     { type: "Resource", resource: { name: "memory", target: { type: "AverageValue", averageValue: "50Mi" } } },
@@ -152,7 +152,7 @@ test("the metric that asks for most decides", async () => {
   expect(status.currentMetrics?.[1]).toEqual({ type: "Resource", resource: { name: "memory", current: { averageValue: "104857600" } } });
 });
 
-test("a target that changes meanwhile is scaled in the same look", async () => {
+test("a conflict on the scale is retried within the same sync", async () => {
   const { status } = await cluster(2, ["90m", "110m"], {}, 2);
   expect(conditions(status).AbleToScale).toBe("True SucceededRescale");
 });

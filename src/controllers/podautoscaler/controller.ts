@@ -1,5 +1,4 @@
-// The shell of HorizontalPodAutoscalers: every 15 seconds it measures, decides
-// and scales.
+// The HorizontalPodAutoscaler controller: periodically reads metrics, computes the replicas and scales the target.
 import { deepEqual } from "../../api/equal.ts";
 import type * as autoscalingV1 from "../../api/gen/autoscaling/v1.ts";
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
@@ -17,17 +16,17 @@ import { type Controller, type ControllerContext, execute, queueOptions } from "
 import { discover } from "../framework/discovery.ts";
 import type { ManagerSettings } from "../framework/settings.ts";
 import { updateStatus } from "../framework/write.ts";
-import { History } from "./limits.ts";
-import { type Measured, MetricError, type MetricsSource, measure } from "./measure.ts";
-import { ApiMetrics, referenced } from "./sources.ts";
+import { History } from "./behavior.ts";
+import { computeReplicasForMetric, MetricError, type MetricProposal, type MetricsClient } from "./metrics.ts";
+import { RestMetricsClient, resourceForReference } from "./metrics-client.ts";
 
-const ATTEMPTS = 5;
+const MAX_RESCALE_ATTEMPTS = 5;
 
 type Autoscaler = autoscaling.HorizontalPodAutoscaler;
 type Scale = autoscalingV1.Scale;
 
-/** What the status is to say; one condition of each type. */
-class Report {
+/** Collects the status conditions of one sync. */
+class Conditions {
   readonly #now: number;
   readonly #conditions: autoscaling.HorizontalPodAutoscalerCondition[];
 
@@ -40,7 +39,7 @@ class Report {
     return this.#conditions;
   }
 
-  say(type: string, isTrue: boolean, reason: string, message: string): void {
+  set(type: string, isTrue: boolean, reason: string, message: string): void {
     const status = isTrue ? "True" : "False";
     const at = this.#conditions.findIndex((c) => c.type === type);
     const before = this.#conditions[at];
@@ -48,7 +47,7 @@ class Report {
     this.#conditions.splice(at < 0 ? this.#conditions.length : at, at < 0 ? 0 : 1, { type, status, lastTransitionTime, reason, message });
   }
 
-  holds(type: string): boolean {
+  isTrue(type: string): boolean {
     return this.#conditions.some((c) => c.type === type && c.status === "True");
   }
 
@@ -69,7 +68,7 @@ class PodAutoscaler implements Controller {
   readonly #events: EventSink;
   readonly #all: Informer<Autoscaler>;
   readonly #pods: Informer<core.Pod>;
-  readonly #metrics: MetricsSource;
+  readonly #metrics: MetricsClient;
   readonly #queue: WorkQueue;
   readonly #histories = new Map<string, History>();
   /** Selectors by autoscaler, to find pods that two of them scale. */
@@ -82,12 +81,12 @@ class PodAutoscaler implements Controller {
     this.#events = ctx.events("horizontal-pod-autoscaler");
     this.#all = ctx.informers.for(horizontalPodAutoscalers);
     this.#pods = ctx.informers.for(pods);
-    this.#metrics = new ApiMetrics(ctx.transport, (reference) => this.#collection(reference));
+    this.#metrics = new RestMetricsClient(ctx.transport, (reference) => this.#collection(reference));
     const options = queueOptions(ctx, settings.concurrentHorizontalPodAutoscalerSyncs);
     this.#queue = new WorkQueue("horizontalpodautoscaler", (key) => this.#reconcile(key), options);
     this.#all.on({
       add: (a) => this.#queue.add(keyOf(a)),
-      // What it writes itself is no reason to look again before it is time.
+      // The controller's own status updates must not trigger an early sync.
       update: (before, a) => before.metadata.generation !== a.metadata.generation && this.#queue.add(keyOf(a)),
       delete: (a) => {
         this.#histories.delete(keyOf(a));
@@ -104,24 +103,24 @@ class PodAutoscaler implements Controller {
     return this.#queue.stop();
   }
 
-  /** Kinds come and go with their definitions: one that is not known is looked for again. */
+  /** Repeats discovery for an unknown kind, because its CRD may be new. */
   async #collection(reference: autoscaling.CrossVersionObjectReference): Promise<Collection> {
     try {
-      return referenced(reference, this.#kinds);
+      return resourceForReference(reference, this.#kinds);
     } catch {
       this.#kinds = (await discover(this.#ctx.transport)).served;
-      return referenced(reference, this.#kinds);
+      return resourceForReference(reference, this.#kinds);
     }
   }
 
-  /** The target's own controller writes its status all the time, which is no reason to wait for the next look. */
+  /** Retries conflicts at once. They are common, because the target's controller keeps updating its status. */
   async #rescale(target: Target & { name: string }, seen: Scale, replicas: number): Promise<void> {
     const { transport } = this.#ctx;
     for (let attempt = 1, scale = seen; ; attempt++) {
       try {
         return void (await transport.update(target, { ...scale, spec: { replicas } }));
       } catch (error) {
-        if (!isConflict(error) || attempt === ATTEMPTS) throw error;
+        if (!isConflict(error) || attempt === MAX_RESCALE_ATTEMPTS) throw error;
         scale = await transport.get<Scale>(target);
       }
     }
@@ -131,7 +130,7 @@ class PodAutoscaler implements Controller {
     const autoscaler = this.#all.lister.get(key);
     if (!autoscaler) return undefined;
     const now = this.#ctx.clock.now();
-    const report = new Report(now, autoscaler.status?.conditions ?? []);
+    const conditions = new Conditions(now, autoscaler.status?.conditions ?? []);
     const warn = (reason: string, message: string) =>
       this.#events.event(referenceTo(autoscaler, horizontalPodAutoscalers), "Warning", reason, message);
     const next = { requeueAfter: this.#settings.horizontalPodAutoscalerSyncPeriod };
@@ -146,17 +145,21 @@ class PodAutoscaler implements Controller {
     } catch (error) {
       const why = error instanceof Error ? error.message : String(error);
       warn("FailedGetScale", why);
-      report.say("AbleToScale", false, "FailedGetScale", `the HPA controller was unable to get the target's current scale: ${why}`);
-      await this.#write(autoscaler, { ...autoscaler.status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 }, report);
+      conditions.set("AbleToScale", false, "FailedGetScale", `the HPA controller was unable to get the target's current scale: ${why}`);
+      await this.#updateStatusIfNeeded(
+        autoscaler,
+        { ...autoscaler.status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 },
+        conditions,
+      );
       return next;
     }
-    report.say("AbleToScale", true, "SucceededGetScale", "the HPA controller was able to get the target's current scale");
+    conditions.set("AbleToScale", true, "SucceededGetScale", "the HPA controller was able to get the target's current scale");
 
     const current = scale.spec?.replicas ?? 0;
     const history = this.#histories.get(key) ?? new History();
     this.#histories.set(key, history);
-    history.begin(now, current);
-    const { metrics, ...decided } = await this.#decide(autoscaler, scale, history, report, warn);
+    history.recordInitialRecommendation(now, current);
+    const { metrics, ...decided } = await this.#computeDesiredReplicas(autoscaler, scale, history, conditions, warn);
     const status = {
       ...(autoscaler.status?.lastScaleTime ? { lastScaleTime: autoscaler.status.lastScaleTime } : {}),
       currentReplicas: current,
@@ -171,19 +174,25 @@ class PodAutoscaler implements Controller {
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);
         warn("FailedRescale", `${size}; error: ${why}`);
-        report.say("AbleToScale", false, "FailedUpdateScale", `the HPA controller was unable to update the target scale: ${why}`);
-        await this.#write(autoscaler, { ...status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 }, report);
+        conditions.set("AbleToScale", false, "FailedUpdateScale", `the HPA controller was unable to update the target scale: ${why}`);
+        await this.#updateStatusIfNeeded(autoscaler, { ...status, desiredReplicas: autoscaler.status?.desiredReplicas ?? 0 }, conditions);
         throw error;
       }
       this.#events.event(referenceTo(autoscaler, horizontalPodAutoscalers), "Normal", "SuccessfulRescale", size);
-      report.say("AbleToScale", true, "SucceededRescale", `the HPA controller was able to update the target scale to ${decided.replicas}`);
-      if (!this.#marksZero) report.remove("ScaledToZero");
-      else if (decided.replicas === 0) report.say("ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero");
-      else report.say("ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero");
-      history.scaled(now, current, decided.replicas, autoscaler.spec.behavior);
+      conditions.set(
+        "AbleToScale",
+        true,
+        "SucceededRescale",
+        `the HPA controller was able to update the target scale to ${decided.replicas}`,
+      );
+      if (!this.#marksZero) conditions.remove("ScaledToZero");
+      else if (decided.replicas === 0)
+        conditions.set("ScaledToZero", true, "ScaledToZero", "the HPA controller scaled the workload to zero");
+      else conditions.set("ScaledToZero", false, "NotScaledToZero", "the HPA controller did not scale the workload to zero");
+      history.storeScaleEvent(now, current, decided.replicas, autoscaler.spec.behavior);
       status.lastScaleTime = timestamp(now);
     }
-    await this.#write(autoscaler, status, report);
+    await this.#updateStatusIfNeeded(autoscaler, status, conditions);
     return next;
   }
 
@@ -192,61 +201,66 @@ class PodAutoscaler implements Controller {
     return this.#ctx.gates.enabled("HPAScaleToZero") && this.#ctx.gates.atLeast("1.36");
   }
 
-  /** Without a number of replicas when there is nothing to go by. */
-  async #decide(
+  /** The result has no `replicas` if the metrics are unavailable. */
+  async #computeDesiredReplicas(
     autoscaler: Autoscaler,
     scale: Scale,
     history: History,
-    report: Report,
+    conditions: Conditions,
     warn: (reason: string, message: string) => void,
   ): Promise<{ replicas?: number; reason?: string; metrics?: autoscaling.MetricStatus[] }> {
     const { minReplicas: min = 1, maxReplicas: max, behavior } = autoscaler.spec;
     const current = scale.spec?.replicas ?? 0;
-    const scalesFromZero = this.#ctx.gates.atLeast("1.36") ? this.#marksZero && report.holds("ScaledToZero") : min === 0;
+    const scalesFromZero = this.#ctx.gates.atLeast("1.36") ? this.#marksZero && conditions.isTrue("ScaledToZero") : min === 0;
     if (current === 0 && !scalesFromZero) {
-      if (!this.#marksZero) report.remove("ScaledToZero");
-      report.say("ScalingActive", false, "ScalingDisabled", "scaling is disabled since the replica count of the target is zero");
+      if (!this.#marksZero) conditions.remove("ScaledToZero");
+      conditions.set("ScalingActive", false, "ScalingDisabled", "scaling is disabled since the replica count of the target is zero");
       return { replicas: 0, reason: "" };
     }
     if (current > max) return { replicas: max, reason: "Current number of replicas above Spec.MaxReplicas" };
     const belowMin = { replicas: min, reason: "Current number of replicas below Spec.MinReplicas" };
     if (current > 0 && current < min) return belowMin;
-    const measured = await this.#measure(autoscaler, scale, report, warn);
+    const measured = await this.#computeReplicasForMetrics(autoscaler, scale, conditions, warn);
     if (measured?.replicas === undefined) return measured ?? {};
     const { horizontalPodAutoscalerDownscaleStabilization: window } = this.#settings;
-    const verdict = history.limit(this.#ctx.clock.now(), { current, wanted: measured.replicas, min, max }, window, behavior);
-    report.say("AbleToScale", true, ...verdict.ableToScale);
-    report.say("ScalingLimited", verdict.limited, ...verdict.why);
-    if (current === 0 && verdict.replicas < min) return { ...belowMin, metrics: measured.metrics };
+    const normalized = history.normalizeDesiredReplicas(
+      this.#ctx.clock.now(),
+      { current, wanted: measured.replicas, min, max },
+      window,
+      behavior,
+    );
+    conditions.set("AbleToScale", true, ...normalized.ableToScale);
+    conditions.set("ScalingLimited", normalized.limited, ...normalized.why);
+    if (current === 0 && normalized.replicas < min) return { ...belowMin, metrics: measured.metrics };
     const reason = measured.replicas > current ? `${measured.name} above target` : "All metrics below target";
-    return { replicas: verdict.replicas, reason, metrics: measured.metrics };
+    return { replicas: normalized.replicas, reason, metrics: measured.metrics };
   }
 
-  /** The most that any metric asks for. While one fails, the others may only add pods. */
-  async #measure(
+  /** Returns the largest proposal of all metrics. While any metric fails, the others may only scale up. */
+  async #computeReplicasForMetrics(
     autoscaler: Autoscaler,
     scale: Scale,
-    report: Report,
+    conditions: Conditions,
     warn: (reason: string, message: string) => void,
-  ): Promise<(Partial<Measured> & { metrics: autoscaling.MetricStatus[] }) | undefined> {
+  ): Promise<(Partial<MetricProposal> & { metrics: autoscaling.MetricStatus[] }) | undefined> {
     const namespace = autoscaler.metadata.namespace!;
     const { metrics = [], behavior } = autoscaler.spec;
     const selector = scale.status?.selector ?? "";
-    const chosen = this.#chosen(autoscaler, selector);
-    if (typeof chosen === "string") {
-      const [reason, message] = selector === "" ? ["SelectorRequired", "selector is required"] : ["AmbiguousSelector", chosen];
+    const selected = this.#selectPods(autoscaler, selector);
+    if (typeof selected === "string") {
+      const [reason, message] = selector === "" ? ["SelectorRequired", "selector is required"] : ["AmbiguousSelector", selected];
       warn(reason, message);
       warn("FailedComputeMetricsReplicas", message);
-      report.say("ScalingActive", false, selector === "" ? "InvalidSelector" : reason, chosen);
+      conditions.set("ScalingActive", false, selector === "" ? "InvalidSelector" : reason, selected);
       return undefined;
     }
-    const usual = this.#settings.horizontalPodAutoscalerTolerance;
+    const defaultTolerance = this.#settings.horizontalPodAutoscalerTolerance;
     const tolerance = (rules: autoscaling.HPAScalingRules | undefined) =>
-      rules?.tolerance === undefined ? usual : toNumber(rules.tolerance);
+      rules?.tolerance === undefined ? defaultTolerance : toNumber(rules.tolerance);
     const target = {
       namespace,
       selector,
-      pods: chosen,
+      pods: selected,
       replicas: { spec: scale.spec?.replicas ?? 0, status: scale.status?.replicas ?? 0 },
       tolerances: { up: tolerance(behavior?.scaleUp), down: tolerance(behavior?.scaleDown) },
       timing: {
@@ -255,41 +269,48 @@ class PodAutoscaler implements Controller {
         initialReadiness: this.#settings.horizontalPodAutoscalerInitialReadinessDelay,
       },
     };
-    const found = await Promise.all(metrics.map((spec) => measure(this.#metrics, target, spec).catch((error: unknown) => error)));
+    const found = await Promise.all(
+      metrics.map((spec) => computeReplicasForMetric(this.#metrics, target, spec).catch((error: unknown) => error)),
+    );
     const errors = found.filter((f) => f instanceof MetricError);
     const other = found.find((f) => f instanceof Error && !(f instanceof MetricError));
     if (other) throw other;
-    const answers = found.filter((f) => !(f instanceof Error)) as Measured[];
-    // One that gave no answer keeps its place.
-    const statuses = found.map((f) => (f instanceof Error ? { type: "" } : (f as Measured).status)) as autoscaling.MetricStatus[];
+    const proposals = found.filter((f) => !(f instanceof Error)) as MetricProposal[];
+    // A failed metric keeps its position in the list.
+    const statuses = found.map((f) => (f instanceof Error ? { type: "" } : (f as MetricProposal).status)) as autoscaling.MetricStatus[];
     for (const error of errors) warn(error.reason, error.detail);
-    const most = answers.reduce((a, b) => (b.replicas > a.replicas ? b : a), answers[0]!);
+    const largest = proposals.reduce((a, b) => (b.replicas > a.replicas ? b : a), proposals[0]!);
     const [first] = errors;
-    if (first && (!most || most.replicas < target.replicas.spec)) {
-      report.say("ScalingActive", false, first.reason, `the HPA was unable to compute the replica count: ${first.detail}`);
+    if (first && (!largest || largest.replicas < target.replicas.spec)) {
+      conditions.set("ScalingActive", false, first.reason, `the HPA was unable to compute the replica count: ${first.detail}`);
       warn(
         "FailedComputeMetricsReplicas",
         `invalid metrics (${errors.length} invalid out of ${metrics.length}), first error is: ${first.message}`,
       );
       return { metrics: statuses };
     }
-    report.say("ScalingActive", true, "ValidMetricFound", `the HPA was able to successfully calculate a replica count from ${most.name}`);
-    return { ...most, metrics: statuses };
+    conditions.set(
+      "ScalingActive",
+      true,
+      "ValidMetricFound",
+      `the HPA was able to successfully calculate a replica count from ${largest.name}`,
+    );
+    return { ...largest, metrics: statuses };
   }
 
-  /** The pods that it scales, or why it can't say. */
-  #chosen(autoscaler: Autoscaler, selector: string): core.Pod[] | string {
+  /** Returns the target's pods, or an error message if the selector is missing or ambiguous. */
+  #selectPods(autoscaler: Autoscaler, selector: string): core.Pod[] | string {
     if (selector === "") return "the HPA target's scale is missing a selector";
     const { namespace } = autoscaler.metadata;
     const key = keyOf(autoscaler);
     this.#selectors.set(key, selector);
     const all = this.#pods.lister.list(namespace);
-    const chosen = all.filter((pod) => parseLabelSelector(selector).matches(pod.metadata.labels));
+    const selected = all.filter((pod) => parseLabelSelector(selector).matches(pod.metadata.labels));
     const others = [...this.#selectors].filter(
       ([other, text]) =>
-        other !== key && other.startsWith(`${namespace}/`) && chosen.some((pod) => parseLabelSelector(text).matches(pod.metadata.labels)),
+        other !== key && other.startsWith(`${namespace}/`) && selected.some((pod) => parseLabelSelector(text).matches(pod.metadata.labels)),
     );
-    if (others.length === 0) return chosen;
+    if (others.length === 0) return selected;
     const keys = [key, ...others.map(([other]) => other)].sort();
     const by = this.#ctx.gates.atLeast("1.37")
       ? `more than one HPA (e.g. [${keys.slice(0, 2).join(" ")}])`
@@ -297,7 +318,11 @@ class PodAutoscaler implements Controller {
     return `pods by selector ${selector} are controlled by ${by}`;
   }
 
-  async #write(autoscaler: Autoscaler, status: autoscaling.HorizontalPodAutoscalerStatus, { conditions }: Report): Promise<void> {
+  async #updateStatusIfNeeded(
+    autoscaler: Autoscaler,
+    status: autoscaling.HorizontalPodAutoscalerStatus,
+    { conditions }: Conditions,
+  ): Promise<void> {
     const next = { ...status, conditions: [...conditions] };
     if (!deepEqual(next, autoscaler.status))
       await execute(this.#ctx.transport, this.#events, updateStatus(horizontalPodAutoscalers, { ...autoscaler, status: next }));

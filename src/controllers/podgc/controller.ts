@@ -1,4 +1,4 @@
-// The shell of pod garbage collection: a look at all pods every 20 seconds.
+// The pod garbage collector: checks all pods every 20 seconds.
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { disruptionTarget, isTerminal } from "../../api/rules/pods.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -6,9 +6,9 @@ import { nodes, pods } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute } from "../framework/context.ts";
 import { patch, remove } from "../framework/write.ts";
-import { collect, type Doomed } from "./core.ts";
+import { collect, type PodToDelete } from "./core.ts";
 
-const PERIOD = 20_000;
+const GC_CHECK_PERIOD = 20_000;
 
 export function podGcController(ctx: ControllerContext, threshold: number): Controller {
   const sink = ctx.events("pod-garbage-collector");
@@ -19,7 +19,7 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
   const queue = new WorkQueue(
     "podgc",
     async () => {
-      const { doomed, check } = collect({
+      const { toDelete, check } = collect({
         pods: allPods.lister.list(),
         nodes: allNodes.lister.list(),
         threshold,
@@ -29,23 +29,23 @@ export function podGcController(ctx: ControllerContext, threshold: number): Cont
       const exists = new Set<string>();
       for (const name of check) if (await nodeExists(ctx, name)) exists.add(name);
       await Promise.all(
-        doomed
+        toDelete
           .filter((d) => d.reason !== "orphaned" || !exists.has(d.pod.spec.nodeName ?? ""))
           .map(async (d) => {
             try {
-              await giveUp(ctx, d);
+              await markFailedAndDeletePod(ctx, d);
             } catch (error) {
               if (!isNotFound(error))
                 ctx.log.error("PodGC failed to delete pod", error, { pod: `${d.pod.metadata.namespace}/${d.pod.metadata.name}` });
             }
           }),
       );
-      return { requeueAfter: PERIOD };
+      return { requeueAfter: GC_CHECK_PERIOD };
     },
     { clock: ctx.clock, log: ctx.log, metrics: ctx.metrics },
   );
 
-  async function giveUp(context: ControllerContext, { pod, reason }: Doomed): Promise<void> {
+  async function markFailedAndDeletePod(context: ControllerContext, { pod, reason }: PodToDelete): Promise<void> {
     context.log.info("PodGC is force deleting Pod", { pod: `${pod.metadata.namespace}/${pod.metadata.name}`, reason });
     if (reason !== "terminated" && !isTerminal(pod)) {
       const status: Record<string, unknown> = { phase: "Failed" };

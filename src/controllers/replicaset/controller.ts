@@ -1,5 +1,4 @@
-// The shell of ReplicaSets and ReplicationControllers: watches both and their
-// pods, and carries out what the core decides.
+// The controller of ReplicaSets and ReplicationControllers: watches them and their pods, and executes what core.ts decides.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
@@ -8,20 +7,20 @@ import type { EventSink } from "../../client/events.ts";
 import { type Collection, keyOf, replicaSets, replicationControllers } from "../../client/resources.ts";
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { byController, controllerOf } from "../framework/owners.ts";
-import { Pace } from "../framework/pace.ts";
-import { type Failed, PodControl } from "../framework/pod-control.ts";
+import { byController, controllerOf } from "../framework/controller-ref-manager.ts";
+import { RECHECK_INTERVAL } from "../framework/expectations.ts";
+import { PodControl, type PodControlFailure } from "../framework/pod-control.ts";
 import { podFromTemplate } from "../framework/pods.ts";
-import { RECHECK_INTERVAL } from "../framework/unseen-writes.ts";
+import { SyncThrottle } from "../framework/sync-throttle.ts";
 import { updateStatus } from "../framework/write.ts";
-import { manage, nextLook, nextStatus, type ReplicaSpec, type ReplicaStatus } from "./core.ts";
+import { calculateStatus, manageReplicas, nextAvailabilityCheck, type ReplicaSpec, type ReplicaStatus } from "./core.ts";
 
-/** What tells the two kinds apart. */
+/** Adapts one of the two kinds to the shared controller. */
 interface Flavor<T extends KubeObject> {
   component: string;
   of: Collection<T>;
-  spec(owner: T): Omit<ReplicaSpec, "tellsTerminating">;
-  /** Whether its status has a field for pods that are on their way out. */
+  spec(owner: T): Omit<ReplicaSpec, "reportsTerminating">;
+  /** Whether the status has `terminatingReplicas`. */
   hasTerminating: boolean;
   matcher(owner: T): LabelMatcher;
   template(owner: T): coreV1.PodTemplateSpec | undefined;
@@ -69,19 +68,19 @@ class ReplicaController<T extends KubeObject> implements Controller {
   readonly #events: EventSink;
   readonly #control: PodControl<T>;
   readonly #queue: WorkQueue;
-  readonly #pace: Pace;
+  readonly #throttle: SyncThrottle;
 
   constructor(ctx: ControllerContext, flavor: Flavor<T>, workers: number) {
     this.#ctx = ctx;
     this.#flavor = flavor;
     this.#events = ctx.events(flavor.component);
-    this.#pace = new Pace(ctx.clock);
+    this.#throttle = new SyncThrottle(ctx.clock);
     this.#queue = new WorkQueue(flavor.of.resource.slice(0, -1), (key) => this.#reconcile(key), queueOptions(ctx, workers));
     this.#control = new PodControl(ctx, {
       of: flavor.of,
       events: this.#events,
       matcher: flavor.matcher,
-      wake: (key) => this.#queue.add(key),
+      enqueue: (key) => this.#queue.add(key),
     });
     const enqueue = (o: T) => this.#queue.add(keyOf(o));
     this.#control.owners.on({ add: enqueue, update: (_, o) => enqueue(o), delete: enqueue });
@@ -99,38 +98,38 @@ class ReplicaController<T extends KubeObject> implements Controller {
     const owner = this.#control.owners.lister.get(key);
     if (!owner) {
       this.#control.forget(key);
-      this.#pace.forget(key);
+      this.#throttle.forget(key);
       return;
     }
-    const wait = this.#pace.wait(key);
+    const wait = this.#throttle.wait(key);
     if (wait !== undefined) return { requeueAfter: wait };
-    const tellsTerminating = this.#flavor.hasTerminating && this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas");
-    const spec = { ...this.#flavor.spec(owner), tellsTerminating };
-    const settled = await this.#control.settled(key, owner);
-    const owned = await this.#pace.look(key, () => this.#control.claim(owner));
-    // What the cache does not show yet would be missing in the status, too, by which others go.
-    if (!settled) return { requeueAfter: RECHECK_INTERVAL };
-    const failed = await this.#manage(key, owner, spec, owned);
+    const reportsTerminating = this.#flavor.hasTerminating && this.#ctx.gates.enabled("DeploymentReplicaSetTerminatingReplicas");
+    const spec = { ...this.#flavor.spec(owner), reportsTerminating };
+    const satisfied = await this.#control.satisfiedExpectations(key, owner);
+    const owned = await this.#throttle.run(key, () => this.#control.claimPods(owner));
+    // A status computed from a stale cache would mislead the Deployment controller.
+    if (!satisfied) return { requeueAfter: RECHECK_INTERVAL };
+    const failed = await this.#manageReplicas(key, owner, spec, owned);
     const now = this.#ctx.clock.now();
-    const status = nextStatus(spec, owner.metadata.generation, this.#flavor.status(owner), owned, failed, now);
+    const status = calculateStatus(spec, owner.metadata.generation, this.#flavor.status(owner), owned, failed, now);
     if (status) await execute(this.#ctx.transport, this.#events, updateStatus(this.#flavor.of, { ...owner, status }));
     if (failed) throw failed.error;
-    const again = nextLook(spec, owned, now);
-    return again === undefined ? undefined : { requeueAfter: again };
+    const requeueAfter = nextAvailabilityCheck(spec, owned, now);
+    return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
-  async #manage(key: string, owner: T, spec: ReplicaSpec, owned: coreV1.Pod[]): Promise<Failed | undefined> {
-    const todo = manage(spec, owned, () => this.#family(owner, owned), this.#ctx.clock.now());
-    if (!todo) return undefined;
-    if ("remove" in todo) return this.#control.remove(key, owner, todo.remove);
+  async #manageReplicas(key: string, owner: T, spec: ReplicaSpec, owned: coreV1.Pod[]): Promise<PodControlFailure | undefined> {
+    const action = manageReplicas(spec, owned, () => this.#getIndirectlyRelatedPods(owner, owned), this.#ctx.clock.now());
+    if (!action) return undefined;
+    if ("remove" in action) return this.#control.remove(key, owner, action.remove);
     const template = this.#flavor.template(owner);
     if (!template) return undefined;
     const pod = podFromTemplate(this.#flavor.of, owner, template);
-    return this.#control.create(key, owner, Array<coreV1.Pod>(todo.create).fill(pod));
+    return this.#control.create(key, owner, Array<coreV1.Pod>(action.create).fill(pod));
   }
 
   /** Pods of all owners that share this one's controller: old and new ReplicaSets of one Deployment. */
-  #family(owner: T, owned: coreV1.Pod[]): coreV1.Pod[] {
+  #getIndirectlyRelatedPods(owner: T, owned: coreV1.Pod[]): coreV1.Pod[] {
     if (!controllerOf(owner)) return owned;
     return this.#control.owners.lister
       .byIndex(byController.name, byController.values(owner)[0]!)

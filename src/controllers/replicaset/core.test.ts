@@ -3,7 +3,7 @@ import fc from "fast-check";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isActive } from "../../api/rules/pods.ts";
 import { podsToDelete } from "../framework/ranking.ts";
-import { BURST_REPLICAS, manage, nextLook, nextStatus, type ReplicaSpec } from "./core.ts";
+import { BURST_REPLICAS, calculateStatus, manageReplicas, nextAvailabilityCheck, type ReplicaSpec } from "./core.ts";
 
 const now = Date.UTC(2026, 0, 1);
 const ago = (seconds: number) => new Date(now - seconds * 1000).toISOString();
@@ -39,7 +39,7 @@ const spec = (replicas: number, more: Partial<ReplicaSpec> = {}): ReplicaSpec =>
   minReadySeconds: 0,
   templateLabels: { app: "web" },
   deleting: false,
-  tellsTerminating: true,
+  reportsTerminating: true,
   ...more,
 });
 
@@ -59,7 +59,7 @@ describe("of two pods the first to be deleted is the one", () => {
       expect(podsToDelete([first, second], [second, first], 1, now)[0]).toBe(first);
     });
 
-  test("whose node has more pods of the family", () => {
+  test("whose node has more related pods", () => {
     const alone = pod("a", { readyFor: 10, node: "n2" });
     const crowded = pod("b", { readyFor: 10, node: "n1" });
     const cousin = pod("c", { readyFor: 10, node: "n1" });
@@ -67,21 +67,21 @@ describe("of two pods the first to be deleted is the one", () => {
   });
 });
 
-test("pods that are missing are made and pods too many are deleted, 500 at a time", () => {
+test("missing pods are created and surplus pods deleted, 500 at a time", () => {
   const five = Array.from({ length: 5 }, (_, i) => pod(`p${i}`));
-  expect(manage(spec(7), five, () => five, now)).toEqual({ create: 2 });
-  expect(manage(spec(2000), five, () => five, now)).toEqual({ create: BURST_REPLICAS });
-  expect((manage(spec(3), five, () => five, now) as { remove: coreV1.Pod[] }).remove.length).toBe(2);
-  expect(manage(spec(5), five, () => five, now)).toBeUndefined();
-  expect(manage(spec(9, { deleting: true }), five, () => five, now)).toBeUndefined();
-  // Pods that are finished or going do not count.
-  expect(manage(spec(1), [pod("a", { phase: "Failed" }), pod("b", { deleted: true })], () => [], now)).toEqual({ create: 1 });
+  expect(manageReplicas(spec(7), five, () => five, now)).toEqual({ create: 2 });
+  expect(manageReplicas(spec(2000), five, () => five, now)).toEqual({ create: BURST_REPLICAS });
+  expect((manageReplicas(spec(3), five, () => five, now) as { remove: coreV1.Pod[] }).remove.length).toBe(2);
+  expect(manageReplicas(spec(5), five, () => five, now)).toBeUndefined();
+  expect(manageReplicas(spec(9, { deleting: true }), five, () => five, now)).toBeUndefined();
+  // Finished and terminating pods do not count.
+  expect(manageReplicas(spec(1), [pod("a", { phase: "Failed" }), pod("b", { deleted: true })], () => [], now)).toEqual({ create: 1 });
 });
 
-test("the status counts what is there, ready and available, and is written only when it changes", () => {
+test("the status counts active, ready and available pods, and is written only when it changes", () => {
   const pods = [pod("a", { readyFor: 100 }), pod("b", { readyFor: 5 }), pod("c"), pod("d", { deleted: true })];
   const s = spec(3, { minReadySeconds: 30 });
-  const status = nextStatus(s, 4, undefined, pods, undefined, now)!;
+  const status = calculateStatus(s, 4, undefined, pods, undefined, now)!;
   expect(status).toEqual({
     replicas: 3,
     fullyLabeledReplicas: 3,
@@ -91,17 +91,17 @@ test("the status counts what is there, ready and available, and is written only 
     observedGeneration: 4,
   });
   const { terminatingReplicas: _, ...silent } = status;
-  expect(nextStatus({ ...s, tellsTerminating: false }, 4, status, pods, undefined, now)).toEqual(silent);
-  expect(nextStatus(s, 4, status, pods, undefined, now)).toBeUndefined();
-  expect(nextLook(s, pods, now)).toBe(25_000);
-  const failed = nextStatus(s, 4, status, pods, { reason: "FailedCreate", message: "quota" }, now)!;
+  expect(calculateStatus({ ...s, reportsTerminating: false }, 4, status, pods, undefined, now)).toEqual(silent);
+  expect(calculateStatus(s, 4, status, pods, undefined, now)).toBeUndefined();
+  expect(nextAvailabilityCheck(s, pods, now)).toBe(25_000);
+  const failed = calculateStatus(s, 4, status, pods, { reason: "FailedCreate", message: "quota" }, now)!;
   expect(failed.conditions).toMatchObject([{ type: "ReplicaFailure", status: "True", reason: "FailedCreate", message: "quota" }]);
-  expect(nextStatus(s, 4, failed, pods, undefined, now)).toEqual(status);
+  expect(calculateStatus(s, 4, failed, pods, undefined, now)).toEqual(status);
 });
 
 test("whatever order events come in, the pods end at the wanted number and never exceed it", () => {
-  // "see" delivers the oldest event to the cache, "look" reconciles, the others change the world.
-  const step = fc.constantFrom("see", "see", "look", "kill", "scale");
+  // "see" delivers the oldest event to the cache, "sync" reconciles, the others change the world.
+  const step = fc.constantFrom("see", "see", "sync", "kill", "scale");
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), fc.infiniteStream(fc.nat(12)), (steps, numbers) => {
       const real = new Map<string, coreV1.Pod>();
@@ -116,9 +116,9 @@ test("whatever order events come in, the pods end at the wanted number and never
           expectedDeletions.delete(name);
         });
       };
-      const look = () => {
+      const sync = () => {
         if (expectedCreations > 0 || expectedDeletions.size > 0) return;
-        const todo = manage(spec(wanted), [...cache.values()], () => [...cache.values()], now);
+        const todo = manageReplicas(spec(wanted), [...cache.values()], () => [...cache.values()], now);
         if (todo && "create" in todo) {
           expectedCreations = todo.create;
           for (let i = 0; i < todo.create; i++) {
@@ -137,7 +137,7 @@ test("whatever order events come in, the pods end at the wanted number and never
       };
       for (const s of steps) {
         if (s === "see") events.shift()?.();
-        else if (s === "look") look();
+        else if (s === "sync") sync();
         else if (s === "kill") {
           const names = [...real.keys()];
           const name = names[numbers.next().value % Math.max(1, names.length)];
@@ -150,7 +150,7 @@ test("whatever order events come in, the pods end at the wanted number and never
       }
       for (let i = 0; i < 100; i++) {
         while (events.length > 0) events.shift()!();
-        look();
+        sync();
       }
       expect(real.size).toBe(wanted);
     }),

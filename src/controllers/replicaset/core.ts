@@ -1,4 +1,4 @@
-// What a ReplicaSet, or a ReplicationController, should do about its pods.
+// Decides which pods a ReplicaSet or ReplicationController creates and deletes, and computes its status.
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
@@ -7,7 +7,7 @@ import { timestamp } from "../../api/rules/time.ts";
 import { isAvailable, untilAvailable } from "../framework/pods.ts";
 import { podsToDelete } from "../framework/ranking.ts";
 
-/** Most pods made or deleted in one go. */
+/** The maximum number of pods that one sync creates or deletes. */
 export const BURST_REPLICAS = 500;
 
 /** What both kinds have in common. */
@@ -16,14 +16,19 @@ export interface ReplicaSpec {
   minReadySeconds: number;
   templateLabels: Record<string, string>;
   deleting: boolean;
-  /** Whether the status tells how many pods are on their way out. */
-  tellsTerminating: boolean;
+  /** Whether the status includes `terminatingReplicas`. */
+  reportsTerminating: boolean;
 }
 
-export type Management = { create: number } | { remove: coreV1.Pod[] } | undefined;
+export type ScaleAction = { create: number } | { remove: coreV1.Pod[] } | undefined;
 
-/** How many pods to make, or which to delete. `owned` are all pods it controls, `related` those of its whole family. */
-export function manage(spec: ReplicaSpec, owned: readonly coreV1.Pod[], related: () => readonly coreV1.Pod[], now: number): Management {
+/** Returns how many pods to create, or which to delete. `related` also includes the pods of sibling ReplicaSets. */
+export function manageReplicas(
+  spec: ReplicaSpec,
+  owned: readonly coreV1.Pod[],
+  related: () => readonly coreV1.Pod[],
+  now: number,
+): ScaleAction {
   if (spec.deleting) return undefined;
   const active = owned.filter(isActive);
   const missing = spec.replicas - active.length;
@@ -42,14 +47,14 @@ export interface ReplicaStatus {
   conditions?: appsV1.ReplicaSetCondition[];
 }
 
-/** Why the last try to make or delete pods did not work. */
+/** Why the last creation or deletion of pods failed. */
 export interface Failure {
   reason: "FailedCreate" | "FailedDelete";
   message: string;
 }
 
-/** The status to write; undefined when the present one says it all. */
-export function nextStatus(
+/** Returns undefined if the status is up to date. */
+export function calculateStatus(
   spec: ReplicaSpec,
   generation: number | undefined,
   present: ReplicaStatus | undefined,
@@ -79,7 +84,7 @@ export function nextStatus(
     (present.fullyLabeledReplicas ?? 0) === labeled &&
     (present.readyReplicas ?? 0) === ready &&
     (present.availableReplicas ?? 0) === available &&
-    present.terminatingReplicas === (spec.tellsTerminating ? terminating : undefined) &&
+    present.terminatingReplicas === (spec.reportsTerminating ? terminating : undefined) &&
     present.observedGeneration === generation &&
     conditions === present.conditions
   )
@@ -89,7 +94,7 @@ export function nextStatus(
     ...(labeled ? { fullyLabeledReplicas: labeled } : {}),
     ...(ready ? { readyReplicas: ready } : {}),
     ...(available ? { availableReplicas: available } : {}),
-    ...(spec.tellsTerminating ? { terminatingReplicas: terminating } : {}),
+    ...(spec.reportsTerminating ? { terminatingReplicas: terminating } : {}),
     ...(generation === undefined ? {} : { observedGeneration: generation }),
     ...(conditions && conditions.length > 0 ? { conditions } : {}),
   };
@@ -103,7 +108,7 @@ function failureCondition(
 ): appsV1.ReplicaSetCondition[] | undefined {
   const before = present?.find((c) => c.type === "ReplicaFailure");
   if (!failure) return before ? present?.filter((c) => c !== before) : present;
-  if (before) return present; // As upstream: the first failure stands until it is over.
+  if (before) return present; // As upstream, later failures do not replace the first.
   return [
     ...(present ?? []),
     { type: "ReplicaFailure", status: "True", lastTransitionTime: timestamp(now), reason: failure.reason, message: failure.message },
@@ -111,6 +116,6 @@ function failureCondition(
 }
 
 /** When a ready pod will have been ready for minReadySeconds, in milliseconds from now. */
-export function nextLook(spec: ReplicaSpec, owned: readonly coreV1.Pod[], now: number): number | undefined {
+export function nextAvailabilityCheck(spec: ReplicaSpec, owned: readonly coreV1.Pod[], now: number): number | undefined {
   return untilAvailable(owned.filter(isActive), spec.minReadySeconds, now);
 }

@@ -37,7 +37,7 @@ const allocated = (claim: dra.ResourceClaim, ...users: core.Pod[]): dra.Resource
   },
 });
 
-test("a pod gets one claim from its template, which goes when the pod has ended", async () => {
+test("a pod gets one claim from its template, which is deleted when the pod finishes", async () => {
   const c = await cluster();
   await c.pods.create(withClaims({ name: "gpu", resourceClaimTemplateName: "one" }));
   const template: dra.ResourceClaimTemplate = {
@@ -84,7 +84,7 @@ test("a claim that several pods share frees its devices when the last of them ha
   expect(free.status).toEqual({});
 });
 
-test("a pod that was put on a node without the scheduler is noted at its claim", async () => {
+test("a pod that bypassed the scheduler is added to its claim's reservedFor", async () => {
   const c = await cluster();
   const claim = await c.claims.create({ metadata: { name: "shared" }, spec: { devices: {} } });
   await c.claims.updateStatus(allocated(claim));

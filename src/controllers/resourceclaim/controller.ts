@@ -1,4 +1,4 @@
-// Makes the ResourceClaims that pods have templates for, and frees what pods have left.
+// Creates pods' ResourceClaims from templates, and deallocates claims that no pod uses any more.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -7,12 +7,12 @@ import type { Informer } from "../../client/informer.ts";
 import { keyOf, pods, resourceClaims, resourceClaimTemplates, splitKey } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
-import { byController } from "../framework/owners.ts";
+import { byController } from "../framework/controller-ref-manager.ts";
 import { messageOf } from "../framework/pod-control.ts";
 import { create, patch, remove, update, updateStatus } from "../framework/write.ts";
-import { claimName, FINALIZER, isDone, isFor, newClaim, POD_CLAIM, released, reserved } from "./core.ts";
+import { claimName, FINALIZER, isForPod, isPodDone, newClaim, POD_CLAIM, removeConsumers, reserveForPod } from "./core.ts";
 
-const USERS = "resource claims";
+const BY_CLAIM = "resource claims";
 
 export const resourceClaimController = (ctx: ControllerContext, workers: number): Controller => new ResourceClaimController(ctx, workers);
 
@@ -24,8 +24,8 @@ class ResourceClaimController implements Controller {
   readonly #templates: Informer<resource.ResourceClaimTemplate>;
   readonly #podQueue: WorkQueue;
   readonly #claimQueue: WorkQueue;
-  /** Names of claims that were made, by pod and by what it calls them: the cache may not show them yet. */
-  readonly #made = new Map<string, Map<string, string>>();
+  /** The names of created claims, by pod UID and pod claim name. The cache may not show them yet. */
+  readonly #created = new Map<string, Map<string, string>>();
 
   constructor(ctx: ControllerContext, workers: number) {
     this.#ctx = ctx;
@@ -34,20 +34,20 @@ class ResourceClaimController implements Controller {
     this.#claimQueue = new WorkQueue("resource_claim", (key) => this.#syncClaim(key), queueOptions(ctx, workers));
     this.#claims = ctx.informers.for(resourceClaims).addIndex(byController.name, byController.values);
     this.#templates = ctx.informers.for(resourceClaimTemplates);
-    this.#pods = ctx.informers.for(pods).addIndex(USERS, (pod) => this.#claimsOf(pod));
+    this.#pods = ctx.informers.for(pods).addIndex(BY_CLAIM, (pod) => this.#claimsOf(pod));
     this.#pods.on({
-      add: (pod) => this.#look(pod),
-      update: (_, pod) => this.#look(pod),
+      add: (pod) => this.#enqueuePod(pod),
+      update: (_, pod) => this.#enqueuePod(pod),
       delete: (pod) => {
-        this.#made.delete(pod.metadata.uid ?? "");
+        this.#created.delete(pod.metadata.uid ?? "");
         for (const key of this.#claimsOf(pod)) this.#claimQueue.add(key);
       },
     });
-    const wake = (claim: resource.ResourceClaim) => {
+    const enqueueClaim = (claim: resource.ResourceClaim) => {
       this.#claimQueue.add(keyOf(claim));
-      for (const pod of this.#pods.lister.byIndex(USERS, keyOf(claim))) this.#podQueue.add(keyOf(pod));
+      for (const pod of this.#pods.lister.byIndex(BY_CLAIM, keyOf(claim))) this.#podQueue.add(keyOf(pod));
     };
-    this.#claims.on({ add: wake, update: (_, claim) => wake(claim), delete: wake });
+    this.#claims.on({ add: enqueueClaim, update: (_, claim) => enqueueClaim(claim), delete: enqueueClaim });
     this.#templates.on({
       add: ({ metadata }) => {
         for (const pod of this.#pods.lister.list(metadata.namespace))
@@ -71,47 +71,47 @@ class ResourceClaimController implements Controller {
     return all.flatMap((name) => (name ? [`${pod.metadata.namespace}/${name}`] : []));
   }
 
-  #look(pod: core.Pod): void {
-    if (isDone(pod)) for (const key of this.#claimsOf(pod)) this.#claimQueue.add(key);
+  #enqueuePod(pod: core.Pod): void {
+    if (isPodDone(pod)) for (const key of this.#claimsOf(pod)) this.#claimQueue.add(key);
     if (pod.spec.resourceClaims?.length) this.#podQueue.add(keyOf(pod));
   }
 
   async #syncPod(key: string): Promise<void> {
     const pod = this.#pods.lister.get(key);
-    if (!pod || pod.metadata.deletionTimestamp || isDone(pod)) return;
-    const made: core.PodResourceClaimStatus[] = [];
+    if (!pod || pod.metadata.deletionTimestamp || isPodDone(pod)) return;
+    const created: core.PodResourceClaimStatus[] = [];
     for (const claim of pod.spec.resourceClaims ?? []) {
       try {
         const name = await this.#claimFor(pod, claim);
-        if (name && name !== claimName(pod, claim)) made.push({ name: claim.name, resourceClaimName: name });
+        if (name && name !== claimName(pod, claim)) created.push({ name: claim.name, resourceClaimName: name });
       } catch (error) {
         const message = `PodResourceClaim ${claim.name}: ${messageOf(error)}`;
         this.#events.event(referenceTo(pod, pods), "Warning", "FailedResourceClaimCreation", message);
         throw error;
       }
     }
-    if (made.length > 0) {
-      const others = (pod.status?.resourceClaimStatuses ?? []).filter((s) => !made.some((m) => m.name === s.name));
-      const body = { metadata: { uid: pod.metadata.uid }, status: { resourceClaimStatuses: [...others, ...made] } };
+    if (created.length > 0) {
+      const others = (pod.status?.resourceClaimStatuses ?? []).filter((s) => !created.some((m) => m.name === s.name));
+      const body = { metadata: { uid: pod.metadata.uid }, status: { resourceClaimStatuses: [...others, ...created] } };
       await execute(this.#ctx.transport, this.#events, patch(pods, pod, "strategic", body, "status"));
     }
-    // For others the scheduler does it, as it chooses the node.
+    // The scheduler reserves the claims of unscheduled pods.
     if (!pod.spec.nodeName) return;
     for (const name of this.#claimsOf(pod)) {
       const claim = this.#claims.lister.get(name);
-      const next = claim && reserved(claim, pod);
+      const next = claim && reserveForPod(claim, pod);
       if (next) await execute(this.#ctx.transport, this.#events, updateStatus(resourceClaims, next));
     }
   }
 
-  /** Its claim's name, after making the claim where there is none; undefined when it needs none, or somebody else makes it. */
+  /** Returns the claim's name, creating the claim if needed. Returns undefined if it has no template or is not needed. */
   async #claimFor(pod: core.Pod, { name, resourceClaimTemplateName: template }: core.PodResourceClaim): Promise<string | undefined> {
     const { namespace, uid = "" } = pod.metadata;
-    const noted = claimName(pod, { name });
-    if (!template || noted === null) return undefined;
-    const present = noted && this.#claims.lister.get(`${namespace}/${noted}`);
-    if (present && isFor(present, pod)) return noted;
-    const earlier = this.#made.get(uid)?.get(name);
+    const nameInStatus = claimName(pod, { name });
+    if (!template || nameInStatus === null) return undefined;
+    const present = nameInStatus && this.#claims.lister.get(`${namespace}/${nameInStatus}`);
+    if (present && isForPod(present, pod)) return nameInStatus;
+    const earlier = this.#created.get(uid)?.get(name);
     const [found] = this.#claims.lister
       .byIndex(byController.name, byController.of(pod))
       .filter((c) => c.metadata.annotations?.[POD_CLAIM] === name);
@@ -122,10 +122,10 @@ class ResourceClaimController implements Controller {
       throw new Error(
         `resource claim template ${JSON.stringify(template)}: resourceclaimtemplate.resource.k8s.io ${JSON.stringify(template)} not found`,
       );
-    const made = await execute(this.#ctx.transport, this.#events, create(resourceClaims, newClaim(pod, name, of)));
-    const all = this.#made.get(uid) ?? new Map<string, string>();
-    this.#made.set(uid, all.set(name, made!.metadata.name!));
-    return made!.metadata.name;
+    const created = await execute(this.#ctx.transport, this.#events, create(resourceClaims, newClaim(pod, name, of)));
+    const all = this.#created.get(uid) ?? new Map<string, string>();
+    this.#created.set(uid, all.set(name, created!.metadata.name!));
+    return created!.metadata.name;
   }
 
   async #exists(namespace: string | undefined, name: string): Promise<boolean> {
@@ -147,8 +147,8 @@ class ResourceClaimController implements Controller {
     if (!cached) return;
     let claim: resource.ResourceClaim = cached;
     const { transport } = this.#ctx;
-    const left = await this.#leavers(claim);
-    const next = released(claim, left);
+    const finished = await this.#finishedConsumers(claim);
+    const next = removeConsumers(claim, finished);
     if (next) claim = (await execute(transport, this.#events, updateStatus(resourceClaims, next))) as resource.ResourceClaim;
     const { finalizers = [], deletionTimestamp } = claim.metadata;
     const isFree = !claim.status?.allocation && !claim.status?.reservedFor?.length;
@@ -157,23 +157,23 @@ class ResourceClaimController implements Controller {
       await execute(transport, this.#events, update(resourceClaims, { ...claim, metadata }));
     }
     if (claim.status?.reservedFor?.length || deletionTimestamp) return;
-    // One that was made for a pod goes with it, and that may be kept for long after its end.
+    // Delete a generated claim now, because its finished pod may be kept for a long time.
     const owner = claim.metadata.ownerReferences?.find((o) => o.controller && o.apiVersion === "v1" && o.kind === pods.kind);
     const pod = owner && this.#pods.lister.get(`${splitKey(key).namespace}/${owner.name}`);
-    if (pod && (pod.metadata.uid !== owner.uid || isDone(pod))) await execute(transport, this.#events, remove(resourceClaims, claim));
+    if (pod && (pod.metadata.uid !== owner.uid || isPodDone(pod))) await execute(transport, this.#events, remove(resourceClaims, claim));
   }
 
-  /** Consumers that need the claim no more. Throws on one that is no pod: nobody can tell. */
-  async #leavers(claim: resource.ResourceClaim): Promise<Set<string>> {
+  /** The UIDs of consumers that no longer need the claim. Throws if a consumer is not a pod. */
+  async #finishedConsumers(claim: resource.ResourceClaim): Promise<Set<string>> {
     const { namespace } = claim.metadata;
-    const left = new Set<string>();
+    const finished = new Set<string>();
     for (const { apiGroup, resource: plural, name, uid } of claim.status?.reservedFor ?? []) {
       if (apiGroup || plural !== pods.resource) throw new Error(`unsupported ReservedFor entry: ${plural}.${apiGroup} ${name}`);
-      // The scheduler may be quicker than the cache, so one that is not there is asked for.
+      // The scheduler may be ahead of the cache, so confirm a pod's absence with the API server.
       const cached = this.#pods.lister.get(`${namespace}/${name}`);
       const pod = cached?.metadata.uid === uid ? cached : await this.#get(pods, namespace, name);
-      if (!pod || pod.metadata.uid !== uid || isDone(pod)) left.add(uid);
+      if (!pod || pod.metadata.uid !== uid || isPodDone(pod)) finished.add(uid);
     }
-    return left;
+    return finished;
   }
 }

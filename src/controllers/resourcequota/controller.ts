@@ -1,5 +1,5 @@
-// Counts what namespaces with a ResourceQuota hold: the apiserver charges what is
-// made, and this finds what has gone (k8s.io/kubernetes/pkg/controller/resourcequota).
+// Recalculates the usage of ResourceQuotas. Admission charges for new objects, and this controller replenishes the
+// quota when objects are deleted (k8s.io/kubernetes/pkg/controller/resourcequota).
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { countName, type DeviceLookup, type GroupResource } from "../../api/rules/quota/mod.ts";
@@ -10,14 +10,14 @@ import { type Collection, deviceClasses, keyOf, pods, resourceClaims, resourceQu
 import { type Outcome, WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, FIELD_MANAGER, queueOptions } from "../framework/context.ts";
 import { discover } from "../framework/discovery.ts";
-import { isOutdated, isUncounted, limitedResources, nextStatus, restAfter, usageOf, usesOther } from "./core.ts";
+import { calculateUsage, isOutdated, isUncounted, limitedResources, nextStatus, syncDelay, usageChanged } from "./core.ts";
 
-/** Milliseconds until a kind that is not served is looked for again. */
-const UNKNOWN_KIND = 10_000;
-/** The fewest milliseconds until a quota is counted again that was charged meanwhile. */
-const CHARGED_MEANWHILE = 20;
+/** Milliseconds until discovery is retried for a resource that is not served. */
+const DISCOVERY_RETRY_DELAY = 10_000;
+/** The minimum delay in milliseconds before a sync is retried after a conflict with admission. */
+const CONFLICT_RETRY_DELAY = 20;
 
-/** @param period milliseconds between counts of all quotas; 0 for none */
+/** @param period Milliseconds between full resyncs; 0 disables them. */
 export function resourceQuotaController(ctx: ControllerContext, workers: number, period: number): Controller {
   return new ResourceQuotaController(ctx, workers, period);
 }
@@ -37,10 +37,10 @@ class ResourceQuotaController implements Controller {
   readonly #queue: WorkQueue;
   /** By countName. */
   readonly #watched = new Map<string, { informer: Informer<KubeObject>; off: () => void }>();
-  /** The collections of the apiserver when it was last asked, by countName. */
+  /** The resources from the last discovery, by countName. */
   #served: Promise<Map<string, Collection>> | undefined;
-  /** Until when a quota that was counted is left alone, by its key and the clock's elapsed time. */
-  readonly #rests = new Map<string, number>();
+  /** The earliest time of each quota's next sync, in the clock's elapsed time. */
+  readonly #notBefore = new Map<string, number>();
   readonly #devices: DeviceLookup | undefined;
   #timer: Timer | undefined;
 
@@ -53,14 +53,14 @@ class ResourceQuotaController implements Controller {
       add: (quota) => this.#queue.add(keyOf(quota)),
       update: (_, quota) => {
         if (isOutdated(quota)) this.#queue.add(keyOf(quota));
-        else if (isUncounted(quota)) this.#recount(quota);
+        else if (isUncounted(quota)) this.#replenishQuota(quota);
       },
     });
   }
 
   start(): void {
     this.#queue.start();
-    if (this.#period > 0) this.#again();
+    if (this.#period > 0) this.#scheduleResync();
   }
 
   async stop(): Promise<void> {
@@ -69,10 +69,10 @@ class ResourceQuotaController implements Controller {
     await this.#queue.stop();
   }
 
-  #again(): void {
+  #scheduleResync(): void {
     this.#timer = this.#ctx.clock.after(this.#period, () => {
       for (const quota of this.#quotas()) this.#queue.add(keyOf(quota));
-      this.#again();
+      this.#scheduleResync();
     });
   }
 
@@ -81,36 +81,36 @@ class ResourceQuotaController implements Controller {
   }
 
   async #reconcile(key: string): Promise<Outcome> {
-    this.#rests.delete(key);
+    this.#notBefore.delete(key);
     if (!this.#ctx.informers.for(resourceQuotas).lister.get(key)) return;
     const { clock } = this.#ctx;
     const began = clock.elapsed();
     try {
-      return await this.#count(key);
+      return await this.#syncResourceQuota(key);
     } catch (error) {
       if (!isConflict(error)) throw error;
-      return { requeueAfter: Math.max(CHARGED_MEANWHILE, restAfter(clock.elapsed() - began)) };
+      return { requeueAfter: Math.max(CONFLICT_RETRY_DELAY, syncDelay(clock.elapsed() - began)) };
     } finally {
       const now = clock.elapsed();
-      this.#rests.set(key, now + restAfter(now - began));
+      this.#notBefore.set(key, now + syncDelay(now - began));
     }
   }
 
-  /** Counts after something has gone: soon, and many that go together at once. */
-  #recount(quota: core.ResourceQuota): void {
+  /** The delay batches a burst of deletions into one sync. */
+  #replenishQuota(quota: core.ResourceQuota): void {
     const key = keyOf(quota);
-    this.#queue.addAfter(key, (this.#rests.get(key) ?? 0) - this.#ctx.clock.elapsed());
+    this.#queue.addAfter(key, (this.#notBefore.get(key) ?? 0) - this.#ctx.clock.elapsed());
   }
 
   /**
-   * The quota is read before the objects, and written only if nobody has
-   * charged it since: so what is made meanwhile is in the count, or the write fails.
+   * Reads the quota before the objects, and updates it conditionally. So an object that is created meanwhile is either
+   * counted or causes a conflict.
    */
-  async #count(key: string): Promise<Outcome> {
+  async #syncResourceQuota(key: string): Promise<Outcome> {
     const [namespace = "", name = ""] = key.split("/");
     const { transport, clock } = this.#ctx;
     const target = { ...resourceQuotas, namespace, name };
-    // The role that upstream has for this controller lets it list quotas, and get none.
+    // Upstream's role for this controller allows list, but not get.
     const { items } = await transport.list<core.ResourceQuota>(
       { ...resourceQuotas, namespace },
       { fieldSelector: `metadata.name=${name}` },
@@ -118,14 +118,14 @@ class ResourceQuotaController implements Controller {
     const [quota] = items;
     if (!quota) return;
     const { objects, complete } = await this.#objects(quota);
-    const status = nextStatus(quota, usageOf(quota, objects, clock.now(), this.#devices));
+    const status = nextStatus(quota, calculateUsage(quota, objects, clock.now(), this.#devices));
     if (status) await transport.update({ ...target, subresource: "status" }, { ...quota, status }, { fieldManager: FIELD_MANAGER });
-    // Until now nothing was charged by the new limits, so something may have been missed.
+    // Admission did not charge against the new limits until now, so the count may have missed an object.
     if (status && isOutdated(quota)) return { requeueAfter: 0 };
-    return complete ? undefined : { requeueAfter: UNKNOWN_KIND };
+    return complete ? undefined : { requeueAfter: DISCOVERY_RETRY_DELAY };
   }
 
-  /** What a quota is about; not complete where a kind is not served. */
+  /** Lists the objects that the quota limits. `complete` is false if a resource is not served. */
   async #objects(quota: core.ResourceQuota): Promise<{ objects: Map<GroupResource, readonly KubeObject[]>; complete: boolean }> {
     const { namespace } = quota.metadata;
     const limited = limitedResources(quota, this.#devices);
@@ -137,7 +137,7 @@ class ResourceQuotaController implements Controller {
       try {
         objects.set(of, (await this.#ctx.transport.list({ ...collection, namespace })).items);
       } catch (error) {
-        // Its definition may have gone, or serve another version.
+        // The CRD may have been deleted, or may serve another version now.
         if (isNotFound(error)) this.#served = undefined;
         throw error;
       }
@@ -157,23 +157,25 @@ class ResourceQuotaController implements Controller {
     return found;
   }
 
-  /** Counts again where something goes, or takes less than before. */
+  /** Replenishes quotas when an object is deleted or its usage changes. */
   #watch(of: GroupResource, collection: Collection): void {
     const name = countName(of);
     const informer = this.#ctx.informers.for<KubeObject>(collection);
     const known = this.#watched.get(name);
     if (known?.informer === informer) return;
     known?.off();
-    const look = (namespace: string | undefined, isOther: (quota: core.ResourceQuota) => boolean = () => true) => {
+    const replenish = (namespace: string | undefined, isAffected: (quota: core.ResourceQuota) => boolean = () => true) => {
       for (const quota of this.#quotas(namespace))
-        if (limitedResources(quota, this.#devices).some((limited) => countName(limited) === name) && isOther(quota)) this.#recount(quota);
+        if (limitedResources(quota, this.#devices).some((limited) => countName(limited) === name) && isAffected(quota))
+          this.#replenishQuota(quota);
     };
     const off = informer.on({
-      update: (before, after) => look(after.metadata.namespace, (quota) => usesOther(quota, of, before, after, this.#ctx.clock.now())),
-      delete: ({ metadata }) => look(metadata.namespace),
+      update: (before, after) =>
+        replenish(after.metadata.namespace, (quota) => usageChanged(quota, of, before, after, this.#ctx.clock.now())),
+      delete: ({ metadata }) => replenish(metadata.namespace),
     });
     this.#watched.set(name, { informer, off });
-    // What went before its first list is told by nobody.
-    void informer.synced.then(() => look(undefined));
+    // Deletions before the informer's first list produce no events.
+    void informer.synced.then(() => replenish(undefined));
   }
 }

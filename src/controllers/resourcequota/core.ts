@@ -1,4 +1,4 @@
-// What a quota's status has to say of what there is.
+// Calculates a ResourceQuota's usage and status.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { compareQuantity, type Quantity, sumOf } from "../../api/quantity.ts";
@@ -14,20 +14,20 @@ import {
 } from "../../api/rules/quota/mod.ts";
 import type { Quantities } from "../../api/rules/resources.ts";
 
-const none: Quantity = { nano: 0n, format: "DecimalSI" };
+const zero: Quantity = { nano: 0n, format: "DecimalSI" };
 
 type List = Readonly<Record<string, string>>;
 
-/** What objects use that stay as they are: those that are shared are frozen, and most are counted many times. */
-const known = new WeakMap<KubeObject, Quantities>();
+/** Shared objects are frozen and most are counted many times, so their usage is cached. */
+const usageCache = new WeakMap<KubeObject, Quantities>();
 
 function usageOfOne(evaluator: Evaluator, object: KubeObject, now: number): Quantities {
-  // One that is being deleted uses nothing from some time on.
+  // A terminating object's usage depends on the time.
   if (object.metadata.deletionTimestamp || evaluator.dependsOnOthers) return evaluator.usage(object, now);
-  let usage = known.get(object);
+  let usage = usageCache.get(object);
   if (!usage) {
     usage = evaluator.usage(object, now);
-    known.set(object, usage);
+    usageCache.set(object, usage);
   }
   return usage;
 }
@@ -42,10 +42,10 @@ export function limitedResources({ spec }: core.ResourceQuota, devices?: DeviceL
 }
 
 /**
- * What objects use, by the quota's limits.
- * @param objects those of its namespace, by resource; limits of others are left out
+ * Sums the usage for each of the quota's limits.
+ * @param objects The namespace's objects by resource. Limits on other resources are omitted.
  */
-export function usageOf(
+export function calculateUsage(
   { spec }: core.ResourceQuota,
   objects: ReadonlyMap<GroupResource, readonly KubeObject[]>,
   now: number,
@@ -56,7 +56,7 @@ export function usageOf(
     const evaluator = evaluatorOf(of, devices);
     if (!evaluator) continue;
     const names = Object.keys(spec.hard ?? {}).filter(evaluator.counts);
-    for (const name of names) if (!used.has(name)) used.set(name, none);
+    for (const name of names) if (!used.has(name)) used.set(name, zero);
     for (const object of all) {
       if (!inScopes(evaluator, spec, object)) continue;
       const usage = usageOfOne(evaluator, object, now);
@@ -70,14 +70,14 @@ const isSame = (a: List = {}, b: List = {}): boolean =>
   Object.keys(a).length === Object.keys(b).length &&
   Object.entries(a).every(([name, value]) => b[name] !== undefined && compareQuantity(value, b[name]) === 0);
 
-/** Whether the apiserver charges by other limits than the quota now has. */
+/** Whether `status.hard`, which admission enforces, differs from the spec. */
 export const isOutdated = ({ spec, status }: core.ResourceQuota): boolean => !status?.hard || !isSame(spec.hard, status.hard);
 
-/** Whether a limit has no usage yet; until it has, the apiserver refuses what it is about. */
+/** Whether a limit has no usage yet. Until it has, admission rejects the objects that it covers. */
 export const isUncounted = ({ status }: core.ResourceQuota): boolean =>
   Object.keys(status?.hard ?? {}).some((name) => status?.used?.[name] === undefined);
 
-/** The status to write; undefined where it says all that already. */
+/** Returns undefined if the status is up to date. */
 export function nextStatus(quota: core.ResourceQuota, used: List): core.ResourceQuotaStatus | undefined {
   const { spec, status } = quota;
   const hard = spec.hard ?? {};
@@ -87,15 +87,15 @@ export function nextStatus(quota: core.ResourceQuota, used: List): core.Resource
 }
 
 /** Whether an object uses more or less of the quota than before. */
-export function usesOther(quota: core.ResourceQuota, of: GroupResource, before: KubeObject, after: KubeObject, now: number): boolean {
-  const usage = (object: KubeObject) => usageOf(quota, new Map([[of, [object]]]), now);
+export function usageChanged(quota: core.ResourceQuota, of: GroupResource, before: KubeObject, after: KubeObject, now: number): boolean {
+  const usage = (object: KubeObject) => calculateUsage(quota, new Map([[of, [object]]]), now);
   return !isSame(usage(before), usage(after));
 }
 
-/** A quota is not counted again for so many times as long as that took: large namespaces lose many objects at once. */
-const REST = 20;
-/** But no longer than this many milliseconds, unless counting took half of them. */
-const LONGEST_REST = 2000;
+/** The next sync waits this many times as long as the last one took, which batches deletions in large namespaces. */
+const DELAY_FACTOR = 20;
+/** Caps that delay in milliseconds, unless the sync took more than half as long. */
+const MAX_DELAY = 2000;
 
-/** Milliseconds that a quota is left alone after a count that took so many. */
-export const restAfter = (took: number): number => Math.max(2 * took, Math.min(REST * took, LONGEST_REST));
+/** The delay after a sync that took `took` milliseconds. */
+export const syncDelay = (took: number): number => Math.max(2 * took, Math.min(DELAY_FACTOR * took, MAX_DELAY));

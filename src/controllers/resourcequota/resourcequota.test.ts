@@ -1,4 +1,4 @@
-// The controller beside the apiserver that charges: what is used has to be what is there.
+// Runs the controller together with quota admission. The usage must match the existing objects.
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import type * as core from "../../api/gen/core/v1.ts";
 import { fromMilli, toMilli } from "../../api/quantity.ts";
@@ -7,7 +7,7 @@ import { startApiServer, type TestApiServer } from "../../testing/api-server.ts"
 import { seeded } from "../../testing/seed.ts";
 import { until } from "../../testing/until.ts";
 import { ControllerManager } from "../mod.ts";
-import { restAfter } from "./core.ts";
+import { syncDelay } from "./core.ts";
 
 let servers: TestApiServer[] = [];
 let manager: ControllerManager;
@@ -54,7 +54,7 @@ test("a new quota counts what is there, and follows a change of its limits", asy
   expect((await status()).hard).toEqual({ configmaps: "1", "count/deployments.apps": "1", secrets: "3" });
 });
 
-test("a status that somebody else wrote is put right", async () => {
+test("a status that another client wrote is corrected", async () => {
   const { at, uses, status } = await limited("foreign", { hard: { configmaps: "5" } });
   await uses({ configmaps: "0" });
   for (const wrong of [{ hard: { configmaps: "9" } }, { hard: { configmaps: "5" }, used: null }]) {
@@ -65,7 +65,7 @@ test("a status that somebody else wrote is put right", async () => {
   }
 });
 
-test("a pod that ends gives back what it took, and is still there", async () => {
+test("a finished pod releases its quota before it is deleted", async () => {
   const { at, uses } = await limited("ending", { hard: { pods: "1", "count/pods": "5", "requests.cpu": "1" } });
   await uses({ pods: "0", "count/pods": "0", "requests.cpu": "0" });
   const spec = { containers: [{ name: "c", image: "i", resources: { requests: { cpu: "1" } } }] };
@@ -75,7 +75,7 @@ test("a pod that ends gives back what it took, and is still there", async () => 
   await uses({ pods: "0", "count/pods": "1", "requests.cpu": "0" });
 });
 
-test("what nothing tells of is found in intervals", async () => {
+test("the periodic resync finds changes that caused no event", async () => {
   const { at, status, uses } = await limited("intervals", { hard: { configmaps: "5" } });
   await uses({ configmaps: "0" });
   const { body } = await call("GET", `${at}/resourcequotas/q`);
@@ -94,7 +94,7 @@ test("what nothing tells of is found in intervals", async () => {
   }
 });
 
-test("objects of a kind that a definition brings are counted", async () => {
+test("custom resources are counted", async () => {
   const names = { plural: "widgets", singular: "widget", kind: "Widget" };
   const versions = [{ name: "v1", served: true, storage: true, schema: { openAPIV3Schema: { type: "object" } } }];
   const definition = { metadata: { name: "widgets.example.com" }, spec: { group: "example.com", scope: "Namespaced", names, versions } };
@@ -109,7 +109,7 @@ test("objects of a kind that a definition brings are counted", async () => {
   expect((await make("b")).body.message).toContain("exceeded quota: q, requested: count/widgets.example.com=1");
 });
 
-test("many creates and deletes through two apiservers never exceed a quota, and end with what is there", async () => {
+test("concurrent creates and deletes through two API servers never exceed a quota, and the final usage is exact", async () => {
   const next = seeded();
   const random = (below: number) => Math.floor(next() * below);
   // Two quotas at once: neither is charged for what the other refuses.
@@ -157,6 +157,6 @@ test("many creates and deletes through two apiservers never exceed a quota, and 
   expect((await status()).hard).toEqual({ pods: "7", "requests.cpu": "2" });
 });
 
-test("a count that a busy machine made slow does not leave a quota alone for long", () => {
-  expect([5, 100, 1000, 5000].map(restAfter)).toEqual([100, 2000, 2000, 10_000]);
+test("a slow sync on a busy machine does not delay the next one for long", () => {
+  expect([5, 100, 1000, 5000].map(syncDelay)).toEqual([100, 2000, 2000, 10_000]);
 });

@@ -1,4 +1,4 @@
-// Every namespace has a ConfigMap kube-root-ca.crt, by which its pods know the apiserver.
+// Publishes the ConfigMap kube-root-ca.crt in every namespace. Pods verify the API server with it.
 import { isAlreadyExists, isNamespaceTerminating } from "../../api/status.ts";
 import { configMaps, keyOf, namespaces } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";

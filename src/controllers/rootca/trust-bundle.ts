@@ -28,7 +28,7 @@ export function trustBundlePublisher(ctx: ControllerContext, pem: string): Contr
       } catch (error) {
         if (!isAlreadyExists(error)) throw error;
       }
-      // Last, so that pods that select the signer always find a bundle.
+      // Delete old bundles last, so that pods that select the signer always find one.
       for (const other of [...bundles.lister.list()]) if (other.metadata.name !== name) await write(remove(clusterTrustBundles, other));
     },
     queueOptions(ctx, 1),

@@ -1,4 +1,4 @@
-// Every namespace has a ServiceAccount "default", which pods run as that name none.
+// Creates the ServiceAccount "default" in every namespace.
 import { isAlreadyExists, isNamespaceTerminating } from "../../api/status.ts";
 import { keyOf, namespaces, serviceAccounts } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";

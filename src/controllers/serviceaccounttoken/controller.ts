@@ -8,10 +8,10 @@ import { WorkQueue } from "../../client/workqueue.ts";
 import { signingAlgorithm } from "../../platform/crypto/jwt.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { remove, update } from "../framework/write.ts";
-import { filled, isOf } from "./core.ts";
+import { isServiceAccountToken, populateSecret } from "./core.ts";
 
 export interface AccountTokenSettings {
-  /** PEM of what signs the tokens. */
+  /** The PEM key that signs the tokens. */
   tokenKeyPem: string;
   rootCaPem?: string;
   workers: number;
@@ -31,23 +31,23 @@ export function serviceAccountTokenController(ctx: ControllerContext, settings: 
     return token.setIssuer(SECRET_ISSUER).sign(key);
   };
 
-  /** The Secret's account, also one that was made a moment ago. */
+  /** Falls back to the API server, because the ServiceAccount may be too new for the cache. */
   const accountOf = async (secret: core.Secret): Promise<core.ServiceAccount | undefined> => {
     const { namespace = "", annotations } = secret.metadata;
     const name = annotations?.[ACCOUNT_NAME] ?? "";
     const known = accounts.lister.get(`${namespace}/${name}`);
-    if (known && isOf(secret, known)) return known;
+    if (known && isServiceAccountToken(secret, known)) return known;
     try {
       const fresh = await resource(ctx.transport, serviceAccounts, namespace).get(name);
-      return isOf(secret, fresh) ? fresh : undefined;
+      return isServiceAccountToken(secret, fresh) ? fresh : undefined;
     } catch (error) {
       if (isNotFound(error)) return undefined;
       throw error;
     }
   };
 
-  /** Accounts of old list their tokens. */
-  const forget = async (namespace: string, secret: string) => {
+  /** Legacy ServiceAccounts list their tokens in `secrets`. */
+  const removeSecretReference = async (namespace: string, secret: string) => {
     for (const account of accounts.lister.list(namespace)) {
       const left = account.secrets?.filter((s) => s.name !== secret);
       if (left && left.length < account.secrets!.length)
@@ -60,26 +60,26 @@ export function serviceAccountTokenController(ctx: ControllerContext, settings: 
     async (id) => {
       const secret = tokens.lister.get(id);
       const { namespace = "", name } = splitKey(id);
-      if (!secret) return forget(namespace, name);
+      if (!secret) return removeSecretReference(namespace, name);
       if (secret.metadata.deletionTimestamp) return;
       const account = await accountOf(secret);
       if (!account) return void (await execute(ctx.transport, sink, remove(secrets, secret)));
-      const next = await filled(secret, account, rootCaPem, () => sign(account, name));
+      const next = await populateSecret(secret, account, rootCaPem, () => sign(account, name));
       try {
         if (next) await execute(ctx.transport, sink, update(secrets, next));
       } catch (error) {
-        // Somebody else has changed it, which the watch tells.
+        // After a concurrent change, the watch event requeues the Secret.
         if (!isConflict(error) && !isNotFound(error)) throw error;
       }
     },
     queueOptions(ctx, workers),
   );
-  const look = (secret: core.Secret) => queue.add(keyOf(secret));
-  tokens.on({ add: look, update: (_, secret) => look(secret), delete: look });
+  const enqueue = (secret: core.Secret) => queue.add(keyOf(secret));
+  tokens.on({ add: enqueue, update: (_, secret) => enqueue(secret), delete: enqueue });
   accounts.on({
     delete: ({ metadata }) => {
       for (const secret of tokens.lister.list(metadata.namespace ?? ""))
-        if (secret.metadata.annotations?.[ACCOUNT_NAME] === metadata.name) look(secret);
+        if (secret.metadata.annotations?.[ACCOUNT_NAME] === metadata.name) enqueue(secret);
     },
   });
   return { start: () => queue.start(), stop: () => queue.stop() };

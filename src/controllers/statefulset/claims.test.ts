@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { isLeaving, ownership } from "./claims.ts";
+import { isClaimStale, ownership } from "./claims.ts";
 
 type Policy = appsV1.StatefulSetPersistentVolumeClaimRetentionPolicy;
 
@@ -27,7 +27,7 @@ const bySet = owner("apps/v1", "StatefulSet", "db", "S");
 const byPod = owner("v1", "Pod", "db-1", "P");
 const byOther = owner("example.com/v1", "Backup", "b", "B");
 
-test("a claim is owned by whom it has to go with", () => {
+test("a PVC's owner follows the retention policy", () => {
   const cases: [policy: Policy | undefined, staying: string[], scaledDown: string[]][] = [
     [undefined, [], []],
     [{ whenDeleted: "Retain", whenScaled: "Retain" }, [], []],
@@ -47,12 +47,12 @@ test("a claim is owned by whom it has to go with", () => {
       ).toEqual(wanted);
 });
 
-test("a claim that somebody else controls, or an earlier pod left, is not taken over", () => {
+test("a PVC of another controller or of an earlier pod is not adopted", () => {
   const all = set({ whenDeleted: "Delete", whenScaled: "Delete" });
   expect(ownership(all, claim(byOther), pod, true)).toEqual({ isForeign: true });
   expect(ownership(all, claim(byOther, bySet), pod, true)).toEqual({ isForeign: true, owners: [byOther] });
   const left = claim({ ...byPod, uid: "before" });
-  expect([ownership(all, left, pod, true), isLeaving(all, left, pod), isLeaving(set(), left, pod)]).toEqual([
+  expect([ownership(all, left, pod, true), isClaimStale(all, left, pod), isClaimStale(set(), left, pod)]).toEqual([
     { isForeign: false },
     true,
     false,

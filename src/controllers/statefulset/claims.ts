@@ -1,16 +1,15 @@
-// The claims of a StatefulSet's pods, and who owns them: by that they go when the
-// retention policy wants them gone (KEP-1847).
+// The PVCs of a StatefulSet's pods, and the owner references that implement their retention policy (KEP-1847).
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import { type Collection, pods, statefulSets } from "../../client/resources.ts";
-import { controllerReference } from "../framework/owners.ts";
+import { controllerReference } from "../framework/controller-ref-manager.ts";
 
 type StatefulSet = appsV1.StatefulSet;
 type Claim = coreV1.PersistentVolumeClaim;
 
-/** What the templates ask for, for a pod of this name. */
+/** Builds the pod's PVCs from the volumeClaimTemplates. */
 export function claimsOf(set: StatefulSet, pod: string): Claim[] {
   return (set.spec.volumeClaimTemplates ?? []).map((template) => ({
     ...template,
@@ -26,31 +25,31 @@ export function claimsOf(set: StatefulSet, pod: string): Claim[] {
   }));
 }
 
-/** Names the object, whether or not it is the very one. */
-const names = <T extends KubeObject>(ref: metaV1.OwnerReference, of: Collection<T>, object: KubeObject) =>
+/** Compares the kind and name, but not the UID. */
+const matchesRef = <T extends KubeObject>(ref: metaV1.OwnerReference, of: Collection<T>, object: KubeObject) =>
   ref.apiVersion === apiVersion(of) && ref.kind === of.kind && ref.name === object.metadata.name;
 
-const isPast = <T extends KubeObject>(claim: Claim, of: Collection<T>, object: KubeObject) =>
-  claim.metadata.ownerReferences?.some((ref) => names(ref, of, object) && ref.uid !== object.metadata.uid) ?? false;
+const hasStaleOwnerRef = <T extends KubeObject>(claim: Claim, of: Collection<T>, object: KubeObject) =>
+  claim.metadata.ownerReferences?.some((ref) => matchesRef(ref, of, object) && ref.uid !== object.metadata.uid) ?? false;
 
-/** The claim goes with an earlier pod of this name, so a new pod has to wait for the next claim. */
-export const isLeaving = (set: StatefulSet, claim: Claim, pod: coreV1.Pod): boolean =>
-  set.spec.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete" && isPast(claim, pods, pod);
+/** Whether an earlier pod with this name owns the PVC. The new pod must wait until that PVC is deleted. */
+export const isClaimStale = (set: StatefulSet, claim: Claim, pod: coreV1.Pod): boolean =>
+  set.spec.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete" && hasStaleOwnerRef(claim, pods, pod);
 
 export interface Ownership {
-  /** Undefined where those that the claim has are right. */
+  /** Undefined if the PVC's owner references are up to date. */
   owners?: metaV1.OwnerReference[];
-  /** Somebody else controls the claim, so that the policy does not hold for it. */
+  /** The PVC has another controller, so the retention policy does not apply. */
   isForeign: boolean;
 }
 
-/** @param stays Whether the pod is one of those that the set wants. */
+/** @param stays Whether the pod's ordinal is within the desired range. */
 export function ownership(set: StatefulSet, claim: Claim, pod: coreV1.Pod, stays: boolean): Ownership {
   const { whenDeleted, whenScaled } = { whenDeleted: "Retain", whenScaled: "Retain", ...set.spec.persistentVolumeClaimRetentionPolicy };
   const present = claim.metadata.ownerReferences ?? [];
-  // What an earlier set or pod of the name left is the garbage collector's to judge.
-  if (isPast(claim, statefulSets, set) || isPast(claim, pods, pod)) return { isForeign: false };
-  const others = present.filter((ref) => !names(ref, statefulSets, set) && !names(ref, pods, pod));
+  // Stale owner references are left to the garbage collector.
+  if (hasStaleOwnerRef(claim, statefulSets, set) || hasStaleOwnerRef(claim, pods, pod)) return { isForeign: false };
+  const others = present.filter((ref) => !matchesRef(ref, statefulSets, set) && !matchesRef(ref, pods, pod));
   const isForeign = (whenDeleted === "Delete" || whenScaled === "Delete") && others.some((ref) => ref.controller);
   const wanted = [
     ...(whenDeleted === "Delete" && (stays || whenScaled === "Retain") ? [controllerReference(statefulSets, set)] : []),

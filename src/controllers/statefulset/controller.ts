@@ -1,4 +1,4 @@
-// The shell of StatefulSets.
+// The StatefulSet controller: watches StatefulSets, pods and PVCs, and executes the plans of core.ts.
 import { deepEqual } from "../../api/equal.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -14,8 +14,8 @@ import { messageOf, PodControl } from "../framework/pod-control.ts";
 import { untilAvailable } from "../framework/pods.ts";
 import { Revisions } from "../framework/revisions.ts";
 import { create, patch, remove, update, updateStatus } from "../framework/write.ts";
-import { claimsOf, isLeaving, ownership } from "./claims.ts";
-import { identityLabels, isWanted, ordinalOf, POD_NAME_LABEL, reconcileStatefulSet, type StatefulPlan } from "./core.ts";
+import { claimsOf, isClaimStale, ownership } from "./claims.ts";
+import { identityLabels, ordinalOf, POD_NAME_LABEL, podInOrdinalRange, reconcileStatefulSet, type StatefulPlan } from "./core.ts";
 
 export function statefulSetController(ctx: ControllerContext, workers: number): Controller {
   return new StatefulSetController(ctx, workers);
@@ -38,10 +38,10 @@ class StatefulSetController implements Controller {
       of: statefulSets,
       events: this.#events,
       matcher: (s) => labelMatcher(s.spec.selector),
-      wake: (key) => this.#queue.add(key),
+      enqueue: (key) => this.#queue.add(key),
     });
     this.#claims = ctx.informers.for(persistentVolumeClaims);
-    // A pod may wait for the end of a claim that its predecessor took with it.
+    // A new pod may be waiting for the deletion of its predecessor's PVC.
     this.#claims.on({
       delete: (claim) => {
         for (const set of this.#control.owners.lister.list(claim.metadata.namespace))
@@ -82,12 +82,12 @@ class StatefulSetController implements Controller {
     const updated = { name: history.current.metadata.name ?? "", template: set.spec.template };
     const before = revisions.find((r) => r.metadata.name === set.status?.currentRevision);
     const current = before ? { name: before.metadata.name ?? "", template: templateOf(before) } : updated;
-    const owned = await this.#control.claim(set, (pod) => ordinalOf(set, pod) !== undefined);
+    const owned = await this.#control.claimPods(set, (pod) => ordinalOf(set, pod) !== undefined);
     const now = this.#ctx.clock.now();
     const plan = reconcileStatefulSet({ set, pods: owned, current, update: updated, now, gates: this.#ctx.gates });
     let failure: unknown;
     try {
-      if (!set.metadata.deletionTimestamp) await this.#carryOut(set, plan, owned);
+      if (!set.metadata.deletionTimestamp) await this.#executePlan(set, plan, owned);
     } catch (error) {
       failure = error;
     }
@@ -96,31 +96,31 @@ class StatefulSetController implements Controller {
     if (failure !== undefined) throw failure;
     const live = new Set([current.name, ...owned.map((p) => p.metadata.labels?.[REVISION_LABEL] ?? "")]);
     await executeAll(this.#ctx.transport, this.#events, truncateHistory(history.old, live, set.spec.revisionHistoryLimit ?? 10, "unused"));
-    const again = untilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
-    return again === undefined ? undefined : { requeueAfter: again };
+    const requeueAfter = untilAvailable(owned, set.spec.minReadySeconds ?? 0, now);
+    return requeueAfter === undefined ? undefined : { requeueAfter };
   }
 
-  async #carryOut(set: appsV1.StatefulSet, plan: StatefulPlan, owned: readonly coreV1.Pod[]): Promise<void> {
+  async #executePlan(set: appsV1.StatefulSet, plan: StatefulPlan, owned: readonly coreV1.Pod[]): Promise<void> {
     const { transport } = this.#ctx;
-    // Before a pod goes, the claims that go with it have to know.
-    await Promise.all(owned.map((pod) => this.#amend(set, pod)));
+    // The PVCs' owner references must be up to date before a pod is deleted.
+    await Promise.all(owned.map((pod) => this.#updateStatefulPod(set, pod)));
     const attempts = [
-      ...plan.create.map(({ pod, claims }) => this.#create(set, pod, claims)),
+      ...plan.create.map(({ pod, claims }) => this.#createStatefulPod(set, pod, claims)),
       ...plan.remove.map((pod) =>
-        this.#telling(set, "Delete", `Pod ${pod.metadata.name}`, () => execute(transport, this.#events, remove(pods, pod))),
+        this.#withEvent(set, "Delete", `Pod ${pod.metadata.name}`, () => execute(transport, this.#events, remove(pods, pod))),
       ),
     ];
     const failed = (await Promise.allSettled(attempts)).find((r) => r.status === "rejected");
     if (failed) throw failed.reason;
   }
 
-  async #create(set: appsV1.StatefulSet, pod: coreV1.Pod, claims: readonly coreV1.PersistentVolumeClaim[]): Promise<void> {
+  async #createStatefulPod(set: appsV1.StatefulSet, pod: coreV1.Pod, claims: readonly coreV1.PersistentVolumeClaim[]): Promise<void> {
     for (const claim of claims) {
       const present = this.#claims.lister.get(keyOf(claim));
-      // Its end brings us back here.
-      if (present && isLeaving(set, present, pod)) return;
+      // The PVC's deletion requeues the StatefulSet.
+      if (present && isClaimStale(set, present, pod)) return;
     }
-    await this.#telling(set, "Create", `Pod ${pod.metadata.name}`, async () => {
+    await this.#withEvent(set, "Create", `Pod ${pod.metadata.name}`, async () => {
       await this.#createClaims(set, pod, claims);
       return this.#tolerateExisting(() => execute(this.#ctx.transport, this.#events, create(pods, pod)));
     });
@@ -132,7 +132,7 @@ class StatefulSetController implements Controller {
       if (present?.metadata.deletionTimestamp) throw new Error(`pvc ${claim.metadata.name} is being deleted`);
       if (present) continue;
       const make = () => execute(this.#ctx.transport, this.#events, create(persistentVolumeClaims, claim));
-      await this.#telling(
+      await this.#withEvent(
         set,
         "Create",
         `Claim ${claim.metadata.name} Pod ${pod.metadata.name}`,
@@ -142,41 +142,41 @@ class StatefulSetController implements Controller {
     }
   }
 
-  /** Puts right what the pod has to have, and what its claims have: the label that names it, its claims, their owners. */
-  async #amend(set: appsV1.StatefulSet, pod: coreV1.Pod): Promise<void> {
+  /** Repairs the pod's identity labels, missing PVCs and their owner references. */
+  async #updateStatefulPod(set: appsV1.StatefulSet, pod: coreV1.Pod): Promise<void> {
     const { transport } = this.#ctx;
     const { name = "", labels = {} } = pod.metadata;
     const claims = claimsOf(set, name);
     if (pod.status?.phase === "Pending" && !pod.metadata.deletionTimestamp) await this.#createClaims(set, pod, claims);
     for (const claim of claims) {
       const present = this.#claims.lister.get(keyOf(claim));
-      const { owners, isForeign } = present ? ownership(set, present, pod, isWanted(set, pod)) : {};
+      const { owners, isForeign } = present ? ownership(set, present, pod, podInOrdinalRange(set, pod)) : {};
       if (!present || !owners) continue;
       if (isForeign) {
         const conflict =
           "has a conflicting OwnerReference that acts as a manging controller, the retention policy is ignored for this claim";
-        this.#say(set, "Warning", "ConflictingController", `PersistentVolumeClaim ${claim.metadata.name} ${conflict}`);
+        this.#recordEvent(set, "Warning", "ConflictingController", `PersistentVolumeClaim ${claim.metadata.name} ${conflict}`);
       }
       const metadata = { ...present.metadata, ownerReferences: owners };
       await execute(transport, this.#events, update(persistentVolumeClaims, { ...present, metadata }));
     }
     if (labels[POD_NAME_LABEL] === name || pod.metadata.deletionTimestamp) return;
     const identity = { metadata: { uid: pod.metadata.uid, labels: identityLabels(set, pod) } };
-    await this.#telling(set, "Update", `Pod ${name}`, () => execute(transport, this.#events, patch(pods, pod, "merge", identity)));
+    await this.#withEvent(set, "Update", `Pod ${name}`, () => execute(transport, this.#events, patch(pods, pod, "merge", identity)));
   }
 
-  /** Does it, and tells in an event how that went; nothing where there was nothing to do. */
-  async #telling(set: appsV1.StatefulSet, verb: string, what: string, work: () => Promise<unknown>, done = "successful"): Promise<void> {
+  /** Runs `work` and records its outcome as an event, unless it returns false. */
+  async #withEvent(set: appsV1.StatefulSet, verb: string, what: string, work: () => Promise<unknown>, done = "successful"): Promise<void> {
     const message = `${verb} ${what} in StatefulSet ${set.metadata.name}`;
     try {
-      if ((await work()) !== false) this.#say(set, "Normal", `Successful${verb}`, `${message} ${done}`);
+      if ((await work()) !== false) this.#recordEvent(set, "Normal", `Successful${verb}`, `${message} ${done}`);
     } catch (error) {
-      this.#say(set, "Warning", `Failed${verb}`, `${message} failed error: ${messageOf(error)}`);
+      this.#recordEvent(set, "Warning", `Failed${verb}`, `${message} failed error: ${messageOf(error)}`);
       throw error;
     }
   }
 
-  /** Names are fixed, so what exists is what a cache that lags behind does not show yet. Returns whether it was made. */
+  /** Returns whether the object was created. Names are deterministic, so AlreadyExists only means that the cache is stale. */
   async #tolerateExisting(make: () => Promise<unknown>): Promise<boolean> {
     try {
       await make();
@@ -187,12 +187,12 @@ class StatefulSetController implements Controller {
     }
   }
 
-  #say(set: appsV1.StatefulSet, type: "Normal" | "Warning", reason: string, message: string): void {
+  #recordEvent(set: appsV1.StatefulSet, type: "Normal" | "Warning", reason: string, message: string): void {
     this.#events.event(referenceTo(set, statefulSets), type, reason, message);
   }
 }
 
-/** The template that a revision puts back. */
+/** The template that a revision stores. */
 function templateOf(revision: appsV1.ControllerRevision): coreV1.PodTemplateSpec {
   const data = revision.data as { spec?: { template?: coreV1.PodTemplateSpec & { $patch?: string } } } | undefined;
   const { $patch: _, ...template } = data?.spec?.template ?? {};

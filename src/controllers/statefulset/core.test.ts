@@ -31,7 +31,7 @@ function pod(text: string): coreV1.Pod {
   };
 }
 
-function look(s: appsV1.StatefulSet, pods: string, gates = new FeatureGates(), [current, update] = ["v1", "v2"]) {
+function sync(s: appsV1.StatefulSet, pods: string, gates = new FeatureGates(), [current, update] = ["v1", "v2"]) {
   const revision = (name: string) => ({ name, template: { spec: { containers: [{ name: "c", image: name }] } } });
   const plan = reconcileStatefulSet({
     set: s,
@@ -57,7 +57,7 @@ const missing = (maxUnavailable: number | string) => ({
 describe("a StatefulSet", () => {
   const cases: [name: string, Partial<appsV1.StatefulSetSpec>, pods: string, todo: string][] = [
     ["makes its pods in order", { replicas: 3 }, "0:v2", "+1:v2"],
-    ["may want any number of them", { replicas: 2 ** 31 - 1 }, "0:v2", "+1:v2"],
+    ["may have a huge replica count", { replicas: 2 ** 31 - 1 }, "0:v2", "+1:v2"],
     ["replaces a parallel pod that a bad template broke", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v1!", "-2"],
     ["and the next once that is ready", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v2", "-1"],
     ["but not before", { replicas: 3, podManagementPolicy: "Parallel" }, "0:v1! 1:v1! 2:v2!", ""],
@@ -65,30 +65,30 @@ describe("a StatefulSet", () => {
     ["waits for one that is not ready", { replicas: 3 }, "0:v2!", ""],
     ["makes all at once where they are parallel", { replicas: 3, podManagementPolicy: "Parallel" }, "1:v2!", "+0:v2 +2:v2"],
     ["begins at its first ordinal", { replicas: 2, ...from(5) }, "", "+5:v2"],
-    ["makes one that has ended anew", { replicas: 2 }, "0:v2x 1:v2", "-0"],
+    ["recreates a finished pod", { replicas: 2 }, "0:v2x 1:v2", "-0"],
     ["keeps a canary's others at the old revision, also when they are lost", { replicas: 2, ...from(0, 1) }, "1:v2", "+0:v1"],
     ["counts the partition from its first ordinal", { replicas: 4, ...from(5, 2) }, "5:v1 6:v1 7:v1 8:v1", "-8"],
     ["and goes no further than that", { replicas: 4, ...from(5, 2) }, "5:v1 6:v1 7:v2 8:v2", ""],
     ["and makes those below it of the old revision", { replicas: 4, ...from(5, 2) }, "5:v1 7:v2 8:v2", "+6:v1"],
-    ["replaces the next only when the last is well", { replicas: 3 }, "0:v1 1:v1 2:v2!", ""],
-    ["replaces as many at once as may be missing", { replicas: 4, ...missing(2) }, "0:v1 1:v1 2:v1 3:v1", "-3 -2"],
+    ["replaces the next pod only when the last is healthy", { replicas: 3 }, "0:v1 1:v1 2:v2!", ""],
+    ["replaces up to maxUnavailable pods at once", { replicas: 4, ...missing(2) }, "0:v1 1:v1 2:v1 3:v1", "-3 -2"],
     [
-      "counts those that are not well among them",
+      "counts unhealthy pods toward maxUnavailable",
       { replicas: 4, ...missing("50%"), podManagementPolicy: "Parallel" },
       "0:v1 1:v1! 2:v1 3:v1",
       "-1 -3",
     ],
     ["replaces none by itself with OnDelete", { replicas: 2, updateStrategy: { type: "OnDelete" } }, "0:v1 1:v1", ""],
     ["scales down from the top", { replicas: 1 }, "0:v2 1:v2 2:v2", "-2"],
-    ["does not scale down past one that is not well", { replicas: 1 }, "0:v2 1:v2! 2:v2!", ""],
-    ["scales down one that is not well when all below it are", { replicas: 1 }, "0:v2 1:v2 2:v2!", "-2"],
-    ["waits for one that is going", { replicas: 1 }, "0:v2 1:v2 2:v2-", ""],
+    ["does not scale down past an unhealthy pod", { replicas: 1 }, "0:v2 1:v2! 2:v2!", ""],
+    ["scales down an unhealthy pod if all lower ones are healthy", { replicas: 1 }, "0:v2 1:v2 2:v2!", "-2"],
+    ["waits for a terminating pod", { replicas: 1 }, "0:v2 1:v2 2:v2-", ""],
     ["scales down when its first ordinal moves up", { replicas: 2, ...from(2) }, "0:v2 1:v2 2:v2 3:v2", "-1"],
     ["scales down all at once where they are parallel", { replicas: 0, podManagementPolicy: "Parallel" }, "0:v2! 1:v2 2:v2-", "-1 -0"],
   ];
   for (const [name, spec, pods, todo] of cases) {
     const gates = new FeatureGates({ MaxUnavailableStatefulSet: spec.updateStrategy?.rollingUpdate?.maxUnavailable !== undefined });
-    test(name, () => expect(look(set(spec), pods, gates).todo).toBe(todo));
+    test(name, () => expect(sync(set(spec), pods, gates).todo).toBe(todo));
   }
 
   const parallel = { replicas: 4, podManagementPolicy: "Parallel" } as const;
@@ -101,20 +101,20 @@ describe("a StatefulSet", () => {
     ["deletes all old pods for Recreate", "1.38", recreate, "0:v1 1:v1! 2:v1", "-0 -1 -2"],
     ["creates none for Recreate while an old one terminates", "1.38", recreate, "1:v1-", ""],
     ["then creates new ones", "1.38", recreate, "", "+0:v2"],
-  ])("%s in %s", (_, version, spec, pods, todo) => expect(look(set(spec), pods, new FeatureGates({}, version)).todo).toBe(todo));
+  ])("%s in %s", (_, version, spec, pods, todo) => expect(sync(set(spec), pods, new FeatureGates({}, version)).todo).toBe(todo));
 
   test("with OnDelete or Recreate has a new current revision since 1.37", () => {
     const gates = new FeatureGates({ StatefulSetRecreateStrategy: true }, "1.37");
-    expect(look(set({ replicas: 1, updateStrategy: { type: "OnDelete" } }), "0:v2", gates).status.currentRevision).toBe("v2");
-    expect(look(set(recreate), "0:v2", gates).status.conditions).toMatchObject([{ status: "True", reason: "RecreateInProgress" }]);
-    expect(look(set(recreate), "0:v2 1:v2", gates).status).toMatchObject({
+    expect(sync(set({ replicas: 1, updateStrategy: { type: "OnDelete" } }), "0:v2", gates).status.currentRevision).toBe("v2");
+    expect(sync(set(recreate), "0:v2", gates).status.conditions).toMatchObject([{ status: "True", reason: "RecreateInProgress" }]);
+    expect(sync(set(recreate), "0:v2 1:v2", gates).status).toMatchObject({
       currentRevision: "v2",
       conditions: [{ type: "Progressing", status: "False", reason: "RecreateCompleted" }],
     });
   });
 
-  test("has a new current revision only when all the pods that it wants are of it", () => {
-    const revision = (spec: Partial<appsV1.StatefulSetSpec>, pods: string) => look(set(spec), pods).status.currentRevision;
+  test("advances currentRevision only when all desired pods are updated", () => {
+    const revision = (spec: Partial<appsV1.StatefulSetSpec>, pods: string) => sync(set(spec), pods).status.currentRevision;
     expect(revision({ replicas: 2, ...from(0, 1) }, "1:v2")).toBe("v1");
     expect(revision({ replicas: 2 }, "0:v2! 1:v2")).toBe("v1");
     expect(revision({ replicas: 2 }, "0:v2 1:v2 2:v2")).toBe("v1");
@@ -125,7 +125,7 @@ describe("a StatefulSet", () => {
 });
 
 test("a parallel StatefulSet makes no more pods at once than other controllers do", () => {
-  const { todo } = look(set({ replicas: 2 ** 31 - 1, podManagementPolicy: "Parallel" }), "1:v2");
+  const { todo } = sync(set({ replicas: 2 ** 31 - 1, podManagementPolicy: "Parallel" }), "1:v2");
   const made = todo.split(" ");
   expect([made.length, made[0], made[1], made.at(-1)]).toEqual([500, "+0:v2", "+2:v2", "+500:v2"]);
 });
@@ -134,12 +134,12 @@ test("from 1.38, maxUnavailable applies only to the pods from the partition up",
   const todo = (maxUnavailable: number | string, pods: string) => {
     const updateStrategy = { type: "RollingUpdate" as const, rollingUpdate: { partition: 2, maxUnavailable } };
     const parallel = set({ replicas: 4, podManagementPolicy: "Parallel", updateStrategy });
-    return (["1.37", "1.38"] as const).map((version) => look(parallel, pods, new FeatureGates({}, version)).todo);
+    return (["1.37", "1.38"] as const).map((version) => sync(parallel, pods, new FeatureGates({}, version)).todo);
   };
   expect(todo("50%", "0:v1 1:v1 2:v1 3:v1")).toEqual(["-3 -2", "-3"]);
   expect(todo(1, "0:v1! 1:v1 2:v1 3:v1")).toEqual(["", "-3"]);
 });
 
 test("a pod whose number has a leading zero neither stands in for a replica nor is deleted", () => {
-  expect(look(set({ replicas: 2, podManagementPolicy: "Parallel" }), "0:v2 01:v2 02:v2").todo).toBe("+1:v2");
+  expect(sync(set({ replicas: 2, podManagementPolicy: "Parallel" }), "0:v2 01:v2 02:v2").todo).toBe("+1:v2");
 });

@@ -1,5 +1,4 @@
-// What a StatefulSet should do about its pods
-// (k8s.io/kubernetes/pkg/controller/statefulset, stateful_set_control.go).
+// Decides which pods a StatefulSet creates and deletes (k8s.io/kubernetes/pkg/controller/statefulset, stateful_set_control.go).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as appsV1 from "../../api/gen/apps/v1.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -7,10 +6,10 @@ import { condition, isReady } from "../../api/rules/conditions.ts";
 import { isTerminal } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { statefulSets } from "../../client/resources.ts";
+import { controllerReference } from "../framework/controller-ref-manager.ts";
 import { REVISION_LABEL } from "../framework/history.ts";
-import { controllerReference } from "../framework/owners.ts";
+import { scaledValueFromIntOrPercent } from "../framework/int-or-percent.ts";
 import { isAvailable, podFromTemplate } from "../framework/pods.ts";
-import { scaled } from "../framework/scaled.ts";
 import { claimsOf } from "./claims.ts";
 
 type StatefulSet = appsV1.StatefulSet;
@@ -33,7 +32,7 @@ export interface StatefulPlan {
 
 export const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
 
-/** By which Services and people find this one pod. */
+/** The labels that select this one pod. */
 export const identityLabels = (set: StatefulSet, pod: Pick<coreV1.Pod, "metadata">): Record<string, string> => ({
   [POD_NAME_LABEL]: pod.metadata.name ?? "",
   "apps.kubernetes.io/pod-index": String(ordinalOf(set, pod)),
@@ -47,7 +46,7 @@ export function ordinalOf(set: StatefulSet, pod: Pick<coreV1.Pod, "metadata">): 
 
 export function reconcileStatefulSet(input: StatefulInput): StatefulPlan {
   const { set } = input;
-  const first = startOf(set);
+  const first = getStartOrdinal(set);
   const count = replicasOf(set);
   const replicas: Replicas = new Map();
   const condemned: coreV1.Pod[] = [];
@@ -60,39 +59,43 @@ export function reconcileStatefulSet(input: StatefulInput): StatefulPlan {
   condemned.sort((a, b) => ordinalOf(set, b)! - ordinalOf(set, a)!);
   const plan: StatefulPlan = { create: [], remove: [], status: statusOf(input, replicas, condemned) };
   // Each step waits for the one before it.
-  if (!set.metadata.deletionTimestamp && recreate(input, plan) && fill(input, replicas, plan) && scaleDown(input, condemned, plan))
-    replaceOld(input, replicas, plan);
-  finishUpdate(input, plan.status);
+  if (
+    !set.metadata.deletionTimestamp &&
+    recreate(input, plan) &&
+    processReplicas(input, replicas, plan) &&
+    processCondemned(input, condemned, plan)
+  )
+    rollingUpdate(input, replicas, plan);
+  completeRollingUpdate(input, plan.status);
   return plan;
 }
 
-/** Pods that are wanted and there, by index, which is the ordinal less that of the first. */
+/** The existing pods in the desired range, by ordinal minus the start ordinal. */
 type Replicas = Map<number, coreV1.Pod>;
 
-/** Pods that are made at once: a set may want any number of them, and each new one has it looked at again. */
-const BURST = 500;
+/** The maximum number of pods that one sync creates. Their watch events trigger the next sync. */
+const MAX_BATCH_SIZE = 500;
 
-/** Whether the set wants a pod of this name. */
-export function isWanted(set: StatefulSet, pod: coreV1.Pod): boolean {
-  const index = ordinalOf(set, pod)! - startOf(set);
+export function podInOrdinalRange(set: StatefulSet, pod: coreV1.Pod): boolean {
+  const index = ordinalOf(set, pod)! - getStartOrdinal(set);
   return index >= 0 && index < replicasOf(set);
 }
 
-const startOf = (set: StatefulSet) => set.spec.ordinals?.start ?? 0;
+const getStartOrdinal = (set: StatefulSet) => set.spec.ordinals?.start ?? 0;
 const replicasOf = (set: StatefulSet) => set.spec.replicas ?? 1;
 const isOrdered = (set: StatefulSet) => set.spec.podManagementPolicy !== "Parallel";
 const isRolling = (set: StatefulSet) => (set.spec.updateStrategy?.type ?? "RollingUpdate") === "RollingUpdate";
 const isHealthy = ({ set, now }: StatefulInput, pod: coreV1.Pod) =>
   isRunning(pod) && !pod.metadata.deletionTimestamp && isAvailable(pod, set.spec.minReadySeconds ?? 0, now);
 
-/** Makes the pods that are missing; in order, each when those before it are well. Returns whether that is done. */
-function fill(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): boolean {
+/** Creates missing pods. With OrderedReady, each waits until its predecessors are healthy. Returns whether the step is done. */
+function processReplicas(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): boolean {
   const ordered = isOrdered(input.set);
   for (let index = 0; index < replicasOf(input.set); index++) {
-    if (plan.create.length === BURST) return false;
+    if (plan.create.length === MAX_BATCH_SIZE) return false;
     const pod = replicas.get(index);
-    if (!pod) plan.create.push(newPod(input, startOf(input.set) + index));
-    // One that has ended, however, comes back once its name is free.
+    if (!pod) plan.create.push(newPod(input, getStartOrdinal(input.set) + index));
+    // A failed or succeeded pod is deleted, and recreated once its name is free.
     else if (isTerminal(pod) && !pod.metadata.deletionTimestamp) plan.remove.push(pod);
     else if (isHealthy(input, pod)) continue;
     if (ordered) return false;
@@ -100,15 +103,15 @@ function fill(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): boo
   return true;
 }
 
-/** Takes away the pods beyond the wanted number, highest first; in order, one at a time. Returns whether that is done. */
-function scaleDown(input: StatefulInput, condemned: readonly coreV1.Pod[], plan: StatefulPlan): boolean {
+/** Deletes condemned pods, highest ordinal first, and one at a time with OrderedReady. Returns whether the step is done. */
+function processCondemned(input: StatefulInput, condemned: readonly coreV1.Pod[], plan: StatefulPlan): boolean {
   if (!isOrdered(input.set)) {
     plan.remove.push(...condemned.filter((pod) => !pod.metadata.deletionTimestamp));
     return true;
   }
   const [highest] = condemned;
   if (!highest) return true;
-  // Of those that are not well only the lowest may go: the others wait until it is, as they would on their way up.
+  // An unhealthy pod may be deleted only if no condemned pod below it is unhealthy.
   const lowestUnhealthy = condemned.findLast((pod) => !isHealthy(input, pod));
   if (!highest.metadata.deletionTimestamp && (isHealthy(input, highest) || highest === lowestUnhealthy)) plan.remove.push(highest);
   return false;
@@ -116,36 +119,36 @@ function scaleDown(input: StatefulInput, condemned: readonly coreV1.Pod[], plan:
 
 const isOld = ({ update }: StatefulInput, pod: coreV1.Pod): boolean => pod.metadata.labels?.[REVISION_LABEL] !== update.name;
 
-/** Takes away pods of another revision from the top, as many as may be missing at a time. */
-function replaceOld(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): void {
+/** Deletes outdated pods from the highest ordinal down, within maxUnavailable. */
+function rollingUpdate(input: StatefulInput, replicas: Replicas, plan: StatefulPlan): void {
   const { set, gates } = input;
   const wanted = replicasOf(set);
   if (!isRolling(set)) return;
   // The partition counts from the first pod, whatever its ordinal.
   const { partition = 0, maxUnavailable = 1 } = set.spec.updateStrategy?.rollingUpdate ?? {};
   const highestFirst = [...replicas].sort(([a], [b]) => b - a).filter(([index]) => index >= partition);
-  const isDue = (pod: coreV1.Pod): boolean => !pod.metadata.deletionTimestamp && !isTerminal(pod) && isOld(input, pod);
+  const needsUpdate = (pod: coreV1.Pod): boolean => !pod.metadata.deletionTimestamp && !isTerminal(pod) && isOld(input, pod);
   if (!gates.enabled("MaxUnavailableStatefulSet")) {
-    // One at a time, and only pods above it have to be healthy: so a new template replaces a pod that a bad one broke.
-    const next = highestFirst.find(([, pod]) => isDue(pod) || !isHealthy(input, pod));
+    // Update one pod at a time. Only higher pods must be healthy, so a fixed template can replace a broken pod.
+    const next = highestFirst.find(([, pod]) => needsUpdate(pod) || !isHealthy(input, pod));
     const above = highestFirst.filter(([index]) => next !== undefined && index > next[0]);
-    if (next && isDue(next[1]) && above.length === wanted - 1 - next[0]) plan.remove.push(next[1]);
+    if (next && needsUpdate(next[1]) && above.length === wanted - 1 - next[0]) plan.remove.push(next[1]);
     return;
   }
   // From 1.38 on, pods below the partition count neither for a percentage nor as unavailable.
   const lowest = gates.atLeast("1.38") ? Math.min(partition, wanted) : 0;
   const counted = wanted - lowest;
   const healthy = [...replicas].filter(([index, pod]) => index >= lowest && isHealthy(input, pod)).length;
-  const room = Math.max(1, scaled(maxUnavailable, counted, false)) - (counted - healthy);
-  const due = highestFirst.map(([, pod]) => pod).filter(isDue);
+  const allowed = Math.max(1, scaledValueFromIntOrPercent(maxUnavailable, counted, false)) - (counted - healthy);
+  const outdated = highestFirst.map(([, pod]) => pod).filter(needsUpdate);
   // Replacing an unavailable pod costs no availability. An ordered set gets here only while it has none.
   plan.remove.push(
-    ...due.filter((pod) => !isHealthy(input, pod)),
-    ...due.filter((pod) => isHealthy(input, pod)).slice(0, Math.max(0, room)),
+    ...outdated.filter((pod) => !isHealthy(input, pod)),
+    ...outdated.filter((pod) => isHealthy(input, pod)).slice(0, Math.max(0, allowed)),
   );
 }
 
-/** With the strategy Recreate, all old pods go before a new one comes. Returns whether none is left. */
+/** The Recreate strategy deletes all old pods before it creates any. Returns whether none is left. */
 function recreate(input: StatefulInput, plan: StatefulPlan): boolean {
   if (input.set.spec.updateStrategy?.type !== "Recreate") return true;
   const old = input.pods.filter((pod) => isOld(input, pod));
@@ -198,8 +201,8 @@ function statusOf(input: StatefulInput, replicas: Replicas, condemned: readonly 
   };
 }
 
-/** Once all the pods that are wanted are of the new revision and ready, it is the current one. */
-function finishUpdate(input: StatefulInput, status: appsV1.StatefulSetStatus): void {
+/** The update revision becomes current once all desired pods are updated and ready. */
+function completeRollingUpdate(input: StatefulInput, status: appsV1.StatefulSetStatus): void {
   const { set, gates } = input;
   if (!isRolling(set) && !gates.atLeast("1.37")) return;
   const wanted = replicasOf(set);
@@ -214,7 +217,7 @@ function finishUpdate(input: StatefulInput, status: appsV1.StatefulSetStatus): v
 function newPod(input: StatefulInput, ordinal: number): { pod: coreV1.Pod; claims: coreV1.PersistentVolumeClaim[] } {
   const { set } = input;
   const rolling = set.spec.updateStrategy?.rollingUpdate;
-  const kept = startOf(set) + (rolling ? (rolling.partition ?? 0) : (set.status?.currentReplicas ?? 0));
+  const kept = getStartOrdinal(set) + (rolling ? (rolling.partition ?? 0) : (set.status?.currentReplicas ?? 0));
   const old = isRolling(set) && ordinal < kept;
   const revision = old ? input.current : input.update;
   const name = `${set.metadata.name}-${ordinal}`;

@@ -1,4 +1,4 @@
-// Keeps claims, volumes and their classes until nobody uses them
+// Protects PVCs, PVs and VolumeAttributesClasses from deletion while they are in use
 // (pkg/controller/volume/{pvcprotection,pvprotection,vacprotection}).
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
@@ -15,22 +15,22 @@ import {
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
 import { update, updateStatus } from "../framework/write.ts";
-import { changedFinalizers, claimsInUse, claimsOf, withUnused } from "./core.ts";
+import { changedFinalizers, claimsInUse, protectedClaims, withUnused } from "./core.ts";
 
-interface Kept<T> {
+interface ProtectedResource<T> {
   readonly name: string;
   readonly of: Collection<T>;
   readonly finalizer: string;
   isUsed(object: T): boolean | Promise<boolean>;
-  /** The object with a new status; undefined where it stays. */
+  /** Returns the object with a new status, or undefined if it is up to date. */
   withStatus?(object: T): T | undefined;
-  /** Calls back with the keys of what somebody may use no more. */
-  onRelease?(look: (keys: readonly string[]) => void): void;
+  /** Registers a callback for the keys of objects that may have become unused. */
+  onRelease?(enqueue: (keys: readonly string[]) => void): void;
 }
 
-function protection<T extends KubeObject>(
+function protectionController<T extends KubeObject>(
   ctx: ControllerContext,
-  { name, of, finalizer, isUsed, withStatus, onRelease }: Kept<T>,
+  { name, of, finalizer, isUsed, withStatus, onRelease }: ProtectedResource<T>,
 ): Controller {
   const sink = ctx.events(name);
   const all = ctx.informers.for(of);
@@ -40,55 +40,55 @@ function protection<T extends KubeObject>(
       const object = all.lister.get(key);
       const finalizers = object && changedFinalizers(object, finalizer, object.metadata.deletionTimestamp ? await isUsed(object) : true);
       if (finalizers) await execute(ctx.transport, sink, update(of, { ...object, metadata: { ...object.metadata, finalizers } }));
-      // After a write the informer brings the object back here.
+      // After a write, the watch event requeues the object.
       const changed = object && !finalizers ? withStatus?.(object) : undefined;
       if (changed) await execute(ctx.transport, sink, updateStatus(of, changed));
     },
     queueOptions(ctx, 2),
   );
-  const look = (object: T) => queue.add(keyOf(object));
-  all.on({ add: look, update: (_, now) => look(now) });
+  const enqueue = (object: T) => queue.add(keyOf(object));
+  all.on({ add: enqueue, update: (_, now) => enqueue(now) });
   onRelease?.((keys) => {
     for (const key of keys) queue.add(key);
   });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }
 
-export function claimProtection(ctx: ControllerContext): Controller {
+export function pvcProtectionController(ctx: ControllerContext): Controller {
   const running = ctx.informers.for(pods);
-  running.addIndex("kept claims", claimsOf);
+  running.addIndex("kept claims", protectedClaims);
   const marksUnused = ctx.gates.enabled("PersistentVolumeClaimUnusedSinceTime");
   const usedBy = marksUnused ? claimsInUse : () => [];
   running.addIndex("used claims", usedBy);
-  return protection<core.PersistentVolumeClaim>(ctx, {
+  return protectionController<core.PersistentVolumeClaim>(ctx, {
     name: "persistentvolumeclaim-protection-controller",
     of: persistentVolumeClaims,
     finalizer: storageFinalizers.persistentvolumeclaims,
     async isUsed(claim) {
       const key = keyOf(claim);
       if (running.lister.byIndex("kept claims", key).length > 0) return true;
-      // Data goes with the claim: a pod that the cache has not seen yet keeps it, too.
+      // Deleting a PVC can delete its data, so also check for pods that the cache has not seen.
       const { items } = await ctx.transport.list<core.Pod>({ ...pods, namespace: claim.metadata.namespace });
-      return items.some((pod) => claimsOf(pod).includes(key));
+      return items.some((pod) => protectedClaims(pod).includes(key));
     },
     withStatus: (claim) =>
       marksUnused ? withUnused(claim, running.lister.byIndex("used claims", keyOf(claim)).length > 0, ctx.clock.now()) : undefined,
-    onRelease(look) {
-      const changed = (pod: core.Pod) => look([...claimsOf(pod), ...usedBy(pod)]);
-      running.on({ add: (pod) => look(usedBy(pod)), update: changed, delete: changed });
+    onRelease(enqueue) {
+      const changed = (pod: core.Pod) => enqueue([...protectedClaims(pod), ...usedBy(pod)]);
+      running.on({ add: (pod) => enqueue(usedBy(pod)), update: changed, delete: changed });
     },
   });
 }
 
-export const volumeProtection = (ctx: ControllerContext): Controller =>
-  protection<core.PersistentVolume>(ctx, {
+export const pvProtectionController = (ctx: ControllerContext): Controller =>
+  protectionController<core.PersistentVolume>(ctx, {
     name: "persistentvolume-protection-controller",
     of: persistentVolumes,
     finalizer: storageFinalizers.persistentvolumes,
     isUsed: (volume) => volume.status?.phase === "Bound",
   });
 
-export function attributesClassProtection(ctx: ControllerContext): Controller {
+export function vacProtectionController(ctx: ControllerContext): Controller {
   const claims = ctx.informers.for(persistentVolumeClaims);
   const volumes = ctx.informers.for(persistentVolumes);
   const classesOf = (c: core.PersistentVolumeClaim) =>
@@ -98,15 +98,15 @@ export function attributesClassProtection(ctx: ControllerContext): Controller {
       c.status?.modifyVolumeStatus?.targetVolumeAttributesClassName,
     ].filter((name) => name !== undefined);
   const classOf = (v: core.PersistentVolume) => (v.spec.volumeAttributesClassName ? [v.spec.volumeAttributesClassName] : []);
-  return protection<storage.VolumeAttributesClass>(ctx, {
+  return protectionController<storage.VolumeAttributesClass>(ctx, {
     name: "volumeattributesclass-protection-controller",
     of: volumeAttributesClasses,
     finalizer: storageFinalizers.volumeattributesclasses,
     isUsed: ({ metadata: { name } }) =>
       claims.lister.list().some((c) => classesOf(c).includes(name!)) || volumes.lister.list().some((v) => classOf(v).includes(name!)),
-    onRelease(look) {
-      claims.on({ update: (before) => look(classesOf(before)), delete: (c) => look(classesOf(c)) });
-      volumes.on({ update: (before) => look(classOf(before)), delete: (v) => look(classOf(v)) });
+    onRelease(enqueue) {
+      claims.on({ update: (before) => enqueue(classesOf(before)), delete: (c) => enqueue(classesOf(c)) });
+      volumes.on({ update: (before) => enqueue(classOf(before)), delete: (v) => enqueue(classOf(v)) });
     },
   });
 }

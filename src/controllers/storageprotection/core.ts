@@ -6,17 +6,17 @@ import { isTerminal } from "../../api/rules/pods.ts";
 import { timestamp } from "../../api/rules/time.ts";
 
 /**
- * Keys of the claims that a pod keeps, also when it has ended: one that has no node yet won't start with a claim that goes.
- * A claim of its own goes before it, once the kubelet is done with the pod.
+ * The keys of the PVCs whose deletion the pod blocks, even after it has finished. An unscheduled pod blocks none,
+ * because it cannot start with a terminating PVC. Ephemeral PVCs are free once the kubelet has shut the pod down.
  */
-export function claimsOf({ metadata, spec }: core.Pod): string[] {
+export function protectedClaims({ metadata, spec }: core.Pod): string[] {
   if (!spec.nodeName) return [];
   const isShutDown = metadata.deletionTimestamp !== undefined && metadata.deletionGracePeriodSeconds === 0;
   const kept = (spec.volumes ?? []).filter((volume) => !(volume.ephemeral && isShutDown));
   return kept.flatMap((volume) => claimOf({ metadata }, volume) ?? []).map((name) => `${metadata.namespace}/${name}`);
 }
 
-/** What an object's finalizers become; undefined where they stay. */
+/** Returns the new finalizers, or undefined if they are up to date. */
 export function changedFinalizers({ metadata }: KubeObject, finalizer: string, isUsed: boolean): string[] | undefined {
   const { finalizers = [], deletionTimestamp } = metadata;
   const has = finalizers.includes(finalizer);
@@ -36,7 +36,7 @@ export function claimsInUse(pod: core.Pod): string[] {
   return (spec.volumes ?? []).flatMap((volume) => claimOf(pod, volume) ?? []).map((name) => `${metadata.namespace}/${name}`);
 }
 
-/** The bound claim with its condition Unused up to date; undefined where it is. */
+/** Updates the Unused condition of a bound PVC. Returns undefined if it is up to date. */
 export function withUnused(claim: core.PersistentVolumeClaim, isUsed: boolean, now: number): core.PersistentVolumeClaim | undefined {
   const next = isUsed
     ? ({ status: "False", reason: "PodUsingPVC", message: "A pod is currently referencing this PVC" } as const)

@@ -1,4 +1,4 @@
-// What a StorageVersionMigration says of itself as it goes on (KEP-4192). Pure.
+// The status conditions of a StorageVersionMigration and of its CRD (KEP-4192).
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type { CustomResourceDefinition, CustomResourceDefinitionStatus } from "../../api/gen/apiextensions/v1.ts";
 import type { StorageVersionMigration } from "../../api/gen/storagemigration/v1.ts";
@@ -10,7 +10,7 @@ const reasons = {
   Failed: "StorageVersionMigrationFailed",
 } as const;
 
-/** What 1.36 and later say instead. */
+/** The reasons and messages since 1.36. */
 const explanations: Partial<Record<keyof typeof reasons | "Ended", { reason?: string; message: string }>> = {
   Running: { reason: "MigrationRunning", message: "The migration is running" },
   Ended: { reason: "MigrationCompleted", message: "Migration completed" },
@@ -20,8 +20,8 @@ const explanations: Partial<Record<keyof typeof reasons | "Ended", { reason?: st
 export const hasEnded = ({ status }: StorageVersionMigration): boolean =>
   status?.conditions?.some((c) => (c.type === "Succeeded" || c.type === "Failed") && c.status === "True") ?? false;
 
-/** The migration in its next state; one that ends runs no more. */
-export function inState(
+/** Sets the condition `type`. A terminal condition also sets Running to False. */
+export function withCondition(
   migration: StorageVersionMigration,
   type: keyof typeof reasons,
   now: number,
@@ -39,7 +39,8 @@ export function inState(
 }
 
 /** Whether an object was last written before a migration began. Revisions go beyond 2^53. */
-export const isOlder = (resourceVersion: string | undefined, began: string): boolean => BigInt(resourceVersion ?? 0) <= BigInt(began);
+export const isOlder = (resourceVersion: string | undefined, startVersion: string): boolean =>
+  BigInt(resourceVersion ?? 0) <= BigInt(startVersion);
 
 const MIGRATING = "StorageMigrating";
 
@@ -47,7 +48,7 @@ const MIGRATING = "StorageMigrating";
  * The fields of a CRD's status that change when a migration of its objects starts or ends; undefined if none do.
  * Old versions leave storedVersions only if this migration has seen the CRD unchanged from start to end.
  */
-export function definitionStatus(
+export function crdStatus(
   { metadata: { generation }, spec, status }: CustomResourceDefinition,
   migration: string,
   state: keyof typeof reasons,

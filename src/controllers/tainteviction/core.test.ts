@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { type Eviction, nextEviction, step } from "./core.ts";
+import { type Eviction, nextEviction, processPodOnNode } from "./core.ts";
 
 const now = Date.UTC(2026, 0, 1);
 
@@ -16,7 +16,7 @@ describe("a NoExecute taint", () => {
     return next && (next.at - now) / 1000;
   };
 
-  test("evicts at once what does not tolerate it, later what does for a while, never what does for good", () => {
+  test("evicts a pod at once, after tolerationSeconds or never, depending on its tolerations", () => {
     expect(seconds(undefined, pod("p"), [taint("a")])).toBe(0);
     expect(seconds(undefined, pod("p", for300), [taint("a")])).toBe(300);
     expect(seconds(undefined, pod("p", { ...for300, tolerationSeconds: -5 }), [taint("a")])).toBe(0);
@@ -27,22 +27,22 @@ describe("a NoExecute taint", () => {
     expect(seconds(undefined, pod("p"), [taint("a", { effect: "NoSchedule" })])).toBeUndefined();
   });
 
-  test("gives its time to each pod from when both are there, whatever the age of the taint", () => {
+  test("counts tolerationSeconds from when pod and taint are first seen together, whatever the taint's age", () => {
     const old = taint("a", { timeAdded: new Date(now - 3_600_000).toISOString() });
     const first = nextEviction(undefined, pod("p", for300), [old], now);
     expect(seconds(first, pod("p", for300), [old])).toBe(300);
-    // Looks in between do not put it off, nor does another taint in its place.
+    // Neither further syncs nor a replaced taint postpone the eviction.
     expect(seconds(first, pod("p", for300), [old], 200)).toBe(300);
     expect(seconds(first, pod("p", for300, { ...for300, key: "b" }), [taint("b")], 200)).toBe(300);
     expect(seconds(first, pod("p", for300, { ...for300, key: "b", tolerationSeconds: 10 }), [old, taint("b")], 200)).toBe(300);
     // Only a taint that is not tolerated brings it forward.
     expect(seconds(first, pod("p", for300), [old, taint("b")], 200)).toBe(200);
-    // A pod made anew under the same name begins again.
+    // The period restarts for a recreated pod.
     expect(seconds(first, pod("q", for300), [old], 200)).toBe(500);
   });
 });
 
-describe("a look at a pod", () => {
+describe("syncing a pod", () => {
   const taint = { key: "a", effect: "NoExecute" as const };
   const node: coreV1.Node = { metadata: { name: "n" }, spec: { taints: [taint] } };
   const pod = (more: Partial<coreV1.Pod["metadata"]> = {}, seconds = 300): coreV1.Pod => ({
@@ -65,7 +65,7 @@ describe("a look at a pod", () => {
       node,
       { writes: [{ op: "event" }, { op: "patch", subresource: "status" }, { op: "delete" }] },
     ],
-    ["is on a node that nobody knows", due(9), pod(), undefined, { due: undefined, writes: [] }],
+    ["is on an unknown node", due(9), pod(), undefined, { due: undefined, writes: [] }],
     ["has time left", undefined, pod(), node, { due: due(301_000), writes: [], requeueAfter: 300_000 }],
     ["keeps the time that it had", due(5000), pod(), node, { due: due(5000), writes: [], requeueAfter: 4000 }],
     [
@@ -90,6 +90,6 @@ describe("a look at a pod", () => {
       { due: undefined, writes: [{ message: "Marking for deletion Pod ns/p" }, { op: "patch", subresource: "status" }, { op: "delete" }] },
     ],
   ])("that %s", (_, before, p, on, next) => {
-    expect(step(before, { pod: p, node: on, elapsed: 1000, now })).toMatchObject(next);
+    expect(processPodOnNode(before, { pod: p, node: on, elapsed: 1000, now })).toMatchObject(next);
   });
 });

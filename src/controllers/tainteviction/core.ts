@@ -1,22 +1,21 @@
-// When a pod has to leave a node for its NoExecute taints, and how it is told
-// (k8s.io/kubernetes/pkg/controller/tainteviction).
+// Decides when a node's NoExecute taints evict a pod (k8s.io/kubernetes/pkg/controller/tainteviction).
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { disruptionTarget } from "../../api/rules/pods.ts";
 import { tolerates } from "../../api/rules/taints.ts";
 import { keyOf, pods } from "../../client/resources.ts";
 import { event, type Plan, patch, remove } from "../framework/write.ts";
 
-/** When a pod has to go. */
+/** A scheduled eviction. */
 export interface Eviction {
-  /** Of the pod: another may have its name by then. */
+  /** The pod's UID, because it may be recreated under the same name. */
   readonly uid: string;
   /** By the clock's elapsed time, in milliseconds. */
   readonly at: number;
 }
 
 /**
- * What becomes of a pod on a node with these taints; undefined when it may stay.
- * @param before What was said of it last. Its time runs from when pod and taint were first seen together.
+ * Returns the pod's eviction, or undefined if it tolerates the taints forever.
+ * @param before The previous result. The toleration period starts when pod and taint are first seen together.
  */
 export function nextEviction(
   before: Eviction | undefined,
@@ -39,14 +38,12 @@ export function nextEviction(
   return before?.uid === uid ? before : { uid, at: now + seconds * 1000 };
 }
 
-/** What there is to decide by. */
-export interface Seen {
+export interface PodInput {
   readonly pod: coreV1.Pod | undefined;
-  /** The one that the pod is on. */
   readonly node: coreV1.Node | undefined;
   /** By the clock's elapsed time, in milliseconds. */
   readonly elapsed: number;
-  /** For what is written, in milliseconds since the epoch. */
+  /** Wall-clock time for timestamps, in milliseconds since the epoch. */
   readonly now: number;
 }
 
@@ -56,14 +53,17 @@ const REASON = "DeletionByTaintManager";
 const isEvicted = ({ metadata, status }: coreV1.Pod): boolean =>
   !!metadata.deletionTimestamp && !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.reason === REASON);
 
-/** One look at a pod: what is remembered of it from now on, and what to do. `due` is what the last look remembered. */
-export function step(due: Eviction | undefined, { pod, node, elapsed, now }: Seen): Plan & { due: Eviction | undefined } {
+/** Returns the writes and the pod's scheduled eviction. `due` is the eviction from the previous sync. */
+export function processPodOnNode(due: Eviction | undefined, { pod, node, elapsed, now }: PodInput): Plan & { due: Eviction | undefined } {
   if (!pod || !node || isEvicted(pod)) return { due: undefined, writes: [] };
-  const tell = (message: string) => event(pods, pod, "Normal", "TaintManagerEviction", `${message} Pod ${keyOf(pod)}`);
+  const evictionEvent = (message: string) => event(pods, pod, "Normal", "TaintManagerEviction", `${message} Pod ${keyOf(pod)}`);
   const eviction = nextEviction(due, pod, node.spec?.taints ?? [], elapsed);
-  if (!eviction) return { due: undefined, writes: due ? [tell("Cancelling deletion of")] : [] };
+  if (!eviction) return { due: undefined, writes: due ? [evictionEvent("Cancelling deletion of")] : [] };
   if (eviction.at > elapsed) return { due: eviction, writes: [], requeueAfter: eviction.at - elapsed };
   const condition = disruptionTarget(pod, REASON, "Taint manager: deleting due to NoExecute taint", now);
   const body = { metadata: { uid: pod.metadata.uid }, status: { conditions: [condition] } };
-  return { due: undefined, writes: [tell("Marking for deletion"), patch(pods, pod, "strategic", body, "status"), remove(pods, pod)] };
+  return {
+    due: undefined,
+    writes: [evictionEvent("Marking for deletion"), patch(pods, pod, "strategic", body, "status"), remove(pods, pod)],
+  };
 }

@@ -1,5 +1,5 @@
-// Tells kubelets how long they may use a Secret or ConfigMap without asking again, which
-// is longer the more nodes there are (k8s.io/kubernetes/pkg/controller/ttl).
+// Annotates nodes with how long kubelets may cache Secrets and ConfigMaps, which grows with the cluster's size
+// (k8s.io/kubernetes/pkg/controller/ttl).
 import { keyOf, nodes } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, execute, queueOptions } from "../framework/context.ts";
@@ -7,20 +7,20 @@ import { patch } from "../framework/write.ts";
 
 const ANNOTATION = "node.alpha.kubernetes.io/ttl";
 
-/** Each begins before the one below it ends, so that a cluster at the border does not change all of its nodes again and again. */
-const steps = [
-  { least: 0, most: 100, seconds: 0 },
-  { least: 90, most: 500, seconds: 15 },
-  { least: 450, most: 1000, seconds: 30 },
-  { least: 900, most: 2000, seconds: 60 },
-  { least: 1800, most: Number.POSITIVE_INFINITY, seconds: 300 },
+/** The ranges overlap, so that the TTL does not flap at a boundary. */
+const ttlBoundaries = [
+  { sizeMin: 0, sizeMax: 100, seconds: 0 },
+  { sizeMin: 90, sizeMax: 500, seconds: 15 },
+  { sizeMin: 450, sizeMax: 1000, seconds: 30 },
+  { sizeMin: 900, sizeMax: 2000, seconds: 60 },
+  { sizeMin: 1800, sizeMax: Number.POSITIVE_INFINITY, seconds: 300 },
 ] as const;
 
-/** @param before The step that holds until now. */
-export function stepOf(count: number, before = 0): number {
+/** Returns an index into `ttlBoundaries`. `before` is the current one. */
+export function boundaryStep(count: number, before = 0): number {
   let step = before;
-  while (count > steps[step]!.most) step++;
-  while (count < steps[step]!.least) step--;
+  while (count > ttlBoundaries[step]!.sizeMax) step++;
+  while (count < ttlBoundaries[step]!.sizeMin) step--;
   return step;
 }
 
@@ -33,26 +33,26 @@ export function ttlController(ctx: ControllerContext): Controller {
     "ttlcontroller",
     async (name) => {
       const node = all.lister.get(name);
-      const seconds = String(steps[step]!.seconds);
+      const seconds = String(ttlBoundaries[step]!.seconds);
       if (!node || node.metadata.annotations?.[ANNOTATION] === seconds) return;
       await execute(ctx.transport, sink, patch(nodes, node, "merge", { metadata: { annotations: { [ANNOTATION]: seconds } } }));
     },
     queueOptions(ctx, 5),
   );
-  const look = (change: 1 | 0 | -1) => {
+  const updateNodeCount = (change: 1 | 0 | -1) => {
     count += change;
-    const next = stepOf(count, step);
+    const next = boundaryStep(count, step);
     if (next === step) return;
     step = next;
     for (const node of all.lister.list()) queue.add(keyOf(node));
   };
   all.on({
     add: (node) => {
-      look(1);
+      updateNodeCount(1);
       queue.add(keyOf(node));
     },
     update: (_, node) => queue.add(keyOf(node)),
-    delete: () => look(-1),
+    delete: () => updateNodeCount(-1),
   });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

@@ -26,15 +26,15 @@ export function ttlAfterFinishedController(ctx: ControllerContext, workers: numb
       const left = at - ctx.clock.now();
       if (left > 0) return { requeueAfter: left };
       const { uid, resourceVersion } = job.metadata;
-      // By its version: a ttl that was changed since must count.
+      // The resourceVersion precondition protects a Job whose TTL has just changed.
       await execute(ctx.transport, sink, remove(jobs, job, { propagationPolicy: "Foreground", preconditions: { uid, resourceVersion } }));
       return;
     },
     queueOptions(ctx, workers),
   );
-  const look = (job: batchV1.Job) => {
+  const enqueue = (job: batchV1.Job) => {
     if (expiry(job) !== undefined) queue.add(keyOf(job));
   };
-  all.on({ add: look, update: (_, job) => look(job) });
+  all.on({ add: enqueue, update: (_, job) => enqueue(job) });
   return { start: () => queue.start(), stop: () => queue.stop() };
 }

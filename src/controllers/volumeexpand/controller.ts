@@ -1,6 +1,5 @@
-// Tells of a claim that asks for more than its volume has who will see to it
-// (k8s.io/kubernetes/pkg/controller/volume/expand). Drivers bring a resizer of their
-// own; no volume that Kubernetes itself knows can grow.
+// Records an ExternalExpanding event on PVCs that request more than their capacity
+// (k8s.io/kubernetes/pkg/controller/volume/expand). Only a CSI driver's external resizer can expand a volume.
 import type * as core from "../../api/gen/core/v1.ts";
 import { compareQuantity } from "../../api/quantity.ts";
 import { referenceTo } from "../../client/events.ts";
@@ -8,7 +7,7 @@ import { keyOf, persistentVolumeClaims } from "../../client/resources.ts";
 import { WorkQueue } from "../../client/workqueue.ts";
 import { type Controller, type ControllerContext, queueOptions } from "../framework/context.ts";
 
-export const asksForMore = ({ spec, status }: core.PersistentVolumeClaim): boolean =>
+export const needsExpansion = ({ spec, status }: core.PersistentVolumeClaim): boolean =>
   status?.phase === "Bound" && compareQuantity(spec.resources?.requests?.storage ?? "0", status.capacity?.storage ?? "0") > 0;
 
 export function volumeExpandController(ctx: ControllerContext): Controller {
@@ -18,7 +17,7 @@ export function volumeExpandController(ctx: ControllerContext): Controller {
     "volume_expand",
     (key) => {
       const claim = claims.lister.get(key);
-      if (!claim || !asksForMore(claim)) return;
+      if (!claim || !needsExpansion(claim)) return;
       sink.event(
         referenceTo(claim, persistentVolumeClaims),
         "Normal",

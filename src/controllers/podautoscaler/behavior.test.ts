@@ -1,11 +1,11 @@
 import { expect, test } from "bun:test";
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
-import { History } from "./limits.ts";
+import { History } from "./behavior.ts";
 
 const FIVE_MINUTES = 300_000;
 const SECOND = 1000;
 
-/** An autoscaler that found `current` pods at second 0; each step gives what is wanted at a second, and takes what is allowed. */
+/** Starts with `current` pods at second 0. Each step proposes a replica count at a given second, and applies the result. */
 function run(
   current: number,
   behavior: autoscaling.HorizontalPodAutoscalerBehavior | undefined,
@@ -13,17 +13,17 @@ function run(
   max = 100,
 ) {
   const history = new History();
-  history.begin(0, current);
+  history.recordInitialRecommendation(0, current);
   let now = current;
   return steps.map(([at, wanted]) => {
-    const verdict = history.limit(at * SECOND, { current: now, wanted, min: 1, max }, FIVE_MINUTES, behavior);
-    if (verdict.replicas !== now) history.scaled(at * SECOND, now, verdict.replicas, behavior);
+    const verdict = history.normalizeDesiredReplicas(at * SECOND, { current: now, wanted, min: 1, max }, FIVE_MINUTES, behavior);
+    if (verdict.replicas !== now) history.storeScaleEvent(at * SECOND, now, verdict.replicas, behavior);
     now = verdict.replicas;
     return now;
   });
 }
 
-test("without rules it doubles at most, and takes pods away after five minutes without a higher wish", () => {
+test("without a behavior it at most doubles, and scales down after five minutes without a higher recommendation", () => {
   expect(
     run(3, undefined, [
       [15, 50],
@@ -47,7 +47,7 @@ test("without rules it doubles at most, and takes pods away after five minutes w
 
 const rules = (more: autoscaling.HPAScalingRules): autoscaling.HPAScalingRules => ({ stabilizationWindowSeconds: 0, ...more });
 
-test("policies limit what is added in their period", () => {
+test("policies limit the scale-up per period", () => {
   const four = rules({ policies: [{ type: "Pods", value: 4, periodSeconds: 60 }] });
   expect(
     run(2, { scaleUp: four }, [
@@ -65,7 +65,7 @@ test("policies limit what is added in their period", () => {
   expect(run(5, { scaleUp: rules({ policies: either, selectPolicy: "Disabled" }) }, [[0, 50]])).toEqual([5]);
 });
 
-test("policies limit what is taken away in their period", () => {
+test("policies limit the scale-down per period", () => {
   const policies: autoscaling.HPAScalingPolicy[] = [
     { type: "Pods", value: 2, periodSeconds: 60 },
     { type: "Percent", value: 50, periodSeconds: 60 },
@@ -87,7 +87,7 @@ test("policies limit what is taken away in their period", () => {
   expect(run(10, down({ selectPolicy: "Disabled" }), [[0, 1]])).toEqual([10]);
 });
 
-test("a window of its own holds the highest wish when going down, and the lowest when going up", () => {
+test("a stabilization window uses the highest recommendation to scale down, and the lowest to scale up", () => {
   const all: autoscaling.HPAScalingPolicy[] = [{ type: "Percent", value: 1000, periodSeconds: 1 }];
   const behavior = {
     scaleUp: { stabilizationWindowSeconds: 60, policies: all },

@@ -1,5 +1,5 @@
-// Whatever happens on the way, each controller comes to the same end, and never has more
-// pods than are allowed. A controller is a line of `stories`.
+// Each workload controller converges despite faults, and never exceeds its allowed number of pods. To test another
+// controller, add a row to `scenarios`.
 import { expect, test } from "bun:test";
 import type * as apps from "../api/gen/apps/v1.ts";
 import type * as batch from "../api/gen/batch/v1.ts";
@@ -22,22 +22,22 @@ import {
 import { seed, seeded } from "../testing/seed.ts";
 import { Cluster, kubelet } from "./testing.ts";
 
-interface Story<T extends KubeObject = KubeObject> {
+interface Scenario<T extends KubeObject = KubeObject> {
   controllers: string[];
   of: Collection<T>;
-  /** What the owner is like at first, on the way, and in the end. */
+  /** The owner's initial, intermediate and final specs. */
   specs: object[];
-  /** Pods that there may be of the owner as it is, of those that run or will. */
-  most(owner: T): number;
+  /** The maximum number of active pods for this spec. */
+  maxPods(owner: T): number;
   others?: (cluster: Cluster) => Promise<void>;
-  /** Also there from the start. */
+  /** Other objects that exist from the start. */
   world?: [Collection, KubeObject][];
 }
 
 const NAMESPACE = "default";
-/** Of each controller. */
+/** The number of random histories per controller. */
 const HISTORIES = 10;
-const DEATHS = 16;
+const CRASH_POINTS = 16;
 const labels = { app: "web" };
 const template = (image: string, spec: object = {}): core.PodTemplateSpec => ({
   metadata: { labels },
@@ -60,25 +60,30 @@ const never = { restartPolicy: "Never" };
 const replicas = (o: { spec?: { replicas?: number } }) => o.spec?.replicas ?? 1;
 
 // biome-ignore lint/suspicious/noExplicitAny: each story has a kind of its own.
-const stories: Record<string, Story<any>> = {
-  "a ReplicaSet": { controllers: ["replicaset"], of: replicaSets, specs: [sizes("v1", 3), sizes("v1", 1), sizes("v1", 5)], most: replicas },
+const scenarios: Record<string, Scenario<any>> = {
+  "a ReplicaSet": {
+    controllers: ["replicaset"],
+    of: replicaSets,
+    specs: [sizes("v1", 3), sizes("v1", 1), sizes("v1", 5)],
+    maxPods: replicas,
+  },
   "a ReplicationController": {
     controllers: ["replicationcontroller"],
     of: replicationControllers,
     specs: [3, 0, 4].map((n) => ({ selector: labels, template: template("v1"), replicas: n })),
-    most: replicas,
+    maxPods: replicas,
   },
   "a Deployment": {
     controllers: ["deployment", "replicaset"],
     of: deployments,
     specs: [sizes("v1", 3, rolling), sizes("v2", 2, rolling), sizes("v3", 4, rolling)],
-    most: (d: apps.Deployment) => replicas(d) + 1,
+    maxPods: (d: apps.Deployment) => replicas(d) + 1,
   },
   "a Deployment that recreates": {
     controllers: ["deployment", "replicaset"],
     of: deployments,
     specs: ["v1", "v2", "v3"].map((image) => sizes(image, 3, { strategy: { type: "Recreate" }, revisionHistoryLimit: 10 })),
-    most: replicas,
+    maxPods: replicas,
   },
   "a StatefulSet": {
     controllers: ["statefulset"],
@@ -88,33 +93,33 @@ const stories: Record<string, Story<any>> = {
       updateStrategy: { type: "RollingUpdate" },
       serviceName: "web",
     })),
-    most: replicas,
+    maxPods: replicas,
   },
   "a DaemonSet": {
     controllers: ["daemonset"],
     of: daemonSets,
     specs: ["v1", "v2", "v3"].map((image) => ({ selector, template: template(image), updateStrategy: { type: "RollingUpdate" } })),
-    most: () => 3,
+    maxPods: () => 3,
     world: ["a", "b", "c"].map((name) => [nodes as Collection, { metadata: { name }, spec: {} } as core.Node]),
   },
   "a Job": {
     controllers: ["job"],
     of: jobs,
     specs: [job(2), job(1), job(3)],
-    most: (j: batch.Job) => j.spec.parallelism ?? 1,
+    maxPods: (j: batch.Job) => j.spec.parallelism ?? 1,
     others: ends,
   },
   "an Indexed Job": {
     controllers: ["job"],
     of: jobs,
     specs: [2, 1, 3].map((n) => job(n, { completionMode: "Indexed", template: template("v1", never) })),
-    most: (j: batch.Job) => j.spec.parallelism ?? 1,
+    maxPods: (j: batch.Job) => j.spec.parallelism ?? 1,
     others: ends,
   },
 };
 
-/** What is left in the end, but for names and times. */
-function seen(cluster: Cluster, { of }: Story): unknown {
+/** The final state, without names and times. */
+function finalState(cluster: Cluster, { of }: Scenario): unknown {
   const status = (cluster.list(of)[0] as { status?: Record<string, unknown> } | undefined)?.status ?? {};
   const counts = Object.fromEntries(
     Object.entries(status).filter(([key, value]) => typeof value === "number" && !/Generation|collision|failed/.test(key)),
@@ -126,33 +131,33 @@ function seen(cluster: Cluster, { of }: Story): unknown {
   return { counts, running: running.sort() };
 }
 
-async function begin(story: Story, spec: object, lifetime?: number): Promise<Cluster> {
+async function begin(scenario: Scenario, spec: object, lifetime?: number): Promise<Cluster> {
   let most = 0;
-  const cluster: Cluster = new Cluster(story.controllers, {}, ({ list: _, ...c }) => {
-    const [owner] = cluster.list(story.of);
-    if (owner) most = Math.max(story.most(owner), mostLately(cluster, story));
+  const cluster: Cluster = new Cluster(scenario.controllers, {}, ({ list: _, ...c }) => {
+    const [owner] = cluster.list(scenario.of);
+    if (owner) most = Math.max(scenario.maxPods(owner), recentMaxPods(cluster, scenario));
     const running = cluster.list(pods).filter(isActive).length;
     return running > most ? `${running} pods, and ${most} are allowed (${c.writes} writes)` : undefined;
   });
-  for (const [of, object] of story.world ?? []) await resource(cluster.api, of, object.metadata.namespace).create(object);
+  for (const [of, object] of scenario.world ?? []) await resource(cluster.api, of, object.metadata.namespace).create(object);
   await cluster.start(lifetime);
-  await resource(cluster.api, story.of, NAMESPACE).create({ metadata: { name: "web" }, spec } as never);
+  await resource(cluster.api, scenario.of, NAMESPACE).create({ metadata: { name: "web" }, spec } as never);
   return cluster;
 }
 
-/** A change that the controllers can't have seen yet does not take pods away at once. */
-const mostLately = (cluster: Cluster, story: Story): number =>
-  Math.max(...cluster.api.writes.filter((w) => w.target.resource === story.of.resource).map((w) => story.most(w.object)), 0);
+/** Recent specs count too, because the controller may not have seen the latest one. */
+const recentMaxPods = (cluster: Cluster, scenario: Scenario): number =>
+  Math.max(...cluster.api.writes.filter((w) => w.target.resource === scenario.of.resource).map((w) => scenario.maxPods(w.object)), 0);
 
 const created = ({ api }: Cluster) => api.writes.filter((w) => w.verb === "create" && w.target.resource === "pods").length;
 
-for (const [name, story] of Object.entries(stories)) {
-  const others = story.others ?? kubelet();
-  const [first, last] = [story.specs[0]!, story.specs.at(-1)!];
+for (const [name, scenario] of Object.entries(scenarios)) {
+  const others = scenario.others ?? kubelet();
+  const [first, last] = [scenario.specs[0]!, scenario.specs.at(-1)!];
 
-  test(`${name} whose controller dies between any two writes has all, and nothing twice`, async () => {
+  test(`${name} creates every object exactly once if its controller crashes between any two writes`, async () => {
     const whole = async (lifetime?: number) => {
-      const cluster = await begin(story, first, lifetime);
+      const cluster = await begin(scenario, first, lifetime);
       const live = async () => {
         await cluster.settle(others);
         if (!cluster.isDead) return;
@@ -161,58 +166,62 @@ for (const [name, story] of Object.entries(stories)) {
       };
       try {
         await live();
-        await cluster.edit(story.of, "web", (o) => ({ ...o, spec: last }) as never);
+        await cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: last }) as never);
         await live();
-        expect([lifetime, cluster.wrongs]).toEqual([lifetime, []]);
-        return { end: seen(cluster, story), created: created(cluster), writes: cluster.writes };
+        expect([lifetime, cluster.violations]).toEqual([lifetime, []]);
+        return { end: finalState(cluster, scenario), created: created(cluster), writes: cluster.writes };
       } finally {
         await cluster.stop();
       }
     };
     const { writes, ...wanted } = await whole();
-    // All of a short life, and as many of a long one, which ones by the seed.
-    const stride = Math.ceil(writes / DEATHS);
+    // A short run crashes after every write. In a long run, the seed selects the crash points.
+    const stride = Math.ceil(writes / CRASH_POINTS);
     for (let lifetime = 1 + (seed % stride); lifetime < writes; lifetime += stride) {
       const { end, created: made } = await whole(lifetime);
       expect({ lifetime, end, created: made }).toEqual({ lifetime, ...wanted });
     }
   });
 
-  test(`${name} comes to the same end after whatever happens on the way`, async () => {
-    const clean = await begin(story, last);
+  test(`${name} converges to the same state despite faults`, async () => {
+    const clean = await begin(scenario, last);
     await clean.settle(others);
-    const wanted = seen(clean, story);
+    const wanted = finalState(clean, scenario);
     await clean.stop();
     for (let history = 0; history < HISTORIES; history++) {
       const random = seeded(seed * 1000 + history);
       const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
-      const cluster = await begin(story, first);
+      const cluster = await begin(scenario, first);
       const steps: (() => unknown)[] = [
         () => cluster.run(Math.floor(random() * 20)),
         () => cluster.run(Math.floor(random() * 20)),
         () => others(cluster),
         () => others(cluster),
-        () => cluster.hold(pick(["pods", story.of.resource, "replicasets", "controllerrevisions"])),
+        () => cluster.hold(pick(["pods", scenario.of.resource, "replicasets", "controllerrevisions"])),
         () => cluster.release(),
         () => cluster.fail({ when: pick(["before", "after"]) }),
-        () => cluster.edit(story.of, "web", (o) => ({ ...o, spec: pick(story.specs) }) as never),
-        // Somebody else writes, so that what the controllers have read is old.
-        () => cluster.edit(story.of, "web", (o) => touched(o, random())),
+        () => cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: pick(scenario.specs) }) as never),
+        // A concurrent write makes the controllers' caches stale.
+        () => cluster.edit(scenario.of, "web", (o) => touched(o, random())),
         async () => {
           const pod = pick(cluster.list(pods));
           if (pod) await cluster.edit(pods, pod.metadata.name!, (o) => touched(o, random()));
         },
         async () => {
           const pod = pick(cluster.list(pods).filter(isActive));
-          if (pod && !story.others) await resource(cluster.api, pods, NAMESPACE).delete(pod.metadata.name!);
+          if (pod && !scenario.others) await resource(cluster.api, pods, NAMESPACE).delete(pod.metadata.name!);
         },
         () => (random() < 0.3 ? cluster.restart() : undefined),
       ];
       try {
         for (let step = 0; step < 40; step++) await pick(steps)();
-        await cluster.edit(story.of, "web", (o) => ({ ...o, spec: last }) as never);
+        await cluster.edit(scenario.of, "web", (o) => ({ ...o, spec: last }) as never);
         await cluster.settle(others);
-        expect({ history, wrongs: cluster.wrongs, end: seen(cluster, story) }).toEqual({ history, wrongs: [], end: wanted });
+        expect({ history, violations: cluster.violations, end: finalState(cluster, scenario) }).toEqual({
+          history,
+          violations: [],
+          end: wanted,
+        });
       } finally {
         await cluster.stop();
       }
@@ -262,16 +271,16 @@ test("a CronJob whose controller dies between any two writes has one Job for eac
   }
 });
 
-test("a Deployment that is deleted takes all with it, whenever the controllers die", async () => {
-  const story = stories["a Deployment"]!;
+test("a deleted Deployment leaves no dependents, whenever the controllers crash", async () => {
+  const scenario = scenarios["a Deployment"]!;
   for (let history = 0; history < HISTORIES; history++) {
     const random = seeded(seed * 1000 + history);
-    const cluster = new Cluster([...story.controllers, "garbagecollector"]);
+    const cluster = new Cluster([...scenario.controllers, "garbagecollector"]);
     for (const of of [deployments, replicaSets, pods] as Collection[]) cluster.api.resources.push(of);
     await cluster.start();
     try {
       const mine = resource(cluster.api, deployments, NAMESPACE);
-      await mine.create({ metadata: { name: "web" }, spec: story.specs[0] as apps.DeploymentSpec });
+      await mine.create({ metadata: { name: "web" }, spec: scenario.specs[0] as apps.DeploymentSpec });
       for (let step = Math.floor(random() * 12); step > 0; step--) {
         await cluster.run(Math.floor(random() * 10));
         await kubelet()(cluster);

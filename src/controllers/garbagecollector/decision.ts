@@ -1,34 +1,31 @@
-// What becomes of an object, by what its owners are
-// (k8s.io/kubernetes/pkg/controller/garbagecollector, attemptToDeleteItem).
+// Decides from the state of an object's owners whether to delete it (k8s.io/kubernetes/pkg/controller/garbagecollector,
+// attemptToDeleteItem).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 
 export const FOREGROUND_FINALIZER = "foregroundDeletion";
 export const ORPHAN_FINALIZER = "orphan";
 
-/** There, gone, or there until its dependents are gone. */
+/** The owner exists, does not exist, or waits for its dependents in a foreground deletion. */
 export type OwnerState = "solid" | "dangling" | "waiting";
 
-export type Verdict =
+export type Decision =
   | { do: "nothing" }
   /** Some owners are gone and others are not: these references stay. */
   | { do: "unlink"; keep: metaV1.OwnerReference[] }
   | { do: "delete"; policy: "Background" | "Foreground" | "Orphan"; unblock: boolean };
 
-/**
- * @param owners Each owner reference with the state of whom it means.
- * @param dependentsDelete Whether one of its own dependents waits in a foreground deletion.
- */
-export function judge(
+/** @param dependentsDelete Whether one of the object's own dependents is in a foreground deletion. */
+export function decideDeletion(
   owners: readonly (readonly [metaV1.OwnerReference, OwnerState])[],
   finalizers: readonly string[],
   hasDependents: boolean,
   dependentsDelete: boolean,
-): Verdict {
+): Decision {
   if (owners.length === 0) return { do: "nothing" };
   const keep = owners.filter(([, state]) => state === "solid").map(([ref]) => ref);
   if (keep.length > 0) return keep.length === owners.length ? { do: "nothing" } : { do: "unlink", keep };
   if (owners.some(([, state]) => state === "waiting") && hasDependents) {
-    // A circle of blocking references would never end; this link of it gives way.
+    // A cycle of blocking references would deadlock, so unblock this object's references.
     return { do: "delete", policy: "Foreground", unblock: dependentsDelete };
   }
   if (finalizers.includes(ORPHAN_FINALIZER)) return { do: "delete", policy: "Orphan", unblock: false };

@@ -1,5 +1,4 @@
-// Controllers without pods of their own come to one end, too, whatever happens on the way:
-// caches that lag, writes that fail or whose answer is lost, other writers, and restarts.
+// Controllers that create no pods converge despite stale caches, failed writes, lost responses, concurrent writers and restarts.
 import { expect, test } from "bun:test";
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
@@ -28,21 +27,21 @@ import { Cluster } from "./testing.ts";
 
 const HISTORIES = 12;
 
-/** An object as it is in the end, and what it may be until then: undefined where it is not there. */
-interface Part {
+/** An object's final state, and the states that it may have earlier. Undefined means absent. */
+interface Fixture {
   of: Collection;
   object: object & { metadata: KubeObject["metadata"] };
   before?: (object | undefined)[];
 }
 
-interface Story {
+interface Scenario {
   controllers: string[];
-  parts: Part[];
-  /** What the controllers make, or write into. */
-  look: Collection[];
+  parts: Fixture[];
+  /** The resources that the controllers write. */
+  outputs: Collection[];
 }
 
-const part = <T extends KubeObject>(of: Collection<T>, object: T, ...before: (Partial<T> | undefined)[]): Part => ({
+const fixture = <T extends KubeObject>(of: Collection<T>, object: T, ...before: (Partial<T> | undefined)[]): Fixture => ({
   of: of as Collection,
   object,
   before,
@@ -56,15 +55,15 @@ const ready = (status: "True" | "False") => ({
   conditions: [{ type: "Ready" as const, status }],
 });
 const pod = (name: string, ...before: (Partial<core.Pod> | undefined)[]) =>
-  part<core.Pod>(
+  fixture<core.Pod>(
     pods,
     { metadata: meta(name, web), spec: { nodeName: "n1", containers: [{ name: "c" }] }, status: ready("True") },
     ...before,
   );
 const unready: Partial<core.Pod> = { status: ready("False") };
 const other: Partial<core.Pod> = { metadata: { labels: { app: "other" } } };
-const node = part<core.Node>(nodes, { metadata: { name: "n1" }, spec: {} });
-const service = part<core.Service>(
+const node = fixture<core.Node>(nodes, { metadata: { name: "n1" }, spec: {} });
+const service = fixture<core.Service>(
   services,
   { metadata: meta("web"), spec: { clusterIP: "10.96.0.1", selector: web.labels, ports: [{ port: 80 }] } },
   { spec: { clusterIP: "10.96.0.1", selector: { app: "other" }, ports: [{ port: 80 }] } },
@@ -72,29 +71,29 @@ const service = part<core.Service>(
 const csi = { driver: "disk.example.com", volumeHandle: "v" };
 const claimRef = { namespace: "default", name: "data" };
 
-const stories: Record<string, Story> = {
+const scenarios: Record<string, Scenario> = {
   "Endpoints and EndpointSlices": {
     controllers: ["endpoint", "endpointslice"],
     parts: [node, service, pod("a", unready, other), pod("b", unready, undefined), pod("c", other, undefined)],
-    look: [endpoints, endpointSlices] as Collection[],
+    outputs: [endpoints, endpointSlices] as Collection[],
   },
   "mirrored EndpointSlices": {
     controllers: ["endpointslicemirroring"],
     parts: [
-      part<core.Service>(services, { metadata: meta("db"), spec: { ports: [{ port: 1 }] } }, undefined),
-      part<core.Endpoints>(
+      fixture<core.Service>(services, { metadata: meta("db"), spec: { ports: [{ port: 1 }] } }, undefined),
+      fixture<core.Endpoints>(
         endpoints,
         { metadata: meta("db"), subsets: [{ addresses: [{ ip: "10.1.1.1" }], ports: [{ port: 1, protocol: "TCP" }] }] },
         { subsets: [] },
         undefined,
       ),
     ],
-    look: [endpointSlices] as Collection[],
+    outputs: [endpointSlices] as Collection[],
   },
   "a PodDisruptionBudget": {
     controllers: ["disruption"],
     parts: [
-      part(
+      fixture(
         podDisruptionBudgets,
         { metadata: meta("web"), spec: { minAvailable: 1, selector: { matchLabels: web.labels } } },
         { spec: { minAvailable: 3 } },
@@ -102,41 +101,41 @@ const stories: Record<string, Story> = {
       pod("a", unready, other),
       pod("b", undefined),
     ],
-    look: [podDisruptionBudgets] as Collection[],
+    outputs: [podDisruptionBudgets] as Collection[],
   },
   "what each namespace has": {
     controllers: ["serviceaccount", "root-ca-cert-publisher"],
     parts: [
-      part<core.Namespace>(namespaces, { metadata: { name: "default" }, spec: {} }),
-      part<core.Namespace>(namespaces, { metadata: { name: "b" }, spec: {} }, undefined),
+      fixture<core.Namespace>(namespaces, { metadata: { name: "default" }, spec: {} }),
+      fixture<core.Namespace>(namespaces, { metadata: { name: "b" }, spec: {} }, undefined),
     ],
-    look: [serviceAccounts, configMaps] as Collection[],
+    outputs: [serviceAccounts, configMaps] as Collection[],
   },
   "aggregated ClusterRoles": {
     controllers: ["clusterrole-aggregation"],
     parts: [
-      part(clusterRoles, {
+      fixture(clusterRoles, {
         metadata: { name: "all" },
         aggregationRule: { clusterRoleSelectors: [{ matchLabels: { part: "yes" } }] },
         rules: [],
       }),
-      part(
+      fixture(
         clusterRoles,
         { metadata: { name: "a", labels: { part: "yes" } }, rules: [{ verbs: ["get"], apiGroups: [""], resources: ["pods"] }] },
         { rules: [] },
       ),
-      part(
+      fixture(
         clusterRoles,
         { metadata: { name: "b", labels: { part: "yes" } }, rules: [{ verbs: ["get"], apiGroups: [""], resources: ["nodes"] }] },
         undefined,
       ),
     ],
-    look: [clusterRoles] as Collection[],
+    outputs: [clusterRoles] as Collection[],
   },
   "claims and their volumes": {
     controllers: ["persistentvolume-binder", "pvc-protection", "pv-protection"],
     parts: [
-      part<core.PersistentVolume>(persistentVolumes, {
+      fixture<core.PersistentVolume>(persistentVolumes, {
         metadata: { name: "pv" },
         spec: {
           capacity: { storage: "1Gi" },
@@ -145,32 +144,35 @@ const stories: Record<string, Story> = {
           persistentVolumeReclaimPolicy: "Retain",
         },
       }),
-      part<core.PersistentVolumeClaim>(persistentVolumeClaims, {
+      fixture<core.PersistentVolumeClaim>(persistentVolumeClaims, {
         metadata: meta("data"),
         spec: { accessModes: ["ReadWriteOnce"], storageClassName: "", resources: { requests: { storage: "1Gi" } } },
       }),
     ],
-    look: [persistentVolumes, persistentVolumeClaims] as Collection[],
+    outputs: [persistentVolumes, persistentVolumeClaims] as Collection[],
   },
   "ResourceClaims of a pod": {
     controllers: ["resourceclaim-controller"],
     parts: [
-      part(resourceClaimTemplates, { metadata: meta("gpu"), spec: { spec: { devices: {} } } }, undefined),
-      part<core.Pod>(pods, {
+      fixture(resourceClaimTemplates, { metadata: meta("gpu"), spec: { spec: { devices: {} } } }, undefined),
+      fixture<core.Pod>(pods, {
         metadata: meta("a"),
         spec: { containers: [{ name: "c" }], resourceClaims: [{ name: "one", resourceClaimTemplateName: "gpu" }] },
       }),
     ],
-    look: [resourceClaims] as Collection[],
+    outputs: [resourceClaims] as Collection[],
   },
   "attached volumes": {
     controllers: ["attachdetach"],
     parts: [
-      part(csiDrivers, { metadata: { name: csi.driver }, spec: {} }),
-      part<core.PersistentVolume>(persistentVolumes, { metadata: { name: "pv" }, spec: { csi, claimRef, accessModes: ["ReadWriteOnce"] } }),
-      part<core.PersistentVolumeClaim>(persistentVolumeClaims, { metadata: meta("data"), spec: { volumeName: "pv" } }),
+      fixture(csiDrivers, { metadata: { name: csi.driver }, spec: {} }),
+      fixture<core.PersistentVolume>(persistentVolumes, {
+        metadata: { name: "pv" },
+        spec: { csi, claimRef, accessModes: ["ReadWriteOnce"] },
+      }),
+      fixture<core.PersistentVolumeClaim>(persistentVolumeClaims, { metadata: meta("data"), spec: { volumeName: "pv" } }),
       node,
-      part<core.Pod>(
+      fixture<core.Pod>(
         pods,
         {
           metadata: meta("a"),
@@ -179,14 +181,14 @@ const stories: Record<string, Story> = {
         undefined,
       ),
     ],
-    look: [volumeAttachments] as Collection[],
+    outputs: [volumeAttachments] as Collection[],
   },
-  "the TTL of nodes": { controllers: ["ttl"], parts: [node], look: [nodes] as Collection[] },
+  "the TTL of nodes": { controllers: ["ttl"], parts: [node], outputs: [nodes] as Collection[] },
 };
 
-/** What does not depend on when and in which order things were made. */
-function plain(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(plain).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
+/** Removes whatever depends on timing or order. */
+function normalize(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(normalize).sort((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
   if (typeof value !== "object" || value === null) return value;
   const { generateName, ...rest } = value as Record<string, unknown>;
   const chance = /^(uid|resourceVersion|creationTimestamp|lastTransitionTime|generation|observedGeneration|touched)$|trigger-time$/;
@@ -195,22 +197,22 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(
     kept
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([key, v]) => [key, plain(v)])
+      .map(([key, v]) => [key, normalize(v)])
       .filter(([, v]) => !isEmpty(v)),
   );
 }
 
-const seen = (cluster: Cluster, { look }: Story) => look.map((of) => plain(cluster.list(of)));
+const finalState = (cluster: Cluster, { outputs: look }: Scenario) => look.map((of) => normalize(cluster.list(of)));
 
-/** Makes the object so, or takes it away. */
-async function put(cluster: Cluster, { of, object }: Part, change: object | undefined = {}): Promise<void> {
+/** Creates, updates or deletes the object. */
+async function put(cluster: Cluster, { of, object }: Fixture, change: object | undefined = {}): Promise<void> {
   const { name = "", namespace } = object.metadata;
   const all = resource<KubeObject>(cluster.api, of, namespace);
   const present = cluster.list(of).find((o) => o.metadata.name === name && o.metadata.namespace === namespace);
   if (change === undefined) return void (present && (await all.delete(name, { gracePeriodSeconds: 0 })));
   const { metadata, ...next } = { ...object, ...change } as KubeObject & { status?: object };
   const labelled = { ...object.metadata, labels: { ...object.metadata.labels, ...metadata?.labels } };
-  // What others have written into the spec stays, as the apiserver keeps a claim's volume.
+  // Keep the spec fields of other writers, as the API server keeps a PVC's volumeName.
   const spec = (o: object) => (o as { spec?: object }).spec;
   const made = present
     ? await all.update({
@@ -225,31 +227,31 @@ async function put(cluster: Cluster, { of, object }: Part, change: object | unde
 
 const settings = { rootCaPem: "-----BEGIN CERTIFICATE-----" };
 
-for (const [name, story] of Object.entries(stories))
-  test(`${name} come to the same end whatever happens on the way`, async () => {
-    const clean = new Cluster(story.controllers, settings);
-    for (const p of story.parts) await put(clean, p);
+for (const [name, scenario] of Object.entries(scenarios))
+  test(`${name} converge to the same state despite faults`, async () => {
+    const clean = new Cluster(scenario.controllers, settings);
+    for (const p of scenario.parts) await put(clean, p);
     await clean.start();
     await clean.settle();
-    const wanted = seen(clean, story);
+    const wanted = finalState(clean, scenario);
     await clean.stop();
     expect(clean.writes).toBeGreaterThan(0);
     for (let history = 0; history < HISTORIES; history++) {
       const random = seeded(seed * 1000 + history);
       const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!;
-      const cluster = new Cluster(story.controllers, settings);
+      const cluster = new Cluster(scenario.controllers, settings);
       await cluster.start();
       const steps: (() => unknown)[] = [
         () => cluster.run(Math.floor(random() * 10)),
         () => {
-          const p = pick(story.parts);
+          const p = pick(scenario.parts);
           return put(cluster, p, pick([{}, {}, ...(p.before ?? [])]));
         },
-        () => cluster.hold(pick([...story.parts.map((p) => p.of.resource), ...story.look.map((of) => of.resource)])),
+        () => cluster.hold(pick([...scenario.parts.map((p) => p.of.resource), ...scenario.outputs.map((of) => of.resource)])),
         () => cluster.release(),
         () => cluster.fail({ when: pick(["before", "after"]) }),
         async () => {
-          const of = pick(story.look);
+          const of = pick(scenario.outputs);
           const found = pick(cluster.list(of));
           if (!found) return;
           const annotations = { ...found.metadata.annotations, touched: String(random()) };
@@ -262,9 +264,9 @@ for (const [name, story] of Object.entries(stories))
       ];
       try {
         for (let step = 0; step < 40; step++) await pick(steps)();
-        for (const p of story.parts) await put(cluster, p);
+        for (const p of scenario.parts) await put(cluster, p);
         await cluster.settle();
-        expect({ history, end: seen(cluster, story) }).toEqual({ history, end: wanted });
+        expect({ history, end: finalState(cluster, scenario) }).toEqual({ history, end: wanted });
       } finally {
         await cluster.stop();
       }

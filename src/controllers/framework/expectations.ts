@@ -1,6 +1,5 @@
-// What a controller has written and its cache does not show yet, so that it does
-// nothing twice. Takes the place of upstream's ControllerExpectations and
-// EndpointSliceTracker.
+// Tracks a controller's writes until its cache shows them, so that it repeats none. This takes the place of upstream's
+// ControllerExpectations and EndpointSliceTracker.
 import type { KubeObject } from "../../api/object.ts";
 import { StatusError } from "../../api/status.ts";
 import type { Clock } from "../../client/clock.ts";
@@ -9,7 +8,7 @@ import { keyOf } from "../../client/resources.ts";
 /** Milliseconds after which a waiting controller checks again: a relist can skip the event that would wake it. */
 export const RECHECK_INTERVAL = 10_000;
 /** Milliseconds after which a write is forgotten. Only a cache whose resource version went back needs this. */
-const WRITE_LIFETIME = 300_000;
+const EXPECTATIONS_TIMEOUT = 300_000;
 
 /** Orders resource versions, which are decimal numbers (KEP-5504). */
 export function compareVersions(a: string, b: string): number {
@@ -31,14 +30,14 @@ interface Write {
   since: number;
 }
 
-function shows(cache: Cache, { object, deleted }: Write): boolean {
+function isObserved(cache: Cache, { object, deleted }: Write): boolean {
   if (!deleted) return compareVersions(cache.resourceVersion, versionOf(object)) >= 0;
   const cached = cache.lister.get(keyOf(object))?.metadata;
   return cached?.uid !== object.metadata.uid || cached?.deletionTimestamp !== undefined;
 }
 
 /** Writes are kept by group, usually the key that the controller was working on. */
-export class UnseenWrites {
+export class Expectations {
   readonly #clock: Clock;
   readonly #groups = new Map<string, Map<string, Write>>();
   /** Groups with a request that may have been carried out although it failed. */
@@ -82,8 +81,8 @@ export class UnseenWrites {
   pending(group: string, cache: Cache): KubeObject[] {
     const writes = this.#groups.get(group);
     if (!writes) return [];
-    const expired = this.#clock.elapsed() - WRITE_LIFETIME;
-    for (const [uid, write] of writes) if (write.since < expired || shows(cache, write)) writes.delete(uid);
+    const expired = this.#clock.elapsed() - EXPECTATIONS_TIMEOUT;
+    for (const [uid, write] of writes) if (write.since < expired || isObserved(cache, write)) writes.delete(uid);
     if (writes.size === 0) this.#groups.delete(group);
     return Array.from(writes.values(), (write) => write.object);
   }

@@ -1,27 +1,27 @@
-// What each metric of an autoscaler asks for, and says in its status.
+// Computes the proposed replicas and the status for each type of metric.
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as meta from "../../api/gen/meta/v1.ts";
 import { fromMilli, toMilli } from "../../api/quantity.ts";
 import { selectorText } from "../framework/selector-text.ts";
 import {
-  byAverage,
-  byShare,
-  byTotal,
-  byUtilization,
+  calculateReplicas,
+  metricUsageRatio,
   type Proposal,
-  proposal,
+  perPodMetricReplicas,
   requestsOf,
+  resourceUtilizationRatio,
   type Sample,
   type Timing,
   type Tolerances,
-} from "./replicas.ts";
+  usageRatioReplicaCount,
+} from "./replica-calculator.ts";
 
-/** The metrics APIs of a cluster. All values are in thousandths; each throws when there are none. */
-export interface MetricsSource {
-  /** What the pods use of cpu or memory, as a whole or in one container. */
+/** A client of the metrics APIs. Values are in milli-units, and each method throws if there are none. */
+export interface MetricsClient {
+  /** Each pod's CPU or memory usage, in total or for one container. */
   resource(namespace: string, selector: string, resource: string, container?: string): Promise<Map<string, Sample>>;
-  /** A metric that the pods themselves have. */
+  /** Each pod's value of a custom metric. */
   pods(namespace: string, selector: string, metric: autoscaling.MetricIdentifier): Promise<Map<string, Sample>>;
   object(namespace: string, object: autoscaling.CrossVersionObjectReference, metric: autoscaling.MetricIdentifier): Promise<number>;
   external(namespace: string, name: string, selector: meta.LabelSelector | undefined): Promise<number>;
@@ -29,27 +29,26 @@ export interface MetricsSource {
 
 export interface Target {
   namespace: string;
-  /** As the scale subresource writes it. */
+  /** The scale subresource's `status.selector`. */
   selector: string;
   pods: readonly core.Pod[];
-  /** What is asked for, and what there is. */
   replicas: { spec: number; status: number };
   tolerances: Tolerances;
   timing: Timing;
 }
 
-export interface Measured {
+export interface MetricProposal {
   replicas: number;
   /** For events: "cpu resource utilization (percentage of request)". */
   name: string;
   status: autoscaling.MetricStatus;
 }
 
-/** A metric gave no answer. */
+/** A metric could not be read. */
 export class MetricError extends Error {
   override name = "MetricError";
   readonly reason: string;
-  /** What the condition says, which is less than the error of the whole. */
+  /** The message without its prefix, for the condition. */
   readonly detail: string;
   constructor(reason: string, prefix: string, cause: unknown) {
     const detail = cause instanceof Error ? cause.message : String(cause);
@@ -63,8 +62,8 @@ const quantity = (thousandths: number): string => fromMilli(Math.round(thousandt
 
 type Spec = autoscaling.MetricSpec;
 
-/** Says before an error what could not be had because of it. */
-async function about<T>(what: string, work: Promise<T>): Promise<T> {
+/** Prefixes the message of a rejection with `what`. */
+async function wrapError<T>(what: string, work: Promise<T>): Promise<T> {
   try {
     return await work;
   } catch (cause) {
@@ -72,41 +71,44 @@ async function about<T>(what: string, work: Promise<T>): Promise<T> {
   }
 }
 
-interface OfResource {
+interface ResourceProposal {
   replicas: number;
   name: string;
   current: autoscaling.MetricValueStatus;
 }
 
-async function ofResource(
-  source: MetricsSource,
+async function computeResourceMetric(
+  source: MetricsClient,
   target: Target,
   spec: autoscaling.ResourceMetricSource & { container?: string },
-): Promise<OfResource> {
+): Promise<ResourceProposal> {
   const { averageValue, averageUtilization } = spec.target;
   if (averageValue === undefined && averageUtilization === undefined)
     throw new Error("invalid resource metric source: neither an average utilization target nor an average value (usage) target was set");
   const what = averageValue === undefined ? "utilization" : "usage";
-  return about(`failed to get ${spec.name} ${what}`, usedOf(source, target, spec));
+  return wrapError(`failed to get ${spec.name} ${what}`, getResourceReplicas(source, target, spec));
 }
 
-async function usedOf(
-  source: MetricsSource,
+async function getResourceReplicas(
+  source: MetricsClient,
   { namespace, selector, pods, replicas, tolerances, timing }: Target,
   { name: resource, target, container }: autoscaling.ResourceMetricSource & { container?: string },
-): Promise<OfResource> {
-  const ask = async (given: Pick<Parameters<typeof proposal>[0], "ratio" | "busy">): Promise<Proposal> =>
-    proposal({ current: replicas.spec, pods, samples, isCpu: resource === "cpu", tolerances, timing, ...given });
+): Promise<ResourceProposal> {
+  const calculate = async (given: Pick<Parameters<typeof calculateReplicas>[0], "ratio" | "fallbackValue">): Promise<Proposal> =>
+    calculateReplicas({ current: replicas.spec, pods, samples, isCpu: resource === "cpu", tolerances, timing, ...given });
   const { averageValue, averageUtilization = 0 } = target;
   const samples = await source.resource(namespace, selector, resource, container);
   if (averageValue !== undefined) {
     const wanted = toMilli(averageValue);
-    const found = await ask({ ratio: byAverage(wanted), busy: () => wanted });
+    const found = await calculate({ ratio: metricUsageRatio(wanted), fallbackValue: () => wanted });
     return { replicas: found.replicas, name: `${resource} resource`, current: { averageValue: quantity(found.average) } };
   }
   const requests = requestsOf(pods, resource, container);
   const share = Math.max(100, averageUtilization) / 100;
-  const found = await ask({ ratio: byUtilization(averageUtilization, requests), busy: (pod) => requests.get(pod)! * share });
+  const found = await calculate({
+    ratio: resourceUtilizationRatio(averageUtilization, requests),
+    fallbackValue: (pod) => requests.get(pod)! * share,
+  });
   return {
     replicas: found.replicas,
     name: `${resource} ${container === undefined ? "" : "container "}resource utilization (percentage of request)`,
@@ -114,62 +116,67 @@ async function usedOf(
   };
 }
 
-/** A value of its own, for all pods together or for each. */
-function ofValue(total: number, target: autoscaling.MetricTarget, { replicas, tolerances, pods }: Target, what: string) {
+/** Evaluates an object or external metric against a Value or AverageValue target. */
+function computeValueMetric(total: number, target: autoscaling.MetricTarget, { replicas, tolerances, pods }: Target, what: string) {
   if (target.averageValue !== undefined) {
-    const found = byShare(replicas.status, total, toMilli(target.averageValue), tolerances);
+    const found = perPodMetricReplicas(replicas.status, total, toMilli(target.averageValue), tolerances);
     return { replicas: found.replicas, current: { averageValue: quantity(found.average) } };
   }
   if (target.value === undefined)
     throw new Error(`invalid ${what} metric source: neither a value target nor an average value target was set`);
-  return { replicas: byTotal(replicas.spec, total, toMilli(target.value), tolerances, pods), current: { value: quantity(total) } };
+  return {
+    replicas: usageRatioReplicaCount(replicas.spec, total, toMilli(target.value), tolerances, pods),
+    current: { value: quantity(total) },
+  };
 }
 
-const kinds: Record<
+const metricTypes: Record<
   string,
-  { reason: string; fails(spec: Spec): string; measure(source: MetricsSource, target: Target, spec: Spec): Promise<Measured> }
+  { reason: string; errorPrefix(spec: Spec): string; measure(source: MetricsClient, target: Target, spec: Spec): Promise<MetricProposal> }
 > = {
   Resource: {
     reason: "FailedGetResourceMetric",
-    fails: ({ resource }) => `failed to get ${resource?.name} resource metric value`,
+    errorPrefix: ({ resource }) => `failed to get ${resource?.name} resource metric value`,
     async measure(source, target, { type, resource }) {
-      const { current, ...found } = await ofResource(source, target, resource!);
+      const { current, ...found } = await computeResourceMetric(source, target, resource!);
       return { ...found, status: { type, resource: { name: resource!.name, current } } };
     },
   },
   ContainerResource: {
     reason: "FailedGetContainerResourceMetric",
-    fails: ({ containerResource }) => `failed to get ${containerResource?.container} container metric value`,
+    errorPrefix: ({ containerResource }) => `failed to get ${containerResource?.container} container metric value`,
     async measure(source, target, { type, containerResource }) {
       const { name, container } = containerResource!;
-      const { current, ...found } = await ofResource(source, target, containerResource!);
+      const { current, ...found } = await computeResourceMetric(source, target, containerResource!);
       return { ...found, status: { type, containerResource: { name, container, current } } };
     },
   },
   Pods: {
     reason: "FailedGetPodsMetric",
-    fails: () => "failed to get pods metric value",
+    errorPrefix: () => "failed to get pods metric value",
     async measure(source, { namespace, selector, pods, replicas, tolerances, timing }, { type, pods: spec }) {
       const { metric, target } = spec!;
       const wanted = toMilli(target.averageValue ?? "0");
-      const samples = await about(`unable to get metric ${metric.name}`, source.pods(namespace, selector, metric));
-      const given = { ratio: byAverage(wanted), busy: () => wanted, isCpu: false };
-      const found = proposal({ current: replicas.spec, pods, samples, tolerances, timing, ...given });
+      const samples = await wrapError(`unable to get metric ${metric.name}`, source.pods(namespace, selector, metric));
+      const given = { ratio: metricUsageRatio(wanted), fallbackValue: () => wanted, isCpu: false };
+      const found = calculateReplicas({ current: replicas.spec, pods, samples, tolerances, timing, ...given });
       const current = { averageValue: quantity(found.average) };
       return { replicas: found.replicas, name: `pods metric ${metric.name}`, status: { type, pods: { metric, current } } };
     },
   },
   Object: {
     reason: "FailedGetObjectMetric",
-    fails: () => "failed to get object metric value",
+    errorPrefix: () => "failed to get object metric value",
     async measure(source, target, { type, object }) {
       const { metric, describedObject } = object!;
-      const asked = about(
+      const query = wrapError(
         `unable to get metric ${metric.name} of ${describedObject.kind} ${target.namespace}/${describedObject.name}`,
         source.object(target.namespace, describedObject, metric),
       );
-      const total = await (object!.target.averageValue === undefined ? asked : about(`failed to get ${metric.name} object metric`, asked));
-      const { replicas, current } = ofValue(total, object!.target, target, "object");
+      const total = await (object!.target.averageValue === undefined
+        ? query
+        : wrapError(`failed to get ${metric.name} object metric`, query));
+      const { replicas, current } = computeValueMetric(total, object!.target, target, "object");
       return {
         replicas,
         name: `${describedObject.kind} metric ${metric.name}`,
@@ -179,26 +186,29 @@ const kinds: Record<
   },
   External: {
     reason: "FailedGetExternalMetric",
-    fails: ({ external }) => `failed to get ${external?.metric.name} external metric value`,
+    errorPrefix: ({ external }) => `failed to get ${external?.metric.name} external metric value`,
     async measure(source, target, { type, external }) {
       const { metric } = external!;
       const what = external!.target.averageValue === undefined ? `external metric ${metric.name}` : `${metric.name} external metric`;
-      const asked = `unable to get external metric ${target.namespace}/${metric.name}/${selectorText(metric.selector)}`;
-      const total = await about(`failed to get ${what}`, about(asked, source.external(target.namespace, metric.name, metric.selector)));
-      const { replicas, current } = ofValue(total, external!.target, target, "external");
+      const query = `unable to get external metric ${target.namespace}/${metric.name}/${selectorText(metric.selector)}`;
+      const total = await wrapError(
+        `failed to get ${what}`,
+        wrapError(query, source.external(target.namespace, metric.name, metric.selector)),
+      );
+      const { replicas, current } = computeValueMetric(total, external!.target, target, "external");
       return { replicas, name: `external metric ${metric.name}`, status: { type, external: { metric, current } } };
     },
   },
 };
 
 /** Throws MetricError. */
-export async function measure(source: MetricsSource, target: Target, spec: Spec): Promise<Measured> {
-  const kind = kinds[spec.type];
+export async function computeReplicasForMetric(source: MetricsClient, target: Target, spec: Spec): Promise<MetricProposal> {
+  const kind = metricTypes[spec.type];
   if (!kind)
     throw new MetricError("InvalidMetricSourceType", "failed", new Error(`unknown metric source type ${JSON.stringify(spec.type)}`));
   try {
     return await kind.measure(source, target, spec);
   } catch (error) {
-    throw new MetricError(kind.reason, kind.fails(spec), error);
+    throw new MetricError(kind.reason, kind.errorPrefix(spec), error);
   }
 }

@@ -1,5 +1,4 @@
-// Who controls what: owner references, adoption and release
-// (k8s.io/kubernetes/pkg/controller, controller_ref_manager.go).
+// Owner references, adoption and release: upstream's ControllerRefManager (k8s.io/kubernetes/pkg/controller).
 import type * as metaV1 from "../../api/gen/meta/v1.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
 import type { LabelMatcher } from "../../api/rules/label-matcher.ts";
@@ -29,8 +28,8 @@ export function isControlledBy(object: KubeObject, owner: KubeObject): boolean {
 }
 
 /**
- * Index values for informers: by the controller, and orphans by themselves. The
- * namespace belongs to it, as a reference from another one leads nowhere.
+ * An informer index by controller UID, with a separate key for orphans. Keys include the namespace, because
+ * cross-namespace owner references are invalid.
  */
 export const byController = {
   name: "controller",
@@ -46,8 +45,8 @@ export interface Claimed<T> {
   release: Write[];
 }
 
-/** Sorts children into those kept, those to adopt (and to give a finalizer), and those to let go. */
-export function claim<O extends KubeObject, T extends KubeObject>(
+/** Decides which objects the owner keeps, adopts and releases. Adopted objects also get `finalizer`. */
+export function claimObjects<O extends KubeObject, T extends KubeObject>(
   ownerOf: Collection<O>,
   owner: O,
   of: Collection<T>,
@@ -61,17 +60,17 @@ export function claim<O extends KubeObject, T extends KubeObject>(
     if (controller) {
       if (controller.uid !== owner.metadata.uid) continue;
       if (matches(child.metadata.labels)) claimed.owned.push(child);
-      else if (!owner.metadata.deletionTimestamp) claimed.release.push(releasing(of, child, owner));
+      else if (!owner.metadata.deletionTimestamp) claimed.release.push(releasePatch(of, child, owner));
       continue;
     }
     if (owner.metadata.deletionTimestamp || child.metadata.deletionTimestamp || !matches(child.metadata.labels)) continue;
-    claimed.adopt.push(adopting(ownerOf, owner, of, child, finalizer));
+    claimed.adopt.push(adoptPatch(ownerOf, owner, of, child, finalizer));
     claimed.owned.push(child);
   }
   return claimed;
 }
 
-const adopting = <O extends KubeObject, T extends KubeObject>(
+const adoptPatch = <O extends KubeObject, T extends KubeObject>(
   ownerOf: Collection<O>,
   owner: O,
   of: Collection<T>,
@@ -86,7 +85,7 @@ const adopting = <O extends KubeObject, T extends KubeObject>(
     },
   });
 
-const releasing = <T extends KubeObject>(of: Collection<T>, child: T, owner: KubeObject): Write =>
+const releasePatch = <T extends KubeObject>(of: Collection<T>, child: T, owner: KubeObject): Write =>
   patch(of, child, "strategic", {
     metadata: { ownerReferences: [{ $patch: "delete", uid: owner.metadata.uid }], uid: child.metadata.uid },
   });

@@ -1,10 +1,9 @@
-// Which collection holds a kind, by group, version and kind
-// (k8s.io/apimachinery/pkg/api/meta, RESTMapper).
+// Maps a group, version and kind to its resource (k8s.io/apimachinery/pkg/api/meta, RESTMapper).
 import { apiVersion } from "../../api/object.ts";
 import type { Collection } from "../../client/resources.ts";
 import type { Discovery } from "../framework/discovery.ts";
 
-/** Nobody can tell whether an object of such a kind exists, so none may be taken for gone. */
+/** Objects of an unknown kind cannot be looked up, and must not be treated as deleted. */
 export class UnknownKind extends Error {
   override readonly name = "UnknownKind";
 }
@@ -12,10 +11,10 @@ export class UnknownKind extends Error {
 export class RestMapper {
   #kinds = new Map<string, Collection>();
 
-  /** Takes what was discovered; versions that did not answer stay as they were. */
+  /** Replaces the mappings, except for group versions whose discovery failed. */
   update({ served, failures }: Discovery): void {
-    const silent = new Set(failures.map((f) => f.groupVersion));
-    this.#kinds = new Map([...this.#kinds].filter(([, of]) => silent.has(apiVersion(of))));
+    const failed = new Set(failures.map((f) => f.groupVersion));
+    this.#kinds = new Map([...this.#kinds].filter(([, of]) => failed.has(apiVersion(of))));
     for (const r of served) this.#kinds.set(`${apiVersion(r)}/${r.kind}`, r);
   }
 

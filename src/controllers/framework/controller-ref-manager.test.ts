@@ -1,8 +1,8 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
-import { byController } from "./owners.ts";
+import { byController } from "./controller-ref-manager.ts";
 
-test("an owner has the objects of its own namespace, whoever names it elsewhere", () => {
+test("an owner reference from another namespace does not count", () => {
   const owner = { metadata: { name: "rs", namespace: "a", uid: "U" } };
   const pod = (namespace: string, uid?: string): coreV1.Pod => ({
     metadata: { namespace, ownerReferences: uid ? [{ apiVersion: "apps/v1", kind: "ReplicaSet", name: "rs", uid, controller: true }] : [] },

@@ -1,5 +1,4 @@
-// The metrics APIs: metrics.k8s.io, which kubun has itself, and those that
-// adapters such as Prometheus' add.
+// A client of metrics.k8s.io, which kubun serves, and of the custom and external metrics APIs, which adapters serve.
 import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
 import type * as meta from "../../api/gen/meta/v1.ts";
 import type * as metrics from "../../api/gen/metrics/v1beta1.ts";
@@ -8,8 +7,8 @@ import { toMilli } from "../../api/quantity.ts";
 import { labelSelectorAsSelector } from "../../api/rules/selectors.ts";
 import { type Collection, collection } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import type { MetricsSource } from "./measure.ts";
-import type { Sample } from "./replicas.ts";
+import type { MetricsClient } from "./metrics.ts";
+import type { Sample } from "./replica-calculator.ts";
 
 const podMetrics = { group: "metrics.k8s.io", version: "v1beta1", resource: "pods" };
 
@@ -22,14 +21,14 @@ interface Groups {
 }
 
 const CUSTOM = "custom.metrics.k8s.io";
-/** Adapters have one of them, or both. */
+/** An adapter serves one or both of these. */
 const customVersions = ["v1beta2", "v1beta1"];
 interface ExternalValues {
   items?: { value: string }[];
 }
 
 /** Metrics without a window of their own cover a minute. */
-const WINDOW = 60_000;
+const DEFAULT_METRIC_WINDOW = 60_000;
 
 const milliseconds = (duration: string): number => {
   const unit: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
@@ -45,13 +44,13 @@ const query = (values: Record<string, string>): string => {
   return given && `?${given}`;
 };
 
-export class ApiMetrics implements MetricsSource {
+export class RestMetricsClient implements MetricsClient {
   readonly #transport: ApiTransport;
-  /** Of the custom metrics API, once somebody has asked for it. */
+  /** The version of the custom metrics API, discovered on first use. */
   #version: string | undefined;
   readonly #resourceOf: (kind: autoscaling.CrossVersionObjectReference) => Promise<Collection>;
 
-  /** `resourceOf` finds the collection of what a metric describes. */
+  /** `resourceOf` maps a described object's kind to its resource. */
   constructor(transport: ApiTransport, resourceOf: (kind: autoscaling.CrossVersionObjectReference) => Promise<Collection>) {
     this.#transport = transport;
     this.#resourceOf = resourceOf;
@@ -68,7 +67,7 @@ export class ApiMetrics implements MetricsSource {
       const counted = containers.filter((c) => container === undefined || c.name === container);
       if (counted.length === 0 && container !== undefined)
         throw new Error(`container ${container} not present in metrics for pod ${metadata.namespace}/${metadata.name}`);
-      // A pod of which one container has no figure has none itself.
+      // Skip a pod if any of its containers lacks the metric.
       if (counted.some((c) => c.usage?.[resource] === undefined)) continue;
       const value = counted.reduce((sum, c) => sum + toMilli(c.usage[resource]!), 0);
       found.set(metadata.name!, { value, at: Date.parse(timestamp), window: milliseconds(window) });
@@ -86,7 +85,7 @@ export class ApiMetrics implements MetricsSource {
         const sample = {
           value: toMilli(m.value),
           at: Date.parse(m.timestamp ?? ""),
-          window: seconds === undefined ? WINDOW : seconds * 1000,
+          window: seconds === undefined ? DEFAULT_METRIC_WINDOW : seconds * 1000,
         };
         return [m.describedObject?.name ?? "", sample];
       }),
@@ -96,12 +95,12 @@ export class ApiMetrics implements MetricsSource {
   async object(namespace: string, object: autoscaling.CrossVersionObjectReference, metric: autoscaling.MetricIdentifier): Promise<number> {
     const of = await this.#resourceOf(object);
     const resource = of.group === "" ? of.resource : `${of.resource}.${of.group}`;
-    // Of a namespace itself the API has its metrics elsewhere.
-    const place =
+    // A namespace's own metrics have a different path.
+    const objectPath =
       object.kind === "Namespace" && of.group === ""
         ? `namespaces/${object.name}/metrics`
         : `${of.namespaced ? `namespaces/${namespace}/` : ""}${resource}/${object.name}`;
-    const { items = [] } = await this.#custom(`${place}/${metric.name}`, metric, {});
+    const { items = [] } = await this.#custom(`${objectPath}/${metric.name}`, metric, {});
     if (items.length === 0) throw new Error(`no metrics returned from custom metrics API for ${object.kind} ${object.name}`);
     return toMilli(items[0]!.value);
   }
@@ -116,12 +115,12 @@ export class ApiMetrics implements MetricsSource {
   }
 
   async #custom(path: string, { selector }: autoscaling.MetricIdentifier, more: Record<string, string>): Promise<CustomValues> {
-    const asked = `${path}${query({ ...more, metricLabelSelector: selectorText(selector) })}`;
+    const url = `${path}${query({ ...more, metricLabelSelector: selectorText(selector) })}`;
     try {
       this.#version ??= await this.#customVersion();
-      return (await this.#transport.raw(`/apis/${CUSTOM}/${this.#version}/${asked}`)) as CustomValues;
+      return (await this.#transport.raw(`/apis/${CUSTOM}/${this.#version}/${url}`)) as CustomValues;
     } catch (cause) {
-      // Another adapter may have another one.
+      // The adapter may have been replaced by one with another version.
       this.#version = undefined;
       return fail("unable to fetch metrics from custom metrics API", cause);
     }
@@ -141,8 +140,11 @@ function fail(what: string, cause: unknown): never {
   throw new Error(`${what}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
 }
 
-/** Of a kind that discovery lists. */
-export const referenced = ({ apiVersion = "", kind }: autoscaling.CrossVersionObjectReference, all: readonly Collection[]): Collection => {
+/** Finds the reference's resource among the discovered ones. */
+export const resourceForReference = (
+  { apiVersion = "", kind }: autoscaling.CrossVersionObjectReference,
+  all: readonly Collection[],
+): Collection => {
   const { group, version } = parseApiVersion(apiVersion);
   const found =
     all.find((r) => r.group === group && r.version === version && r.kind === kind) ?? all.find((r) => r.group === group && r.kind === kind);

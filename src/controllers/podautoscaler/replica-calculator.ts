@@ -1,19 +1,18 @@
-// How many pods a measurement asks for
-// (k8s.io/kubernetes/pkg/controller/podautoscaler, replica_calculator.go).
+// Calculates replica counts from metric values (k8s.io/kubernetes/pkg/controller/podautoscaler, replica_calculator.go).
 import type * as core from "../../api/gen/core/v1.ts";
 import { toMilli } from "../../api/quantity.ts";
 import { condition, isReady } from "../../api/rules/conditions.ts";
 import { sidecarsOf } from "../../api/rules/pods.ts";
 import { podRequests } from "../../api/rules/resources.ts";
 
-/** What a pod used, in thousandths. Times are in milliseconds. */
+/** A pod's metric, in milli-units. Times are in milliseconds. */
 export interface Sample {
   value: number;
   at: number;
   window: number;
 }
 
-/** By how much of the target the use may differ before anything is scaled. */
+/** How far the usage ratio may deviate from 1 without scaling. */
 export interface Tolerances {
   down: number;
   up: number;
@@ -21,24 +20,24 @@ export interface Tolerances {
 
 export interface Timing {
   now: number;
-  /** How long after its start a pod's CPU may be that of its start. */
+  /** How long after a pod starts its CPU samples may be ignored. */
   cpuInitialization: number;
-  /** How long after its start a pod that is not ready has never been. */
+  /** A pod that became unready within this time of its start is treated as never ready. */
   initialReadiness: number;
 }
 
-/** Use beside its target: 1 when it is met. */
+/** Computes usage divided by the target. */
 type Ratio = (values: ReadonlyMap<string, number>) => { ratio: number; utilization?: number; average: number };
 
-export interface Question {
+export interface ReplicaInput {
   current: number;
   pods: readonly core.Pod[];
   samples: ReadonlyMap<string, Sample>;
-  /** A sample of CPU says little of a pod that starts. */
+  /** CPU samples of starting pods are ignored. */
   isCpu: boolean;
   ratio: Ratio;
-  /** What a pod without a sample counts as, where counting it as idle would take pods away. */
-  busy(pod: string): number;
+  /** The value assumed for a pod without metrics during a scale-down. */
+  fallbackValue(pod: string): number;
   tolerances: Tolerances;
   timing: Timing;
 }
@@ -49,11 +48,11 @@ export interface Proposal {
   average: number;
 }
 
-export const isWithin = (ratio: number, { down, up }: Tolerances): boolean => 1 - down <= ratio && ratio <= 1 + up;
+export const isWithinTolerance = (ratio: number, { down, up }: Tolerances): boolean => 1 - down <= ratio && ratio <= 1 + up;
 
 const time = (text: string | undefined): number => (text === undefined ? Number.NaN : Date.parse(text));
 
-/** Whether the pod's use says nothing about its work. */
+/** Whether the CPU sample reflects the pod's startup instead of its load. */
 function isStarting(pod: core.Pod, sample: Sample, { now, cpuInitialization, initialReadiness }: Timing): boolean {
   const ready = condition(pod, "Ready");
   if (!ready || !pod.status?.startTime) return true;
@@ -64,7 +63,7 @@ function isStarting(pod: core.Pod, sample: Sample, { now, cpuInitialization, ini
   return isUnready && started + initialReadiness > changed;
 }
 
-export function proposal({ current, pods, samples, isCpu, ratio, busy, tolerances, timing }: Question): Proposal {
+export function calculateReplicas({ current, pods, samples, isCpu, ratio, fallbackValue, tolerances, timing }: ReplicaInput): Proposal {
   if (pods.length === 0) throw new Error("no pods returned by selector while calculating replica count");
   const values = new Map<string, number>();
   const unready: string[] = [];
@@ -83,14 +82,14 @@ export function proposal({ current, pods, samples, isCpu, ratio, busy, tolerance
   const keep = { ...first, replicas: current };
   const withUnready = unready.length > 0 && first.ratio > 1;
   if (!withUnready && missing.length === 0)
-    return isWithin(first.ratio, tolerances) ? keep : { ...first, replicas: Math.ceil(first.ratio * values.size) };
+    return isWithinTolerance(first.ratio, tolerances) ? keep : { ...first, replicas: Math.ceil(first.ratio * values.size) };
 
-  // What is not known is counted so that it speaks against a change.
-  if (first.ratio !== 1) for (const name of missing) values.set(name, first.ratio < 1 ? busy(name) : 0);
+  // Fill in missing values conservatively, so that they dampen the change.
+  if (first.ratio !== 1) for (const name of missing) values.set(name, first.ratio < 1 ? fallbackValue(name) : 0);
   if (withUnready) for (const name of unready) values.set(name, 0);
   const second = ratio(values).ratio;
-  const turned = (first.ratio < 1 && second > 1) || (first.ratio > 1 && second < 1);
-  if (isWithin(second, tolerances) || turned) return keep;
+  const changesDirection = (first.ratio < 1 && second > 1) || (first.ratio > 1 && second < 1);
+  if (isWithinTolerance(second, tolerances) || changesDirection) return keep;
   const replicas = Math.ceil(second * values.size);
   return (second < 1 && replicas > current) || (second > 1 && replicas < current) ? keep : { ...first, replicas };
 }
@@ -101,16 +100,16 @@ const sum = (values: Iterable<number>): number => {
   return total;
 };
 
-/** Use per pod, in thousandths. */
-export const byAverage =
+/** The target is the usage per pod, in milli-units. */
+export const metricUsageRatio =
   (target: number): Ratio =>
   (values) => {
     const average = Math.trunc(sum(values.values()) / values.size);
     return { ratio: average / target, average };
   };
 
-/** Use in percent of what the pods request. */
-export const byUtilization =
+/** The target is a percentage of the pods' requests. */
+export const resourceUtilizationRatio =
   (target: number, requests: ReadonlyMap<string, number>): Ratio =>
   (values) => {
     const known = [...values].filter(([name]) => requests.has(name));
@@ -121,7 +120,7 @@ export const byUtilization =
     return { ratio: utilization / target, utilization, average: Math.trunc(used / known.length) };
   };
 
-/** What each pod, or one container of each, requests, in thousandths. Throws where one requests nothing. */
+/** The request of each pod, or of one of its containers, in milli-units. Throws if a request is missing. */
 export function requestsOf(pods: readonly core.Pod[], resource: string, container?: string): Map<string, number> {
   return new Map(pods.map((pod) => [pod.metadata.name!, requestOf(pod, resource, container)]));
 }
@@ -143,17 +142,28 @@ function requestOf({ metadata, spec }: core.Pod, resource: string, container?: s
   );
 }
 
-/** What the value of one object, or of something outside, asks for. `total` and `target` are in thousandths. */
-export function byTotal(current: number, total: number, target: number, tolerances: Tolerances, pods: readonly core.Pod[]): number {
+/** The replicas for an object or external metric with a Value target. `total` and `target` are in milli-units. */
+export function usageRatioReplicaCount(
+  current: number,
+  total: number,
+  target: number,
+  tolerances: Tolerances,
+  pods: readonly core.Pod[],
+): number {
   const ratio = total / target;
   if (current === 0) return Math.ceil(ratio);
-  if (isWithin(ratio, tolerances)) return current;
+  if (isWithinTolerance(ratio, tolerances)) return current;
   return Math.min(2 ** 31 - 1, Math.ceil(ratio * pods.filter((pod) => pod.status?.phase === "Running" && isReady(pod)).length));
 }
 
-/** The same for a target per pod. */
-export function byShare(running: number, total: number, target: number, tolerances: Tolerances): { replicas: number; average: number } {
-  const changes = !isWithin(total / (target * running), tolerances);
+/** The replicas for an object or external metric with an AverageValue target. */
+export function perPodMetricReplicas(
+  running: number,
+  total: number,
+  target: number,
+  tolerances: Tolerances,
+): { replicas: number; average: number } {
+  const changes = !isWithinTolerance(total / (target * running), tolerances);
   return {
     replicas: changes ? Math.min(2 ** 31 - 1, Math.ceil(total / target)) : running,
     average: Math.ceil(total / Math.max(1, running)),

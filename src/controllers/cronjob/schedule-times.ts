@@ -1,0 +1,59 @@
+// Computes a CronJob's most recent and next schedule times (k8s.io/kubernetes/pkg/controller/cronjob, utils.go).
+import type * as batchV1 from "../../api/gen/batch/v1.ts";
+import type { Schedule } from "../../api/validation/cron.ts";
+
+/** More missed schedules than this cause a warning event. */
+const MAX_MISSED_SCHEDULES = 100;
+
+/** Milliseconds added to the requeue delay, to tolerate clock skew. */
+const NEXT_SCHEDULE_DELTA = 100;
+
+interface PastSchedules {
+  /** Where the search starts: the last schedule time, or the CronJob's creation. */
+  earliest: number;
+  /** The latest start since then that is not in the future. */
+  due?: number;
+  missed: number;
+}
+
+export interface UnmetSchedule {
+  /** The schedule time that has no Job yet. */
+  at?: number;
+  /** Whether more than `MAX_MISSED_SCHEDULES` were missed. */
+  tooMany: boolean;
+}
+
+/** Throws a RangeError on a schedule whose times never come. */
+export function nextScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now: number): UnmetSchedule {
+  const deadline = cron.spec.startingDeadlineSeconds;
+  const { due, missed } = mostRecentScheduleTime(
+    cron,
+    schedule,
+    now,
+    deadline === undefined ? Number.NEGATIVE_INFINITY : now - deadline * 1000,
+  );
+  return { ...(due === undefined ? {} : { at: due }), tooMany: due !== undefined && missed > MAX_MISSED_SCHEDULES };
+}
+
+/** Milliseconds until the next start. */
+export function nextScheduleTimeDuration(cron: batchV1.CronJob, schedule: Schedule, now: number): number | undefined {
+  const { earliest, due, missed } = mostRecentScheduleTime(cron, schedule, now, Number.NEGATIVE_INFINITY);
+  const next = schedule.next(due ?? (missed === 0 ? earliest : now));
+  return next === undefined ? undefined : next + NEXT_SCHEDULE_DELTA - now;
+}
+
+function mostRecentScheduleTime(cron: batchV1.CronJob, schedule: Schedule, now: number, notBefore: number): PastSchedules {
+  const since = Date.parse(cron.status?.lastScheduleTime ?? cron.metadata.creationTimestamp ?? "") || now;
+  const earliest = Math.max(since, notBefore);
+  const first = schedule.next(earliest);
+  const second = first === undefined ? undefined : schedule.next(first);
+  if (first !== undefined && now < first) return { earliest, missed: 0 };
+  if (first === undefined || second === undefined) throw new RangeError("time difference between two schedules is less than 1 second");
+  if (now < second) return { earliest, due: first, missed: 0 };
+  // Thousands of schedules may have been missed, so start the search two intervals before now.
+  const interval = second - first;
+  const missed = Math.floor((now - first) / interval) + 1;
+  let due: number | undefined;
+  for (let at = schedule.next(first + (missed - 2) * interval); at !== undefined && at <= now; at = schedule.next(at)) due = at;
+  return { earliest, missed, ...(due === undefined ? {} : { due }) };
+}

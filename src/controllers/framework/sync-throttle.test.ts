@@ -1,0 +1,15 @@
+import { expect, test } from "bun:test";
+import { SimulatedClock } from "../../client/clock.ts";
+import { SyncThrottle } from "./sync-throttle.ts";
+
+test("only keys with slow syncs are throttled", () => {
+  const clock = new SimulatedClock();
+  const throttle = new SyncThrottle(clock);
+  expect(throttle.run("large", () => clock.advance(50))).toBeUndefined();
+  throttle.run("small", () => undefined);
+  expect([throttle.wait("large"), throttle.wait("small"), throttle.wait("new")]).toEqual([250, undefined, undefined]);
+  clock.advance(250);
+  expect(throttle.wait("large")).toBeUndefined();
+  throttle.run("large", () => clock.advance(2));
+  expect(throttle.wait("large")).toBe(38);
+});

@@ -1,0 +1,141 @@
+// One health check of a node: computes the next state and the writes (k8s.io/kubernetes/pkg/controller/nodelifecycle).
+import type * as coreV1 from "../../api/gen/core/v1.ts";
+import { condition } from "../../api/rules/conditions.ts";
+import { isTerminal } from "../../api/rules/pods.ts";
+import { timestamp } from "../../api/rules/time.ts";
+import { nodes, pods } from "../../client/resources.ts";
+import type { ManagerSettings } from "../framework/settings.ts";
+import { event, patch, updateStatus, type Write } from "../framework/write.ts";
+import {
+  computeZoneState,
+  conditionOf,
+  evictionRate,
+  hasReported,
+  type NodeHealth,
+  nextTaints,
+  readiness,
+  reconcileBetaLabels,
+  unknownConditions,
+  updateNodeHealth,
+  zoneOf,
+} from "./core.ts";
+
+/** A zone's eviction rate limiter: a token bucket with a burst of one. */
+export interface EvictionLimiter {
+  /** Tokens per second. */
+  readonly rate: number;
+  readonly tokens: number;
+  /** When `tokens` was computed. */
+  readonly at: number;
+}
+
+export interface State {
+  readonly health: NodeHealth | undefined;
+  /** Whether the rate limiter has admitted the node's NoExecute taint. Reset when the node is ready again. */
+  readonly evictionAllowed: boolean;
+  /** Shared by the nodes of a zone. */
+  readonly limiter: EvictionLimiter | undefined;
+}
+
+/** `allNodes` and `podsOfNode` are called only if the node is not ready. */
+export interface NodeInput {
+  readonly node: coreV1.Node;
+  /** From the node's Lease. */
+  readonly renewTime: string | undefined;
+  /** Monotonic milliseconds, which exclude time in suspend. */
+  readonly now: number;
+  /** Wall-clock time for timestamps, in milliseconds since the epoch. */
+  readonly time: number;
+  readonly allNodes: () => readonly coreV1.Node[];
+  readonly podsOfNode: () => readonly coreV1.Pod[];
+}
+
+export interface NodePlan {
+  readonly state: State;
+  readonly writes: readonly Write[];
+  readonly marksUnreachable?: true;
+  /** The writes for each pod on the node. Pods are updated in parallel. */
+  readonly podWrites: readonly (readonly Write[])[];
+}
+
+type Settings = Pick<ManagerSettings, "nodeMonitorGracePeriod" | "nodeStartupGracePeriod" | "nodeEvictionRate">;
+
+/** Counts each zone's ready and unready nodes. */
+function countZones(all: readonly coreV1.Node[]): ReadonlyMap<string, { ready: number; notReady: number }> {
+  const zones = new Map<string, { ready: number; notReady: number }>();
+  for (const node of all) {
+    if (node.metadata.labels?.["node.kubernetes.io/exclude-disruption"] !== undefined) continue;
+    const zone = zoneOf(node);
+    const counts = zones.get(zone) ?? { ready: 0, notReady: 0 };
+    counts[readiness(node) === "True" ? "ready" : "notReady"]++;
+    zones.set(zone, counts);
+  }
+  return zones;
+}
+
+/** Takes a token if there is one. A new rate begins with a full bucket. */
+function tryAccept(limiter: EvictionLimiter | undefined, rate: number, now: number): { taken: boolean; limiter: EvictionLimiter } {
+  const tokens = limiter?.rate === rate ? Math.min(1, limiter.tokens + ((now - limiter.at) / 1000) * rate) : 1;
+  const taken = tokens >= 1;
+  return { taken, limiter: { rate, tokens: taken ? tokens - 1 : tokens, at: now } };
+}
+
+/** Decides the `evict` argument of `nextTaints`. */
+function mayEvict(state: State, input: NodeInput, usualRate: number): { evict: "now" | "later" | "never"; state: State } {
+  const never = { evict: "never", state: { ...state, evictionAllowed: false } } as const;
+  if (readiness(input.node) === "True") return never;
+  const zones = countZones(input.allNodes());
+  // If no node is ready, the control plane is probably partitioned, and evicted pods could not be rescheduled.
+  if ([...zones.values()].every((z) => computeZoneState(z.ready, z.notReady) === "FullDisruption")) return never;
+  const { ready, notReady } = zones.get(zoneOf(input.node)) ?? { ready: 0, notReady: 1 };
+  const size = ready + notReady;
+  if (state.evictionAllowed) return { evict: "now", state };
+  const rate = evictionRate(computeZoneState(ready, notReady), size, usualRate);
+  if (rate === 0) return { evict: "later", state };
+  // A zone with a single node needs no rate limit.
+  if (size === 1) return { evict: "now", state: { ...state, evictionAllowed: true } };
+  const { taken, limiter } = tryAccept(state.limiter, rate, input.now);
+  return { evict: taken ? "now" : "later", state: { ...state, evictionAllowed: taken, limiter } };
+}
+
+/** This removes the pod from its Services' endpoints. */
+function markPodNotReady(pod: coreV1.Pod, time: number): Write[] {
+  const conditions = [{ type: "Ready", status: "False", lastTransitionTime: timestamp(time) }];
+  return [
+    patch(pods, pod, "strategic", { metadata: { uid: pod.metadata.uid }, status: { conditions } }, "status"),
+    event(pods, pod, "Warning", "NodeNotReady", "Node is not ready"),
+  ];
+}
+
+export function monitorNodeHealth(before: State, input: NodeInput, settings: Settings): NodePlan {
+  const { node, now, time } = input;
+  const health = updateNodeHealth(before.health, node, input.renewTime, now);
+  const gracePeriod = hasReported(health) ? settings.nodeMonitorGracePeriod : settings.nodeStartupGracePeriod;
+  const conditions = now - health.at > gracePeriod ? unknownConditions(node, time) : undefined;
+  // The status update triggers another sync, which sets the taints.
+  if (conditions)
+    return {
+      state: { ...before, health },
+      writes: [updateStatus(nodes, { ...node, status: { ...node.status, conditions } })],
+      marksUnreachable: true,
+      podWrites: [],
+    };
+  const { evict, state } = mayEvict({ ...before, health }, input, settings.nodeEvictionRate);
+  const taints = nextTaints(node, evict, time);
+  const labels = reconcileBetaLabels(node);
+  // The patch replaces the whole list of taints, so it needs a resourceVersion precondition.
+  const body = {
+    metadata: { resourceVersion: node.metadata.resourceVersion, ...(labels ? { labels } : {}) },
+    ...(taints ? { spec: { taints: taints.length ? taints : null } } : {}),
+  };
+  // A kubelet that reports NotReady itself still maintains its pods' status.
+  const lost =
+    conditionOf(node, "Ready")?.status === "Unknown"
+      ? input.podsOfNode().filter((p) => !isTerminal(p) && condition(p, "Ready")?.status === "True")
+      : [];
+  return {
+    state,
+    writes: taints || labels ? [patch(nodes, node, "merge", body)] : [],
+    podWrites: lost.map((pod) => markPodNotReady(pod, time)),
+  };
+}

@@ -1,0 +1,131 @@
+// Applies an autoscaler's stabilization windows and scaling policies (k8s.io/kubernetes/pkg/controller/podautoscaler, horizontal.go).
+import type * as autoscaling from "../../api/gen/autoscaling/v2.ts";
+
+type Rules = autoscaling.HPAScalingRules;
+
+interface TimestampedReplicas {
+  at: number;
+  replicas: number;
+}
+
+export interface Range {
+  current: number;
+  wanted: number;
+  min: number;
+  max: number;
+}
+
+export interface NormalizedReplicas {
+  replicas: number;
+  ableToScale: [reason: string, message: string];
+  limited: boolean;
+  why: [reason: string, message: string];
+}
+
+const within: NormalizedReplicas["why"] = ["DesiredWithinRange", "the desired count is within the acceptable range"];
+const tooMany: NormalizedReplicas["why"] = ["TooManyReplicas", "the desired replica count is more than the maximum replica count"];
+const tooFew: NormalizedReplicas["why"] = ["TooFewReplicas", "the desired replica count is less than the minimum replica count"];
+const tooFastUp: NormalizedReplicas["why"] = ["ScaleUpLimit", "the desired replica count is increasing faster than the maximum scale rate"];
+const tooFastDown: NormalizedReplicas["why"] = [
+  "ScaleDownLimit",
+  "the desired replica count is decreasing faster than the maximum scale rate",
+];
+const steady: NormalizedReplicas["ableToScale"] = ["ReadyForNewScale", "recommended size matches current size"];
+const wasHigher: NormalizedReplicas["ableToScale"] = [
+  "ScaleDownStabilized",
+  "recent recommendations were higher than current one, applying the highest recent recommendation",
+];
+const wasLower: NormalizedReplicas["ableToScale"] = [
+  "ScaleUpStabilized",
+  "recent recommendations were lower than current one, applying the lowest recent recommendation",
+];
+
+const longestPolicyPeriod = ({ policies = [] }: Rules = {}): number => Math.max(0, ...policies.map((p) => p.periodSeconds)) * 1000;
+
+/** One autoscaler's recent recommendations and scale events. Times are in milliseconds. */
+export class History {
+  #recommendations: TimestampedReplicas[] = [];
+  #scaleUpEvents: TimestampedReplicas[] = [];
+  #scaleDownEvents: TimestampedReplicas[] = [];
+
+  /** The initial size counts as a recommendation, so that a restarted controller does not scale down at once. */
+  recordInitialRecommendation(now: number, replicas: number): void {
+    if (this.#recommendations.length === 0) this.#recommendations.push({ at: now, replicas });
+  }
+
+  storeScaleEvent(now: number, from: number, to: number, behavior: autoscaling.HorizontalPodAutoscalerBehavior | undefined): void {
+    if (!behavior) return;
+    this.#scaleUpEvents = this.#scaleUpEvents.filter((e) => e.at >= now - longestPolicyPeriod(behavior.scaleUp));
+    this.#scaleDownEvents = this.#scaleDownEvents.filter((e) => e.at >= now - longestPolicyPeriod(behavior.scaleDown));
+    (to > from ? this.#scaleUpEvents : this.#scaleDownEvents).push({ at: now, replicas: Math.abs(to - from) });
+  }
+
+  /** `window` is the default scale-down stabilization window. */
+  normalizeDesiredReplicas(
+    now: number,
+    range: Range,
+    window: number,
+    behavior?: autoscaling.HorizontalPodAutoscalerBehavior,
+  ): NormalizedReplicas {
+    return behavior ? this.#normalizeWithBehaviors(now, range, window, behavior) : this.#normalizeWithDefaults(now, range, window);
+  }
+
+  #remember(now: number, wanted: number, since: number): void {
+    this.#recommendations = this.#recommendations.filter((w) => w.at >= since);
+    this.#recommendations.push({ at: now, replicas: wanted });
+  }
+
+  #normalizeWithDefaults(now: number, { current, wanted, min, max }: Range, window: number): NormalizedReplicas {
+    const recent = this.#recommendations.filter((w) => w.at >= now - window);
+    const stable = Math.max(wanted, ...recent.map((w) => w.replicas));
+    this.#remember(now, wanted, now - window);
+    const ableToScale = stable === wanted ? steady : wasHigher;
+    // At most double, to limit the effect of a wrong metric.
+    const scaleLimit = Math.max(2 * current, 4);
+    const top = Math.min(max, scaleLimit);
+    if (stable < min) return { replicas: min, ableToScale, limited: true, why: tooFew };
+    if (stable > top) return { replicas: top, ableToScale, limited: true, why: max > scaleLimit ? tooFastUp : tooMany };
+    return { replicas: stable, ableToScale, limited: false, why: within };
+  }
+
+  #normalizeWithBehaviors(
+    now: number,
+    { current, wanted, min, max }: Range,
+    window: number,
+    behavior: autoscaling.HorizontalPodAutoscalerBehavior,
+  ): NormalizedReplicas {
+    const { scaleUp = {}, scaleDown = {} } = behavior;
+    const upSince = now - (scaleUp.stabilizationWindowSeconds ?? 0) * 1000;
+    const downSince = now - (scaleDown.stabilizationWindowSeconds ?? window / 1000) * 1000;
+    const lowest = Math.min(wanted, ...this.#recommendations.filter((w) => w.at > upSince).map((w) => w.replicas));
+    const highest = Math.max(wanted, ...this.#recommendations.filter((w) => w.at > downSince).map((w) => w.replicas));
+    const stable = Math.min(Math.max(current, lowest), highest);
+    this.#remember(now, wanted, Math.min(upSince, downSince));
+    const ableToScale = stable === wanted ? steady : wanted >= current ? wasLower : wasHigher;
+    if (stable > current) {
+      const scaleLimit = Math.max(current, this.#calculateScaleLimit(now, current, scaleUp, 1));
+      const top = Math.min(max, scaleLimit);
+      if (stable > top) return { replicas: top, ableToScale, limited: true, why: max > scaleLimit ? tooFastUp : tooMany };
+    } else if (stable < current) {
+      const scaleLimit = Math.min(current, this.#calculateScaleLimit(now, current, scaleDown, -1));
+      const bottom = Math.max(min, scaleLimit);
+      if (stable < bottom) return { replicas: bottom, ableToScale, limited: true, why: min < scaleLimit ? tooFastDown : tooFew };
+    }
+    return { replicas: stable, ableToScale, limited: false, why: within };
+  }
+
+  /** The replica limit in one direction. Each policy counts from the size at the start of its period. */
+  #calculateScaleLimit(now: number, current: number, { selectPolicy = "Max", policies = [] }: Rules, direction: 1 | -1): number {
+    if (selectPolicy === "Disabled") return current;
+    const sizes = policies.map(({ type, value, periodSeconds }) => {
+      const since = now - periodSeconds * 1000;
+      const changed = (events: readonly TimestampedReplicas[]) => events.filter((e) => e.at > since).reduce((n, e) => n + e.replicas, 0);
+      const start = current - changed(this.#scaleUpEvents) + changed(this.#scaleDownEvents);
+      if (type === "Pods") return start + direction * value;
+      // Rounded up, so that a small share of few pods still adds one.
+      return direction > 0 ? Math.ceil(start * (1 + value / 100)) : Math.trunc(start * (1 - value / 100));
+    });
+    // Going down, the largest change is the smallest size.
+    return (selectPolicy === "Min") === direction > 0 ? Math.min(...sizes) : Math.max(...sizes);
+  }
+}
