@@ -24,7 +24,7 @@ const withoutPages: Bun.BunPlugin = {
   name: "without pages",
   setup(build) {
     build.onResolve({ filter: /\.html$/ }, ({ path }) => ({ path, namespace: "page" }));
-    build.onLoad({ filter: /./, namespace: "page" }, () => ({ loader: "js", contents: "default undefined" }));
+    build.onLoad({ filter: /./, namespace: "page" }, () => ({ loader: "js", contents: "export default undefined" }));
   },
 };
 
