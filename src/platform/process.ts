@@ -103,6 +103,9 @@ async function give(stdin: Bun.FileSink, input: string | Uint8Array): Promise<vo
   }
 }
 
+/** Milliseconds for which the output of a killed program is still read. */
+const PIPE_GRACE = 500;
+
 /** Runs a program to its end. Rejects only if it can't be started. */
 export async function run(argv: readonly string[], options: RunOptions = {}): Promise<RunResult> {
   const { input, env = process.env, cwd, timeout } = options;
@@ -113,15 +116,22 @@ export async function run(argv: readonly string[], options: RunOptions = {}): Pr
     stderr: "pipe",
     env,
     ...(cwd === undefined ? {} : { cwd }),
-    ...(timeout === undefined ? {} : { timeout, killSignal: "SIGKILL" }),
   });
-  const [stdout, stderr, code] = await Promise.all([
+  const finished = Promise.all([
     new Response(child.stdout).text(),
     new Response(child.stderr).text(),
     child.exited,
     input === undefined || !child.stdin ? undefined : give(child.stdin, input),
-  ]);
-  return { code, stdout, stderr };
+  ]).then(([stdout, stderr, code]) => ({ code, stdout, stderr }));
+  if (!timeout) return finished;
+  const killed = Promise.withResolvers<RunResult>();
+  const timer = setTimeout(async () => {
+    child.kill("SIGKILL");
+    const code = (await child.exited) || 137;
+    // Its own children may keep the pipes open for ever.
+    setTimeout(killed.resolve, PIPE_GRACE, { code, stdout: "", stderr: `timed out after ${timeout / 1000}s` }).unref();
+  }, timeout);
+  return Promise.race([finished, killed.promise]).finally(() => clearTimeout(timer));
 }
 
 /** Runs a program to its end, and nothing else meanwhile. Throws only if it can't be started. */

@@ -13,6 +13,20 @@ export interface S3Settings {
 /** An upload has at most 10,000 parts, so an object can have 312 GiB. */
 const PART_BYTES = 32 * 2 ** 20;
 
+/** Milliseconds without progress after which a server counts as hanging. Bun's client reports an upload's only after each part. */
+const RESPONSE_TIMEOUT = 60_000;
+const PART_TIMEOUT = 1_200_000;
+
+/** Rejects if `ms` pass without the end of `work` or a call of its argument. */
+function unlessStalled<T>(ms: number, work: (progress: () => void) => Promise<T>): Promise<T> {
+  const { promise: stalled, reject } = Promise.withResolvers<never>();
+  const timer = setTimeout(
+    () => reject(Object.assign(new Error(`no response for ${ms / 1000}s`), { name: "S3Error", code: "Timeout" })),
+    ms,
+  );
+  return Promise.race([work(() => timer.refresh()), stalled]).finally(() => clearTimeout(timer));
+}
+
 export class Bucket {
   readonly #client: Bun.S3Client;
 
@@ -25,24 +39,38 @@ export class Bucket {
   async put(key: string, content: AsyncIterable<Uint8Array>): Promise<void> {
     // Not `writer()`: that stores what it has got so far even when it is ended with an error.
     const pieces = content[Symbol.asyncIterator]();
-    const body = new ReadableStream<Uint8Array>({
-      async pull(controller) {
-        const next = await pieces.next();
-        if (next.done) controller.close();
-        else controller.enqueue(next.value);
-      },
-    });
-    await this.#client.write(key, new Response(body), { partSize: PART_BYTES, queueSize: 1, type: "application/octet-stream" });
+    const body = (progress: () => void) =>
+      new ReadableStream<Uint8Array>({
+        async pull(controller) {
+          const next = await pieces.next();
+          progress();
+          if (next.done) controller.close();
+          else controller.enqueue(next.value);
+        },
+      });
+    const options = { partSize: PART_BYTES, queueSize: 1, type: "application/octet-stream" };
+    await unlessStalled(PART_TIMEOUT, (progress) => this.#client.write(key, new Response(body(progress)), options));
   }
 
-  get(key: string): AsyncIterable<Uint8Array> {
-    return this.#client.file(key).stream();
+  async *get(key: string): AsyncIterable<Uint8Array> {
+    const reader = this.#client.file(key).stream().getReader();
+    try {
+      for (;;) {
+        const { done, value } = await unlessStalled(RESPONSE_TIMEOUT, () => reader.read());
+        if (done) return;
+        yield value;
+      }
+    } finally {
+      reader.cancel().catch(() => undefined);
+    }
   }
 
   async list(prefix: string): Promise<string[]> {
     const keys: string[] = [];
     for (let continuationToken: string | undefined; ; ) {
-      const page = await this.#client.list({ prefix, ...(continuationToken ? { continuationToken } : {}) });
+      const page = await unlessStalled(RESPONSE_TIMEOUT, () =>
+        this.#client.list({ prefix, ...(continuationToken ? { continuationToken } : {}) }),
+      );
       keys.push(...(page.contents ?? []).map(({ key }) => key));
       continuationToken = page.nextContinuationToken;
       if (!page.isTruncated || !continuationToken) return keys;
@@ -50,6 +78,6 @@ export class Bucket {
   }
 
   delete(key: string): Promise<void> {
-    return this.#client.delete(key);
+    return unlessStalled(RESPONSE_TIMEOUT, () => this.#client.delete(key));
   }
 }
