@@ -1,8 +1,11 @@
 // The store of others, as the commands that use one see it.
+
+import { readFileSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../api/options/usage-error.ts";
 import { StatusError } from "../api/status.ts";
 import { logger } from "../platform/log.ts";
+import type { TlsClientOptions } from "../rpc/model/types.ts";
 import { type StoreClient, StoreError } from "./etcd.ts";
 
 /** Milliseconds that a store is waited for, and between two looks (upstream's etcdRetryLimit and etcdRetryInterval). */
@@ -50,4 +53,30 @@ export async function storeThere(store: StoreClient, ended: Promise<void>): Prom
     logger("kube-apiserver").warn("Waiting for etcd connection", { err: outcome.message });
     if ((await Promise.race([ended.then(() => true), delay(INTERVAL)])) === true) return false;
   }
+}
+
+/**
+ * Reads its files again for each connection, so that renewed certificates need no restart.
+ * Throws a UsageError for a file that cannot be read now.
+ */
+export function etcdTls(files: { [K in "caFile" | "certFile" | "keyFile"]?: string | undefined }): TlsClientOptions {
+  const tls: TlsClientOptions = {};
+  for (const name of ["ca", "cert", "key"] as const) {
+    const path = files[`${name}File`];
+    if (!path) continue;
+    let pem: string | undefined;
+    const get = (): string => {
+      try {
+        // A file that is being replaced may be empty or absent.
+        pem = readFileSync(path, "utf8") || (pem ?? "");
+      } catch (error) {
+        if (pem === undefined)
+          throw new UsageError(`invalid value ${JSON.stringify(path)} for flag --etcd-${name}file: ${(error as Error).message}`);
+      }
+      return pem;
+    };
+    get();
+    Object.defineProperty(tls, name, { get, enumerable: true });
+  }
+  return tls;
 }

@@ -7,7 +7,7 @@ import { storageMediaType } from "../api/options/storage-media-type.ts";
 import type { ExternalSigner } from "../apiserver/auth/external-signer.ts";
 import type { ApiServerOptions } from "../apiserver/mod.ts";
 import { apiServerOptions } from "../apiserver/model/settings.ts";
-import { checkEndpoints, storeThere } from "../client/external-etcd.ts";
+import { checkEndpoints, etcdTls, storeThere } from "../client/external-etcd.ts";
 import { apiServerFlags, openAccessControl, readFlagFile } from "../cluster/components/apiserver/flags.ts";
 import { unusedApiserverFlags } from "../cluster/components/upstream/apiserver.ts";
 import { explainers } from "../cluster/model/explainers.ts";
@@ -119,9 +119,9 @@ export default componentCommand({
     if (hasPeers && o["peer-ca-file"] && !o["proxy-client-cert-file"])
       throw new UsageError("--peer-ca-file requires --proxy-client-cert-file");
     const signer = signerSocket ? await openSigner(signerSocket) : undefined;
-    const etcdTls = { ca: file("etcd-cafile"), cert: file("etcd-certfile"), key: file("etcd-keyfile") };
-    const store = new EtcdClient({ endpoints: o["etcd-servers"], tls: etcdTls });
-    const overrides = openOverrides(o["etcd-servers-overrides"], (endpoints) => new EtcdClient({ endpoints, tls: etcdTls }));
+    const storeTls = etcdTls({ caFile: o["etcd-cafile"], certFile: o["etcd-certfile"], keyFile: o["etcd-keyfile"] });
+    const store = new EtcdClient({ endpoints: o["etcd-servers"], tls: storeTls });
+    const overrides = openOverrides(o["etcd-servers-overrides"], (endpoints) => new EtcdClient({ endpoints, tls: storeTls }));
     const options: ApiServerOptions = {
       ...settingsOf(apiServerOptions, o),
       store,

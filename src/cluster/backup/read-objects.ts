@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { prefixEnd } from "../../apiserver/storage/prefix.ts";
 import { type KeyValue, StoreError } from "../../client/etcd.ts";
+import { etcdTls } from "../../client/external-etcd.ts";
 import { currentVersions, stateOf } from "../../store/backup/create.ts";
 import { NO_LEASE, Version } from "../../store/mvcc/types.ts";
 import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
@@ -11,7 +12,6 @@ import { DirectoryLocked, lockForReading } from "../../store/wal/lock.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { lockMembers, memberDirs } from "../model/members.ts";
 import { remedy } from "../model/remedy.ts";
-import { etcdTls } from "../model/store-choice.ts";
 import { type StoreReader, storeReaders } from "../processes/store-socket.ts";
 import { type Objects, prefixOf, type StoredObject } from "./state.ts";
 

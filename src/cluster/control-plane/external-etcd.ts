@@ -2,10 +2,9 @@
 // and neither started nor ended.
 import type { StoreClient } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
-import { askStore } from "../../client/external-etcd.ts";
+import { askStore, etcdTls } from "../../client/external-etcd.ts";
 import type { Component } from "../../platform/component.ts";
 import type { EtcdSettings } from "../model/spec.ts";
-import { etcdTls } from "../model/store-choice.ts";
 
 /** Milliseconds that it may take to answer the first time. */
 const PATIENCE = 4000;

@@ -1,12 +1,11 @@
 // Where a cluster keeps its objects: in a store of its own, or in an etcd that
 // somebody else runs. A data directory stays with what it was made with.
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { list, type Option, optionalText, text } from "../../api/options/option.ts";
 import { type StorageMediaType, storageMediaType } from "../../api/options/storage-media-type.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { checkEndpoints } from "../../client/external-etcd.ts";
-import type { TlsClientOptions } from "../../rpc/model/types.ts";
 import type { ClusterFile } from "./cluster-file.ts";
 import { recreateRemedy } from "./remedy.ts";
 import type { EtcdSettings } from "./spec.ts";
@@ -58,19 +57,6 @@ export function etcdSettings(v: EtcdFlagValues): EtcdSettings | undefined {
     keyFile: path(v["etcd-keyfile"]),
     prefix: `/${v["etcd-prefix"].replace(/^\/+|\/+$/g, "")}`,
   };
-}
-
-/** Throws a UsageError that names a file that can't be read. */
-export function etcdTls(etcd: EtcdSettings): TlsClientOptions {
-  const read = (flag: string, file: string | undefined) => {
-    if (!file) return undefined;
-    try {
-      return readFileSync(file, "utf8");
-    } catch (error) {
-      throw new UsageError(`invalid value ${JSON.stringify(file)} for flag --${flag}: ${(error as Error).message}`);
-    }
-  };
-  return { ca: read("etcd-cafile", etcd.caFile), cert: read("etcd-certfile", etcd.certFile), key: read("etcd-keyfile", etcd.keyFile) };
 }
 
 /**
