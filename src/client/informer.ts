@@ -1,7 +1,7 @@
 // Reflector and shared informers (k8s.io/client-go/tools/cache): one list and
 // one watch for each collection, shared by all who want to know of it.
 import type { GroupVersionResource, KubeObject } from "../api/object.ts";
-import { isForbidden, isGone, isNotFound, StatusError } from "../api/status.ts";
+import { isForbidden, isGone, isNotFound, isReason, StatusError } from "../api/status.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { Backoff, reflectorBackoff } from "./backoff.ts";
 import { type Clock, realClock } from "./clock.ts";
@@ -50,7 +50,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
   readonly lister: Lister<T>;
   /** Resolves when the handlers have seen all that the first list found. */
   readonly synced: Promise<void>;
-  /** Resolves when the server has said that it serves no such collection. The informer goes on asking. */
+  /** Resolves when the server has said that it has no such collection, or cannot read it, as without its KMS plugin. The informer goes on asking. */
   readonly unserved: Promise<void>;
   readonly #unserved = Promise.withResolvers<void>();
   readonly #store = new Store<T>();
@@ -163,7 +163,7 @@ export class Informer<T extends KubeObject> implements AsyncDisposable {
           this.#streamInitial = false; // An apiserver before KEP-3157.
           continue;
         }
-        if (isNotFound(error)) this.#unserved.resolve();
+        if (isNotFound(error) || isReason(error, "InternalError")) this.#unserved.resolve();
         const delay = backoff.next();
         const what = `${listed ? "watch" : "list"} of ${this.#target.resource}`;
         const message = error instanceof Error ? error.message : String(error);
@@ -359,6 +359,11 @@ export class InformerFactory implements AsyncDisposable {
   /** Resolves when every informer asked for so far has its first state. */
   async synced(): Promise<void> {
     await Promise.all([...this.#informers.values()].map((i) => i.synced));
+  }
+
+  /** The same, without waiting for those that the server does not serve now. */
+  async settled(): Promise<void> {
+    await Promise.all([...this.#informers.values()].map((i) => Promise.race([i.synced, i.unserved])));
   }
 
   /** What keeps a list or watch from working, or undefined. */

@@ -85,9 +85,10 @@ export class Caches {
 
   async start(): Promise<void> {
     this.informers.start();
-    await this.informers.synced();
+    // Without their KMS plugin, Secrets cannot be listed. Routes that need none work meanwhile.
+    await this.informers.settled();
     // The CRDs that were found have added informers.
-    await this.informers.synced();
+    await this.informers.settled();
   }
 
   /** A plan made now would withdraw what the missing objects define. */
