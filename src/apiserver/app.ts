@@ -15,7 +15,6 @@ import type { AggregationProxy } from "./aggregation/proxy.ts";
 import type { Audit, AuditRecord } from "./audit/mod.ts";
 import type { Authenticator } from "./auth/authenticator.ts";
 import { allows, Impersonation } from "./auth/impersonation.ts";
-import type { Encryption } from "./encryption/mod.ts";
 import type { Fairness, Leave } from "./fairness/fairness.ts";
 import { oneSeat, workOf } from "./fairness/work.ts";
 import type { FaultInjector } from "./faults/injector.ts";
@@ -59,7 +58,8 @@ export interface AppOptions {
   faults?: FaultInjector | undefined;
   connect: Connect;
   aggregation: AggregationProxy;
-  encryption: Pick<Encryption, "metrics"> | undefined;
+  /** The optional parts that have metrics of their own. */
+  configured: readonly ({ metrics(): string } | undefined)[];
   /** Absent: no request is told of. */
   audit: Audit | undefined;
   described: Described;
@@ -394,7 +394,7 @@ export class App {
       this.#options.api.registry.metrics.text() +
       this.#options.aggregation.metrics() +
       this.#options.stalls.metrics() +
-      (this.#options.encryption?.metrics() ?? "")
+      this.#options.configured.map((part) => part?.metrics() ?? "").join("")
     );
   }
 }

@@ -12,12 +12,15 @@ export function healthChecks(options: CompleteOptions, storages: Storages, notRe
     ["log", ping],
     ["etcd", () => main!.check(healthcheckTimeout)],
     ...others.map((s, i): [string, Check] => [`etcd-override-${i}`, () => s.check(healthcheckTimeout)]),
-    ...(encryption ? [["kms-providers", () => encryption.problem()] as const] : []),
   ]);
+  // Not in /livez: restarting the API server does not bring a plugin back.
+  const healthy = new Map<string, Check>(live);
+  if (encryption) healthy.set("kms-providers", () => encryption.problem());
   return {
     live,
+    healthy,
     ready: new Map<string, Check>([
-      ...live,
+      ...healthy,
       ["etcd-readiness", () => main!.check(readycheckTimeout)],
       ...others.map((s, i): [string, Check] => [`etcd-override-readiness-${i}`, () => s.check(readycheckTimeout)]),
       ["informer-sync", informers],

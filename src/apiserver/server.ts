@@ -59,6 +59,7 @@ export class ApiServer implements Component {
     // The sockets' code loads while the cache does.
     const opened = listen.length ? this.#serving.app() : undefined;
     opened?.catch(() => undefined);
+    await this.#options.encryption?.waitForStart();
     await this.#base.start(loop("watch cache", storages));
     // Whoever gets through has to find the roles: without them everybody would be refused.
     await bootstrap(registry.resources, registry.now(), registry.gates);

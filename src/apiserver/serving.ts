@@ -66,7 +66,7 @@ export class Serving {
         new App({
           api: this.#parts.api,
           audit: await this.#openAudit(),
-          encryption: this.#options.encryption,
+          configured: [this.#options.encryption, this.#options.authentication, this.#options.authorization],
           authenticator: this.#parts.authenticator,
           frontProxy:
             this.requestHeaders && new FrontProxy(this.requestHeaders, this.#parts.registry.now, () => this.requestHeaders!.clientCa),

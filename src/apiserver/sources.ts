@@ -15,6 +15,7 @@ import { type Allowed, loopback } from "./model/request.ts";
 import { get } from "./registry/read.ts";
 import type { Registry, Resources } from "./registry/registry.ts";
 import { create } from "./registry/write.ts";
+import { spanOf } from "./storage/bucket.ts";
 import { Chains } from "./storage/chain.ts";
 import { objectKey } from "./storage/keys.ts";
 import { askWebhook } from "./webhooks/client.ts";
@@ -98,6 +99,8 @@ export function admissionSource(
     },
     list(group, resource, namespace) {
       const { bucket } = resources.need(group, "v1", resource);
+      // A webhook or a quota that cannot be read still applies.
+      bucket.checkDecrypted(spanOf(namespace));
       return (namespace === undefined ? bucket.all() : bucket.within(namespace)).map((e) => e.object);
     },
     async along(beside, group, resource, objects, change) {

@@ -100,3 +100,20 @@ export function wait(clock: Clock, ms: number, signal?: AbortSignal): Promise<vo
     signal?.addEventListener("abort", done, { once: true });
   });
 }
+
+/** Settles with `work`, or resolves after `ms` while the work goes on. */
+export function waitAtMost(clock: Clock, ms: number, work: Promise<unknown>): Promise<unknown> {
+  const done = new AbortController();
+  return Promise.race([work, wait(clock, ms, done.signal)]).finally(() => done.abort());
+}
+
+/** Runs `work` with a signal that aborts after `ms`. */
+export async function withTimeout<T>(clock: Clock, ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const timeout = new AbortController();
+  const timer = clock.after(ms, () => timeout.abort(new Error(`timed out after ${ms / 1000}s`)));
+  try {
+    return await work(timeout.signal);
+  } finally {
+    timer.cancel();
+  }
+}

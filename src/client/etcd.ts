@@ -14,6 +14,8 @@ export interface KeyValue {
   version: number;
   /** 0n without a lease. */
   lease: bigint;
+  /** Set by a store that decrypts, on a value that it returns as it is stored. */
+  decryptionError?: string;
 }
 
 /** A copy with another value. Spreading would lose the key, which the built-in store computes on demand. */
@@ -161,4 +163,6 @@ export interface StoreClient {
 /** A store that may hold values otherwise than it writes new ones, such as under an old key. */
 export interface RenewingStore extends StoreClient {
   isOutdated(key: Uint8Array): Promise<boolean>;
+  /** Tries again on pairs that have a `decryptionError`. */
+  decrypt(kvs: readonly KeyValue[]): Promise<KeyValue[]>;
 }

@@ -76,13 +76,15 @@ function ofProxy(proxy: string, error: unknown): unknown {
 export interface OutsideTls {
   /** PEM. Trusted in addition to the machine's CAs. */
   readonly ca?: readonly string[];
+  /** PEM. Trusted in place of the machine's CAs. */
+  readonly roots?: string | undefined;
   readonly cert?: string;
   readonly key?: string;
   readonly rejectUnauthorized?: false;
 }
 
-function tlsOptions({ ca = [], rejectUnauthorized, ...client }: OutsideTls = {}): BunFetchRequestInitTLS {
-  return { ...client, ...trusting([systemCAs(), ...certificatesIn(ca)].join("\n"), rejectUnauthorized === false) };
+function tlsOptions({ ca = [], roots, rejectUnauthorized, ...client }: OutsideTls = {}): BunFetchRequestInitTLS {
+  return { ...client, ...trusting([roots || systemCAs(), ...certificatesIn(ca)].join("\n"), rejectUnauthorized === false) };
 }
 
 /** What applies to one URL of a chain of redirects. */

@@ -38,6 +38,8 @@ export class TestCsiDriver implements AsyncDisposable {
     { context: Record<string, string>; secrets: Record<string, string>; publishContext: Record<string, string> }
   >();
   mostVolumes = 5n;
+  /** If set, creating and publishing a volume need it as the secret "password". */
+  password: string | undefined;
   /** What its next calls of a method fail with. */
   readonly failures = new Map<string, string | RpcError>();
   readonly volumes = new Map<string, Volume>();
@@ -99,6 +101,10 @@ export class TestCsiDriver implements AsyncDisposable {
     if (failure !== undefined) throw typeof failure === "string" ? new RpcError(Code.Internal, failure) : failure;
   }
 
+  #authenticate({ password }: Record<string, string>): void {
+    if (this.password && password !== this.password) throw new RpcError(Code.Unauthenticated, "wrong password");
+  }
+
   #bind(source: string, target: string, readonly = false): void {
     mkdirSync(target, { recursive: true });
     bindMount(source, target, { readonly });
@@ -122,7 +128,8 @@ export class TestCsiDriver implements AsyncDisposable {
       controllerGetCapabilities: () => ({
         capabilities: [ControllerCan.CREATE_DELETE_VOLUME, ControllerCan.PUBLISH_UNPUBLISH_VOLUME, ControllerCan.EXPAND_VOLUME].map(rpc),
       }),
-      createVolume: ({ name, capacityRange, parameters }) => {
+      createVolume: ({ name, capacityRange, parameters, secrets }) => {
+        this.#authenticate(secrets);
         this.#note("CreateVolume", name);
         const size = capacityRange?.requiredBytes ?? 0n;
         if (!this.volumes.has(name)) this.make(name, size);
@@ -179,6 +186,7 @@ export class TestCsiDriver implements AsyncDisposable {
         return {};
       },
       nodePublishVolume: ({ volumeId, stagingTargetPath, targetPath, readonly, volumeContext: context, secrets, publishContext }) => {
+        this.#authenticate(secrets);
         this.#note("NodePublishVolume", volumeId);
         const isInline = context["csi.storage.k8s.io/ephemeral"] === "true";
         const volume = this.volumes.get(volumeId) ?? (isInline ? this.make(volumeId) : this.#find(volumeId));

@@ -3,6 +3,7 @@ import { expect, test } from "bun:test";
 import { runtimeConfig } from "../apiserver/model/runtime-config.ts";
 import { deployments, pods, resource } from "../client/resources.ts";
 import { ControllerManager } from "../controllers/mod.ts";
+import { MemoryStore } from "../store/memory.ts";
 import { startApiServer } from "./api-server.ts";
 import { until } from "./until.ts";
 
@@ -23,6 +24,20 @@ test("only those wait that read such a resource, and the manager is ready", asyn
     await until("a pod", async () => (await count()) === 1);
     await all.delete("a");
     await until("it to be collected", async () => (await count()) === 0);
+  } finally {
+    await manager.stop();
+  }
+});
+
+test("the manager starts although a Secret cannot be decrypted, since the KMS plugin may run in a pod", async () => {
+  const store = new MemoryStore();
+  await store.txn([], [{ type: "put", key: Buffer.from("/registry/secrets/default/a"), value: Buffer.from("k8s:enc:kms:v2:late:") }]);
+  await using s = await startApiServer({ store });
+  const manager = new ControllerManager({ transport: s.api.transport({ name: "admin", groups: ["system:masters"] }), rootCaPem: s.ca });
+  try {
+    await manager.start();
+    expect(manager.notReady()).toContain("/registry/secrets/default/a");
+    await until("a service account", async () => (await s.call("GET", "/api/v1/namespaces/default/serviceaccounts/default")).code === 200);
   } finally {
     await manager.stop();
   }

@@ -116,7 +116,8 @@ export class Authenticator {
         const meant = vouched.audiences ?? own.filter((a) => audiences.includes(a));
         if (audiences.length && !meant.length) continue;
         const { user } = vouched;
-        return { user: { ...user, groups: [...new Set([...user.groups, AUTHENTICATED])] }, audiences: meant };
+        const isClassified = user.name === anonymous.name || user.groups.some((g) => g === AUTHENTICATED || anonymous.groups.includes(g));
+        return { user: isClassified ? user : { ...user, groups: [...user.groups, AUTHENTICATED] }, audiences: meant };
       } catch (error) {
         log.warn("Unable to authenticate the bearer token", { problem: (error as Error).message });
       }

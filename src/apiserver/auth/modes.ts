@@ -40,8 +40,8 @@ export class ModesAuthorizer {
   }
 
   /** @param reasons of the steps before, which had no opinion */
-  #decide(steps: readonly Step[], index: number, attributes: Attributes, reasons: string): Decision | Promise<Decision> {
-    if (index === steps.length) return { allowed: false, reason: reasons };
+  #decide(steps: readonly Step[], index: number, attributes: Attributes, reasons: string, error?: string): Decision | Promise<Decision> {
+    if (index === steps.length) return { allowed: false, reason: reasons, ...(error && { error }) };
     const next = (decision: Decision) => {
       if (decision.allowed || decision.denied) return decision;
       return this.#decide(
@@ -49,6 +49,7 @@ export class ModesAuthorizer {
         index + 1,
         attributes,
         reasons && decision.reason ? `${reasons}\n${decision.reason}` : reasons || decision.reason,
+        error ?? decision.error,
       );
     };
     const decision = this.#ask(steps[index]!, attributes);

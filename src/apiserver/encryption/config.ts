@@ -1,6 +1,7 @@
 // The file of --encryption-provider-config: an EncryptionConfiguration, with
 // upstream's rules (k8s.io/apiserver/pkg/apis/apiserver/validation).
 
+import { parseDuration } from "../../api/codec/time.ts";
 import type { Shape } from "../../api/config/shape.ts";
 import { Errors } from "../../api/validation/errors.ts";
 import { type ConfigKind, readConfig } from "../model/config-file.ts";
@@ -149,7 +150,8 @@ function checkKey({ name, secret }: Key, at: string, lengths: readonly number[],
   if (!name) errors.required(`${at}.name`, "name is a mandatory field for a key");
   if (!secret) return errors.required(`${at}.secret`, "secret is a mandatory field for a key");
   const bytes = Buffer.from(secret, "base64");
-  if (bytes.toString("base64") !== secret) errors.invalid(`${at}.secret`, "REDACTED", "secrets must be base64 encoded");
+  if (bytes.toString("base64") !== secret.replace(/[\r\n]/g, ""))
+    errors.invalid(`${at}.secret`, "REDACTED", "secrets must be base64 encoded");
   else if (!lengths.includes(bytes.length))
     errors.invalid(
       `${at}.secret`,
@@ -159,13 +161,14 @@ function checkKey({ name, secret }: Key, at: string, lengths: readonly number[],
 }
 
 function checkKms(kms: KmsConfig, at: string, names: Set<string>, errors: Errors): void {
-  const { name = "", endpoint = "", apiVersion = "v1", cachesize } = kms;
+  const { name = "", endpoint = "", apiVersion = "v1", cachesize, timeout } = kms;
+  if (timeout !== undefined && parseDuration(timeout) <= 0) errors.invalid(`${at}.timeout`, timeout, "timeout should be a positive value");
   if (!name) errors.required(`${at}.name`, "name is a mandatory field for a provider");
   else if (name.includes(":")) errors.invalid(`${at}.name`, name, `invalid KMS provider name ${name}, must not contain ':'`);
   else if (names.has(name)) errors.invalid(`${at}.name`, name, `duplicate KMS provider name ${name}, names must be unique`);
   names.add(name);
   if (!endpoint) errors.required(`${at}.endpoint`, "endpoint is a mandatory field for a kms");
-  else if (!endpoint.startsWith("unix://"))
+  else if (!endpoint.startsWith("unix:/"))
     errors.invalid(
       `${at}.endpoint`,
       endpoint,

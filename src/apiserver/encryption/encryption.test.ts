@@ -102,8 +102,8 @@ test("secrets lie encrypted, are read with an old key, and written again with th
   expect((await s.call("GET", `${SECRETS}/new`)).body.data).toEqual({ a: "bmV3" });
   // A server without the keys must not pass them off as deleted.
   expect((await plain.call("GET", `${SECRETS}/new`)).code).toBe(500);
-  expect((await plain.call("GET", SECRETS)).headers.get("warning")).toContain("the list lacks 2 stored object(s)");
-  expect((await plain.call("GET", "/api/v1/namespaces/other/secrets")).headers.get("warning")).toBeNull();
+  expect((await plain.call("GET", SECRETS)).body).toMatchObject({ code: 500, message: expect.stringContaining("secrets/default/new") });
+  expect((await plain.call("GET", "/api/v1/namespaces/other/secrets")).code).toBe(200);
 });
 
 test("with identity as the first provider, encrypted secrets are read and written again in plain text", async () => {
@@ -147,4 +147,18 @@ test("the file is looked at no more after the end, also where a look was under w
   await new Promise<void>((resolve) => setTimeout(() => resolve(encryption.close()), 0));
   await Bun.sleep(50);
   expect(encryption.metrics()).not.toMatch(/"failure"\} ([2-9]|\d\d)/);
+});
+
+test("keys of the same name are tried in turn, and a malformed KMS envelope fails only its own reads", async () => {
+  const store = new MemoryStore();
+  const f = file();
+  f.write([{ resources: ["secrets"], providers: [{ aesgcm: keys("one") }] }]);
+  await (await serve(store, f.path)).call("POST", SECRETS, { metadata: { name: "a" } });
+  await store.txn([], [{ type: "put", key: Buffer.from("/registry/secrets/other/a"), value: Buffer.from("k8s:enc:kms:v2:a:zz") }]);
+  const namesake = { keys: [{ name: "one", secret: secret.toString("base64") }] };
+  const kms = { apiVersion: "v2", name: "a", endpoint: `unix://${f.path}.sock` };
+  f.write([{ resources: ["secrets"], providers: [{ aesgcm: namesake }, { aesgcm: keys("one") }, { kms }] }]);
+  const s = await serve(store, f.path);
+  expect((await s.call("GET", SECRETS)).body.items).toHaveLength(1);
+  expect((await s.call("GET", "/api/v1/secrets")).code).toBe(500);
 });

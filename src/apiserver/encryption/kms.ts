@@ -1,158 +1,209 @@
-// Keys that a plugin beside the server keeps (KMS v2): it encrypts one seed, from
-// which a key for each value is derived, and that goes into the store with the value.
+// The KMS v2 provider (KEP-3299). The plugin encrypts one seed, which is stored with each
+// value, and from which that value's data encryption key (DEK) is derived.
 
-import { createHash, randomBytes, randomUUID } from "node:crypto";
+import { randomBytes, randomUUID } from "node:crypto";
 import { parseDuration } from "../../api/codec/time.ts";
+import type { Clock } from "../../client/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { EncryptedDEKSourceType, type EncryptedObject, EncryptedObjectSchema, KeyManagementService } from "../../rpc/gen/kms/v2_pb.ts";
 import { create, fromBinary, toBinary } from "../../rpc/model/protobuf.ts";
-import type { Client } from "../../rpc/model/types.ts";
+import { type CallOptions, type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import { keepLooking } from "../model/looks.ts";
-import { aesGcm, type Cipher, derivedGcm } from "./ciphers.ts";
+import type { Cipher } from "./ciphers.ts";
 import type { KmsConfig } from "./config.ts";
+import { cacheKeyOf, checkEnvelope, checkKeyId, cipherOf, type Envelope, SEED_LENGTH } from "./envelope.ts";
+import { type EncryptionMetrics, keyIdHash } from "./metrics.ts";
 import type { Sealing } from "./providers.ts";
 
 const log = logger("kube-apiserver");
 type Bytes = Uint8Array;
 
-const SEED_LENGTH = 32;
-/** Milliseconds between questions for the plugin's key: while it answers, and while it does not. */
-const period = { well: 60_000, unwell: 10_000 };
-/** Milliseconds for which values are still written once the plugin answers no more. */
-const PATIENCE = 180_000;
-/** Secrets that are kept, each of a start of an apiserver or of a key of the plugin. */
-const KEPT = 1000;
+/** Milliseconds between Status calls, and for which a health check reuses the last one. */
+const pollInterval = { healthy: 60_000, unhealthy: 10_000 };
+const statusTtl = { healthy: 20_000, unhealthy: 3000 };
+/** Milliseconds for which values are written after the plugin last confirmed its key. */
+const WRITE_TTL = 180_000;
+/** Milliseconds for which a decrypted seed is kept. */
+const CACHE_TTL = 24 * 3_600_000;
+const SEED_TYPE = EncryptedDEKSourceType.HKDF_SHA256_XNONCE_AES_GCM_SEED;
 
-/** The secret that new values are encrypted by. */
-interface Current {
+interface Seed {
   readonly cipher: Cipher;
-  /** Without its data. */
-  readonly envelope: Omit<EncryptedObject, "encryptedData" | "$typeName" | "$unknown">;
-  until: number;
+  readonly keyIdHash: string;
+  expires: number;
 }
 
-const makers: Readonly<Record<EncryptedDEKSourceType, (secret: Bytes) => Cipher>> = {
-  [EncryptedDEKSourceType.AES_GCM_KEY]: aesGcm,
-  [EncryptedDEKSourceType.HKDF_SHA256_XNONCE_AES_GCM_SEED]: derivedGcm,
-};
+/** "unix:///@name" is an abstract socket. */
+const socketOf = (endpoint: string): string => endpoint.replace(/^unix:(\/\/)?/, "").replace(/^\/@/, "\0");
 
-const idOf = ({ encryptedDEKSource: source, encryptedDEKSourceType: type, keyID }: Current["envelope"]) =>
-  createHash("sha256").update(`${type}/${keyID}/`).update(source).digest("base64");
+const decode = (sealed: Bytes): EncryptedObject => fromBinary(EncryptedObjectSchema, sealed);
 
 export class KmsPlugin {
   readonly name: string;
+  /** Milliseconds that a call may take. */
+  readonly timeout: number;
   readonly #channel: Channel;
   readonly #client: Client<typeof KeyManagementService>;
-  readonly #timeout: number;
-  readonly #ciphers = new Map<string, Cipher>();
-  readonly #fetching = new Map<string, Promise<void>>();
-  #current: Current | undefined;
-  #stopLooking: (() => void) | undefined;
+  readonly #clock: Clock;
+  readonly #metrics: EncryptionMetrics;
+  readonly #seeds = new Map<string, Seed>();
+  readonly #decrypting = new Map<string, Promise<void>>();
+  /** Why the last Decrypt call for a seed failed. */
+  readonly #failures = new Map<string, string>();
+  /** What new values are encrypted with. */
+  #current: { readonly seed: Seed; readonly envelope: Envelope } | undefined;
+  #writableUntil = 0;
+  #version: string | undefined;
   #problem: string | undefined = "not checked yet";
+  #statusExpires = 0;
+  #probing: Promise<void> | undefined;
+  #stopPolling: (() => void) | undefined;
 
-  constructor({ name, endpoint, timeout = "3s" }: KmsConfig) {
+  constructor({ name, endpoint, timeout = "3s" }: KmsConfig, clock: Clock, metrics: EncryptionMetrics) {
     this.name = name;
-    this.#timeout = parseDuration(timeout) / 1e6;
-    this.#channel = connect({ unix: endpoint.replace(/^unix:\/\//, "") });
+    this.timeout = parseDuration(timeout) / 1e6;
+    this.#clock = clock;
+    this.#metrics = metrics;
+    this.#channel = connect({ unix: socketOf(endpoint) }, { backoff: { initial: 100, max: 500 } });
     this.#client = createClient(KeyManagementService, this.#channel);
   }
 
-  /** Asks for the plugin's key, now and from time to time. */
+  /** Resolves after the first health check, whatever its result. */
   async start(): Promise<void> {
-    await this.#look();
-    this.#stopLooking = keepLooking(
-      () => (this.#problem ? period.unwell : period.well),
-      () => this.#look(),
+    await this.check();
+    this.#stopPolling = keepLooking(
+      () => (this.#problem ? pollInterval.unhealthy : pollInterval.healthy),
+      async () => void (await this.check()),
     );
   }
 
   close(): void {
-    this.#stopLooking?.();
+    this.#stopPolling?.();
     this.#channel.close();
   }
 
-  /** What is wrong with it; undefined where nothing is. */
-  get problem(): string | undefined {
+  /** Why the plugin is unhealthy, if it is. Also switches to a new key of the plugin. */
+  async check(): Promise<string | undefined> {
+    if (this.#clock.elapsed() >= this.#statusExpires) {
+      this.#probing ??= this.#probe().finally(() => {
+        this.#probing = undefined;
+      });
+      await this.#probing;
+    }
     return this.#problem;
   }
 
-  async #look(): Promise<void> {
+  async #probe(): Promise<void> {
     try {
-      const { healthz, keyId } = await this.#client.status({}, { timeout: this.#timeout });
+      const { healthz, version, keyId } = await this.#call("Status", (options) => this.#client.status({}, options));
+      // As upstream, a valid key ID keeps writes going whatever else the status says.
+      const keyError = await this.#useKey(keyId).catch((error: Error) => error);
       if (healthz !== "ok") throw new Error(`got unexpected healthz status: ${healthz}`);
-      if (!keyId) throw new Error("it returned no key ID");
-      if (this.#current?.envelope.keyID !== keyId) await this.#renew();
-      this.#current!.until = performance.now() + PATIENCE;
+      if (version !== "v2" && version !== "v2beta1") throw new Error(`expected KMSv2 API version v2, got ${version}`);
+      this.#version ??= version;
+      if (version !== this.#version) throw new Error(`KMSv2 API version changed from ${this.#version} to ${version}`);
+      if (keyError) throw keyError;
       this.#problem = undefined;
     } catch (error) {
-      if (!this.#problem) log.error("KMS plugin health check failed", error, { plugin: this.name });
-      this.#problem = `kmsv2 Provider ${this.name} is not healthy, error: ${(error as Error).message}`;
+      const problem = `kmsv2 Provider ${this.name} is not healthy, error: ${(error as Error).message}`;
+      if (problem !== this.#problem) log.error("KMS plugin health check failed", error, { plugin: this.name });
+      this.#problem = problem;
+    }
+    const now = this.#clock.elapsed();
+    this.#statusExpires = now + (this.#problem ? statusTtl.unhealthy : statusTtl.healthy);
+    for (const [id, { expires }] of this.#seeds) if (expires < now) this.#seeds.delete(id);
+    this.#metrics.cacheSize.set(this.#seeds.size, { provider_name: this.name });
+  }
+
+  async #useKey(keyId: string): Promise<void> {
+    checkKeyId(keyId);
+    this.#metrics.keyReported.set(this.#clock.now() / 1000, { key_id_hash: keyIdHash(keyId), provider_name: this.name });
+    if (this.#current?.envelope.keyID !== keyId) {
+      const plaintext = randomBytes(SEED_LENGTH);
+      const response = await this.#call("Encrypt", (options) => this.#client.encrypt({ plaintext, uid: randomUUID() }, options));
+      const { keyId: keyID, ciphertext: encryptedDEKSource, annotations } = response;
+      const envelope = { keyID, encryptedDEKSource, encryptedDEKSourceType: SEED_TYPE, annotations };
+      checkEnvelope(envelope);
+      if (keyID !== keyId) throw new Error("failed to rotate DEK: Status and Encrypt returned different key IDs");
+      this.#current = { seed: this.#cache(envelope, plaintext), envelope };
+    }
+    const { seed, envelope } = this.#current;
+    this.#writableUntil = this.#clock.elapsed() + WRITE_TTL;
+    seed.expires = this.#writableUntil + CACHE_TTL;
+    this.#seeds.set(cacheKeyOf(envelope), seed);
+  }
+
+  #cache(envelope: Envelope, plaintext: Bytes): Seed {
+    const cipher = cipherOf(envelope.encryptedDEKSourceType, plaintext);
+    const seed = { cipher, keyIdHash: keyIdHash(envelope.keyID), expires: this.#clock.elapsed() + CACHE_TTL };
+    this.#seeds.set(cacheKeyOf(envelope), seed);
+    return seed;
+  }
+
+  async #call<T>(method: string, send: (options: CallOptions) => Promise<T>): Promise<T> {
+    const began = performance.now();
+    let code = "OK";
+    try {
+      // Calls wait for a plugin that is restarting, but not for one that is known to be down.
+      return await send({ timeout: this.timeout, waitForReady: this.#problem === undefined });
+    } catch (error) {
+      code = Code[error instanceof RpcError ? error.code : Code.Unknown];
+      throw error;
+    } finally {
+      const labels = { grpc_status_code: code, method_name: `/v2.KeyManagementService/${method}`, provider_name: this.name };
+      this.#metrics.latency.observe((performance.now() - began) / 1000, labels);
     }
   }
 
-  /** Has a new seed encrypted by the plugin's key of now. */
-  async #renew(): Promise<void> {
-    const seed = randomBytes(SEED_LENGTH);
-    const { ciphertext, keyId, annotations } = await this.#client.encrypt(
-      { plaintext: seed, uid: randomUUID() },
-      { timeout: this.#timeout },
-    );
-    const envelope = {
-      keyID: keyId,
-      encryptedDEKSource: ciphertext,
-      encryptedDEKSourceType: EncryptedDEKSourceType.HKDF_SHA256_XNONCE_AES_GCM_SEED,
-      annotations,
-    };
-    const cipher = derivedGcm(seed);
-    this.#keep(envelope, cipher);
-    this.#current = { cipher, envelope, until: 0 };
-  }
-
-  #keep(envelope: Current["envelope"], cipher: Cipher): void {
-    if (this.#ciphers.size >= KEPT) this.#ciphers.delete(this.#ciphers.keys().next().value!);
-    this.#ciphers.set(idOf(envelope), cipher);
-  }
-
   get sealing(): Sealing {
-    const read = (sealed: Bytes) => fromBinary(EncryptedObjectSchema, sealed);
     return {
       prefix: `k8s:enc:kms:v2:${this.name}:`,
-      cipher: {
-        seal: (key, plain) => {
-          const now = this.#current;
-          if (!now || now.until < performance.now()) throw new Error(this.#problem ?? `KMS provider ${this.name} has not returned a key`);
-          return toBinary(
-            EncryptedObjectSchema,
-            create(EncryptedObjectSchema, { ...now.envelope, encryptedData: now.cipher.seal(key, plain) }),
-          );
-        },
-        open: (key, sealed) => {
-          const object = read(sealed);
-          const cipher = this.#ciphers.get(idOf(object));
-          if (!cipher) throw new Error(`failed to decrypt DEK: ${this.#problem ?? `KMS provider ${this.name} returned no key`}`);
-          return cipher.open(key, object.encryptedData);
-        },
+      cipher: { seal: (key, plain) => this.#seal(key, plain), open: (key, sealed) => this.#open(key, decode(sealed)) },
+      unlock: (sealed) => this.#decryptSeed(decode(sealed)),
+      isCurrent: (sealed) => {
+        const { keyID, encryptedDEKSourceType } = decode(sealed);
+        return keyID === this.#current?.envelope.keyID && encryptedDEKSourceType === SEED_TYPE;
       },
-      unlock: (sealed) => {
-        const object = read(sealed);
-        return this.#ciphers.has(idOf(object)) ? undefined : this.#fetch(object);
-      },
-      isCurrent: (sealed) => read(sealed).keyID === this.#current?.envelope.keyID,
     };
   }
 
-  /** Has the secret of another server, or of before, decrypted; once for all that wait. */
-  #fetch(object: EncryptedObject): Promise<void> {
-    const id = idOf(object);
-    const there = this.#fetching.get(id);
-    if (there) return there;
-    const { encryptedDEKSource: ciphertext, keyID: keyId, annotations, encryptedDEKSourceType: type } = object;
-    const fetched = this.#client
-      .decrypt({ ciphertext, keyId, annotations, uid: randomUUID() }, { timeout: this.#timeout })
-      .then(({ plaintext }) => this.#keep(object, makers[type](plaintext)))
-      .finally(() => this.#fetching.delete(id));
-    this.#fetching.set(id, fetched);
-    return fetched;
+  #seal(key: Bytes, plain: Bytes): Bytes {
+    if (!this.#current || this.#writableUntil < this.#clock.elapsed()) {
+      void this.check();
+      throw new Error(this.#problem ?? `KMS provider ${this.name} has not confirmed its key`);
+    }
+    const encryptedData = this.#counted(this.#current.seed, "to_storage").seal(key, plain);
+    return toBinary(EncryptedObjectSchema, create(EncryptedObjectSchema, { ...this.#current.envelope, encryptedData }));
+  }
+
+  #open(key: Bytes, object: EncryptedObject): Bytes {
+    const id = cacheKeyOf(object);
+    const seed = this.#seeds.get(id);
+    if (!seed) throw new Error(`failed to decrypt DEK with KMS provider ${this.name}: ${this.#failures.get(id) ?? "no response yet"}`);
+    return this.#counted(seed, "from_storage").open(key, object.encryptedData);
+  }
+
+  #counted(seed: Seed, direction: "to_storage" | "from_storage"): Cipher {
+    const labels = { key_id_hash: seed.keyIdHash, provider_name: this.name, transformation_type: direction };
+    this.#metrics.keyUses.inc(1, labels);
+    this.#metrics.keyUsed.set(this.#clock.now() / 1000, labels);
+    return seed.cipher;
+  }
+
+  /** One call for all values of a seed. Never rejects: `#open` reports the failure. */
+  #decryptSeed(envelope: Envelope): Promise<void> | undefined {
+    const id = cacheKeyOf(envelope);
+    if (this.#seeds.has(id) || this.#decrypting.has(id)) return this.#decrypting.get(id);
+    const { encryptedDEKSource: ciphertext, keyID: keyId, annotations } = envelope;
+    const done = this.#call("Decrypt", (options) => this.#client.decrypt({ ciphertext, keyId, annotations, uid: randomUUID() }, options))
+      .then(({ plaintext }) => {
+        this.#cache(envelope, plaintext);
+        this.#failures.delete(id);
+      })
+      .catch((error: Error) => void this.#failures.set(id, error.message))
+      .finally(() => this.#decrypting.delete(id));
+    this.#decrypting.set(id, done);
+    return done;
   }
 }

@@ -2,72 +2,92 @@
 // (--encryption-provider-config). What upstream's apiserver has written is read, and the
 // other way round.
 
-import { readFile } from "node:fs/promises";
+import { type Clock, realClock, wait } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
-import { labelText, MetricSet } from "../../platform/metrics.ts";
-import { decodeText } from "../../platform/text-file.ts";
-import { keepLooking } from "../model/looks.ts";
+import { type ReloadOptions, readConfigText, reloadOnChange } from "../model/config-reloader.ts";
 import { resourceAt } from "../storage/paths.ts";
 import { parseEncryptionConfig } from "./config.ts";
 import { KmsPlugin } from "./kms.ts";
+import { EncryptionMetrics } from "./metrics.ts";
 import { isEncrypted, type Rules, rulesOf, sealingsFor } from "./providers.ts";
 import { EncryptedStore } from "./store.ts";
 
 const log = logger("kube-apiserver");
-/** Milliseconds between looks at the file, as upstream has it. */
-const LOOK_INTERVAL = 60_000;
+/** Milliseconds that KMS plugins have to become healthy: at least in a reload, and at the start. */
+const RELOAD_WAIT = 10_000;
+const START_WAIT = 60_000;
 
-export interface EncryptionOptions {
-  readonly path: string;
+export interface EncryptionOptions extends ReloadOptions {
   /** Whether changes of the file count while the server runs. */
   readonly reload: boolean;
-  /** Milliseconds between looks at it; 60 000. */
-  readonly interval?: number;
 }
 
 interface Loaded {
-  readonly text: string;
   readonly rules: Rules;
   readonly plugins: readonly KmsPlugin[];
 }
 
-async function load(text: string): Promise<Loaded> {
-  const plugins: KmsPlugin[] = [];
-  const rules = await rulesOf(parseEncryptionConfig(text), async (kms) => {
-    const plugin = new KmsPlugin(kms);
-    plugins.push(plugin);
-    await plugin.start();
-    return plugin.sealing;
-  });
-  return { text, rules, plugins };
+async function problemOf({ plugins }: Loaded): Promise<string | undefined> {
+  return (await Promise.all(plugins.map((plugin) => plugin.check()))).filter(Boolean).join(", ") || undefined;
+}
+
+/** Milliseconds in which all calls in progress end. */
+const gracePeriodOf = ({ plugins }: Loaded): number => 2 * plugins.reduce((sum, { timeout }) => sum + timeout, 0);
+
+function closePlugins({ plugins }: Loaded): void {
+  for (const plugin of plugins) plugin.close();
 }
 
 export class Encryption {
-  readonly #options: EncryptionOptions;
+  readonly #clock: Clock;
   readonly #stores: EncryptedStore[] = [];
-  readonly #metrics = new MetricSet();
-  readonly #reloads = this.#metrics.counter(
-    "apiserver_encryption_config_controller_automatic_reloads_total",
-    "Number of automatic reloads of the encryption configuration, by status.",
-  );
-  #loaded: Loaded;
-  #stopLooking: (() => void) | undefined;
-  #closed = false;
+  readonly #metrics = new EncryptionMetrics();
+  readonly #closed = new AbortController();
+  #loaded: Loaded = { rules: new Map(), plugins: [] };
+  #stopReloading: (() => void) | undefined;
 
-  private constructor(options: EncryptionOptions, loaded: Loaded) {
-    this.#options = options;
-    this.#loaded = loaded;
-    if (options.reload)
-      this.#stopLooking = keepLooking(
-        () => options.interval ?? LOOK_INTERVAL,
-        () => this.#look(),
-      );
+  private constructor(clock: Clock) {
+    this.#clock = clock;
   }
 
   /** Rejects with what is wrong with the file. */
   static async open(options: EncryptionOptions): Promise<Encryption> {
-    return new Encryption(options, await load(decodeText(await readFile(options.path))));
+    const opened = new Encryption(options.clock ?? realClock);
+    const text = await readConfigText(options.path);
+    opened.#loaded = await opened.#load(text);
+    if (options.reload)
+      opened.#stopReloading = reloadOnChange("encryption", options, text, opened.#metrics, (next) => opened.#reload(next));
+    return opened;
+  }
+
+  async #load(text: string): Promise<Loaded> {
+    const plugins: KmsPlugin[] = [];
+    const rules = await rulesOf(parseEncryptionConfig(text), async (kms) => {
+      const plugin = new KmsPlugin(kms, this.#clock, this.#metrics);
+      plugins.push(plugin);
+      await plugin.start();
+      return plugin.sealing;
+    });
+    return { rules, plugins };
+  }
+
+  /** Gives late KMS plugins a minute, unless they encrypt only Secrets, without which a cluster can start. */
+  async waitForStart(): Promise<void> {
+    const isNeeded = [...this.#loaded.rules].some(([name, { usesKms }]) => usesKms && name !== "secrets.");
+    if (!isNeeded || !(await this.problem())) return;
+    log.info("Waiting for KMS plugins");
+    await this.#untilHealthy(this.#loaded, START_WAIT);
+  }
+
+  /** Resolves with the problem that remains after `timeout` milliseconds, if any. */
+  async #untilHealthy(loaded: Loaded, timeout: number): Promise<string | undefined> {
+    const deadline = this.#clock.elapsed() + timeout;
+    for (;;) {
+      const problem = await problemOf(loaded);
+      if (!problem || this.#clock.elapsed() >= deadline || this.#closed.signal.aborted) return problem;
+      await wait(this.#clock, 500, this.#closed.signal);
+    }
   }
 
   /** @param prefix where objects begin, such as "/registry" */
@@ -105,36 +125,29 @@ export class Encryption {
   }
 
   /** What is wrong with the plugins that keep keys; undefined where nothing is. */
-  problem(): string | undefined {
-    return this.#loaded.plugins.flatMap(({ problem }) => problem ?? []).join(", ") || undefined;
+  problem(): Promise<string | undefined> {
+    return problemOf(this.#loaded);
   }
 
   metrics(): string {
     return this.#metrics.text();
   }
 
-  /** A file that can't be read, or says what can't be, leaves all as it was. */
-  async #look(): Promise<void> {
-    try {
-      const text = decodeText(await readFile(this.#options.path));
-      if (text === this.#loaded.text) return;
-      const before = this.#loaded;
-      this.#loaded = await load(text);
-      for (const store of this.#stores) store.use(this.#loaded.rules);
-      for (const plugin of (this.#closed ? this.#loaded : before).plugins) plugin.close();
-      this.#reloads.inc(1, labelText({ status: "success" }));
-      log.info("Reloaded encryption config", { path: this.#options.path });
-    } catch (error) {
-      this.#reloads.inc(1, labelText({ status: "failure" }));
-      log.error("Failed to reload encryption config; keeping the previous configuration", error, {
-        path: this.#options.path,
-      });
+  async #reload(text: string): Promise<void> {
+    const [previous, next] = [this.#loaded, await this.#load(text)];
+    const problem = await this.#untilHealthy(next, Math.max(RELOAD_WAIT, gracePeriodOf(next)));
+    if (problem || this.#closed.signal.aborted) {
+      closePlugins(next);
+      throw new Error(problem ?? "the API server is shutting down");
     }
+    this.#loaded = next;
+    for (const store of this.#stores) store.use(next.rules);
+    void wait(this.#clock, gracePeriodOf(previous), this.#closed.signal).then(() => closePlugins(previous));
   }
 
   close(): void {
-    this.#closed = true;
-    this.#stopLooking?.();
-    for (const plugin of this.#loaded.plugins) plugin.close();
+    this.#closed.abort();
+    this.#stopReloading?.();
+    closePlugins(this.#loaded);
   }
 }

@@ -9,7 +9,7 @@ export interface Sealing {
   /** "k8s:enc:aesgcm:v1:KEY:"; "" for values that are kept as they are. */
   readonly prefix: string;
   readonly cipher: Cipher;
-  /** What has to be fetched before these values can be opened; undefined where nothing has. */
+  /** What has to be fetched before these values can be opened; undefined where nothing has. Never rejects. */
   unlock?(sealed: Bytes): Promise<void> | undefined;
   /** Whether a value is sealed as new ones are. */
   isCurrent?(sealed: Bytes): boolean;
@@ -36,9 +36,9 @@ export class Sealings {
     this.#list = list;
   }
 
-  #of(value: Bytes): Sealing | undefined {
+  #matching(value: Bytes): Sealing[] {
     // Identity comes first while values are being decrypted, and must not take those of the providers after it.
-    return this.#list.find(({ prefix }) => (prefix ? text(value, prefix.length) === prefix : !isEncrypted(value)));
+    return this.#list.filter(({ prefix }) => (prefix ? text(value, prefix.length) === prefix : !isEncrypted(value)));
   }
 
   get encrypts(): boolean {
@@ -50,19 +50,41 @@ export class Sealings {
     return prefix ? Buffer.concat([Buffer.from(prefix), cipher.seal(key, plain)]) : plain;
   }
 
+  get usesKms(): boolean {
+    return this.#list.some(({ unlock }) => unlock !== undefined);
+  }
+
   open(key: Bytes, value: Bytes): Bytes {
-    const found = this.#of(value);
-    if (!found) throw new Error("no matching prefix found");
-    return found.cipher.open(key, value.subarray(found.prefix.length));
+    return this.#open(key, value).plain;
+  }
+
+  /** Several keys can have the same name, so each is tried. */
+  #open(key: Bytes, value: Bytes): { sealing: Sealing; plain: Bytes } {
+    let failure: unknown;
+    for (const sealing of this.#matching(value)) {
+      try {
+        return { sealing, plain: sealing.cipher.open(key, value.subarray(sealing.prefix.length)) };
+      } catch (error) {
+        failure = error;
+      }
+    }
+    const missing = isEncrypted(value) ? "its key" : "the provider identity, which reads unencrypted objects";
+    throw failure ?? new Error(`no matching prefix found: the encryption configuration lacks ${missing}`);
   }
 
   unlock(value: Bytes): Promise<void> | undefined {
-    const found = this.#of(value);
-    return found?.unlock?.(value.subarray(found.prefix.length));
+    const [found] = this.#matching(value);
+    try {
+      return found?.unlock?.(value.subarray(found.prefix.length));
+    } catch {
+      // The value is malformed, which `open` reports.
+      return undefined;
+    }
   }
 
-  isCurrent(value: Bytes): boolean {
-    const found = this.#of(value);
+  isCurrent(key: Bytes, value: Bytes): boolean {
+    const matching = this.#matching(value);
+    const found = matching.length > 1 ? this.#open(key, value).sealing : matching[0];
     return found === this.#list[0] && found?.isCurrent?.(value.subarray(found.prefix.length)) !== false;
   }
 }

@@ -1,4 +1,6 @@
 // A store whose values are encrypted: what stands on it reads and writes them as they are.
+
+import { realClock, waitAtMost } from "../../client/clock.ts";
 import {
   type Compare,
   type KeyValue,
@@ -15,15 +17,15 @@ import {
   type WatchOptions,
   withValue,
 } from "../../client/etcd.ts";
-import { logger } from "../../platform/log.ts";
 import { resourceAt } from "../storage/paths.ts";
 import { type Rules, type Sealings, sealingsFor } from "./providers.ts";
 
-const log = logger("kube-apiserver");
 type Bytes = Uint8Array;
 
 /** Bytes of values that are kept for those who compare with what they have just written. */
 const REMEMBERED = 1024 * 1024;
+/** Milliseconds that events wait for a KMS plugin. One watch feeds all resources, so a plugin that hangs must not stall it. */
+const MAX_EVENT_DELAY = 1000;
 
 export class EncryptedStore implements RenewingStore {
   readonly #store: StoreClient;
@@ -93,23 +95,26 @@ export class EncryptedStore implements RenewingStore {
       try {
         plain = this.#sealings(kv.key).open(kv.key, kv.value);
       } catch (error) {
-        log.error("Failed to decrypt a value in etcd", error, { key: Buffer.from(kv.key).toString() });
-        return kv;
+        return { ...withValue(kv, kv.value), decryptionError: (error as Error).message };
       }
       this.#opened.set(kv.value, plain);
     }
-    return plain === kv.value ? kv : withValue(kv, plain);
+    return plain === kv.value && !kv.decryptionError ? kv : withValue(kv, plain);
   }
 
   /** Resolves when all of these can be opened; undefined where they can be now. */
   #unlock(kvs: Iterable<KeyValue>): Promise<unknown> | undefined {
     const waits = [...kvs].flatMap(({ key, value }) => (value.length > 0 && this.#sealings(key).unlock(value)) || []);
-    return waits.length > 0 ? Promise.allSettled(waits) : undefined;
+    return waits.length > 0 ? Promise.all(new Set(waits)) : undefined;
+  }
+
+  async decrypt(kvs: readonly KeyValue[]): Promise<KeyValue[]> {
+    await this.#unlock(kvs);
+    return kvs.map((kv) => this.#open(kv));
   }
 
   async #openRange<T extends RangeResult>(result: T): Promise<T> {
-    await this.#unlock(result.kvs);
-    return { ...result, kvs: result.kvs.map((kv) => this.#open(kv)) };
+    return { ...result, kvs: await this.decrypt(result.kvs) };
   }
 
   async range(key: Bytes, options?: RangeOptions): Promise<RangeResult> {
@@ -119,7 +124,7 @@ export class EncryptedStore implements RenewingStore {
   /** Whether a key holds a value that would be sealed otherwise today: one of an old key, or of before there was any. */
   async isOutdated(key: Bytes): Promise<boolean> {
     const [kv] = (await this.#store.range(key)).kvs;
-    return kv !== undefined && !this.#sealings(key).isCurrent(kv.value);
+    return kv !== undefined && !this.#sealings(key).isCurrent(key, kv.value);
   }
 
   async txn(compare: Compare[], success: Op[], failure: Op[] = []): Promise<TxnResult> {
@@ -144,8 +149,7 @@ export class EncryptedStore implements RenewingStore {
     if (result.type === "range") return this.#openRange(result);
     const before = result.type === "put" ? (result.prevKv ? [result.prevKv] : []) : result.prevKvs;
     if (before.length === 0) return result;
-    await this.#unlock(before);
-    const opened = before.map((kv) => this.#open(kv));
+    const opened = await this.decrypt(before);
     return result.type === "put" ? { ...result, prevKv: opened[0] } : { ...result, prevKvs: opened };
   }
 
@@ -154,7 +158,7 @@ export class EncryptedStore implements RenewingStore {
     let before: Promise<unknown> | undefined;
     const inOrder = (wait: Promise<unknown> | undefined, deliver: () => void) => {
       if (!before && !wait) return deliver();
-      const mine: Promise<unknown> = Promise.all([before, wait]).then(() => {
+      const mine: Promise<unknown> = Promise.all([before, wait && waitAtMost(realClock, MAX_EVENT_DELAY, wait)]).then(() => {
         if (before === mine) before = undefined;
         deliver();
       });

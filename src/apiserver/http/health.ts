@@ -7,6 +7,8 @@ export type Check = () => string | undefined | Promise<string | undefined>;
 
 export interface HealthChecks {
   readonly live: ReadonlyMap<string, Check>;
+  /** Of /healthz, if it has more than /livez. */
+  readonly healthy?: ReadonlyMap<string, Check>;
   readonly ready: ReadonlyMap<string, Check>;
 }
 
@@ -18,7 +20,7 @@ export async function health(
   results: HealthResults,
 ): Promise<Reply | undefined> {
   const [, kind = "", single, ...more] = path.split("/");
-  const all = kind === "readyz" ? checks.ready : checks.live;
+  const all = kind === "readyz" ? checks.ready : (kind === "healthz" && checks.healthy) || checks.live;
   if (single !== undefined && (more.length || !all.has(single))) return undefined;
   const excluded = query.getAll("exclude");
   const lines: string[] = [];

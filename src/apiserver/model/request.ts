@@ -64,6 +64,8 @@ export interface Decision {
   allowed: boolean;
   /** Nobody else is asked. */
   denied?: boolean;
+  /** Why an authorizer could not decide. Unless another one allows the request, it gets 500 rather than 403. */
+  error?: string;
   reason: string;
 }
 

@@ -39,6 +39,7 @@ export async function get(resource: Resource, namespace: string | undefined, nam
   let entry: Entry | undefined;
   if (resourceVersion) {
     await storage.until(parseVersion(resourceVersion));
+    resource.bucket.checkDecrypted({ from: key, end: `${key}\0` });
     entry = resource.bucket.get(key);
   } else entry = await storage.get(resource.bucket, key);
   if (!entry) throw notFound(named(resource), name);
@@ -85,7 +86,7 @@ export function unreadableWarning({ bucket }: Resource, namespace: string | unde
   if (bucket.unreadable.size === 0) return undefined;
   const count = [...bucket.unreadable].filter((key) => !namespace || key.startsWith(objectKey(namespace, ""))).length;
   if (count === 0) return undefined;
-  return `the list lacks ${count} stored object(s) that cannot be decrypted or decoded: check the encryption configuration; the API server's log has their keys`;
+  return `the list lacks ${count} stored object(s) that cannot be decoded: the API server's log has their keys`;
 }
 
 /** A collection, or a page of it. */
@@ -174,6 +175,7 @@ const belowOf = ({ namespace }: Selection): string => (namespace === undefined ?
 function cachedPage(resource: Resource, selection: Selection, where: Where, limit: number): ListResult {
   const { bucket, storage } = resource;
   const part = { ...partOf(resource, selection), ...where };
+  bucket.checkDecrypted(part);
   const entries: Entry[] = [];
   let more = false;
   bucket.visit(part, (entry) => {

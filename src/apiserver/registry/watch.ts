@@ -6,7 +6,7 @@ import type { Change, Entry } from "../storage/entry.ts";
 import type { Storage } from "../storage/storage.ts";
 import { parseVersion, tooOld } from "./read.ts";
 import type { Resource } from "./registry.ts";
-import { candidates, find, inShard, type Selection, scopeOf, select, selects } from "./select.ts";
+import { candidates, find, inShard, partOf, type Selection, scopeOf, select, selects } from "./select.ts";
 import type { Shard } from "./shards.ts";
 import { reading, view } from "./view.ts";
 
@@ -179,6 +179,8 @@ export async function watch(
 /** A watch from what the cache has now; nothing here waits, so that no change is missed or told twice. */
 function started(resource: Resource, selection: Selection, options: WatchOptions, wanted: number): Watcher {
   const { storage, bucket } = resource;
+  const part = partOf(resource, selection);
+  bucket.checkDecrypted(part);
   const watcher = new Watcher(resource);
   const initial = options.sendInitialEvents ?? wanted === 0;
   if (initial) {
@@ -196,6 +198,16 @@ function started(resource: Resource, selection: Selection, options: WatchOptions
   const { namespace, traits } = selection;
   watcher.onEnd(bucket.listen((change) => watcher.offer(change, selection), { namespace, trait: traits[0] }));
   watcher.onEnd(storage.onReset(() => watcher.close()));
+  watcher.onEnd(
+    storage.onUndecrypted((affected) => {
+      try {
+        if (affected === bucket) bucket.checkDecrypted(part);
+      } catch (error) {
+        watcher.push({ type: "ERROR", status: (error as StatusError).status });
+        watcher.close();
+      }
+    }),
+  );
   if (options.allowWatchBookmarks) {
     let all = bookmarks.get(storage);
     if (!all) {

@@ -44,6 +44,8 @@ export class ServiceAllocation implements Hook<core.Service> {
   }
 
   async repair(): Promise<void> {
+    // The address and ports of a Service that cannot be decrypted would look leaked.
+    if (this.#options.resources.need("", "v1", "services").bucket.undecrypted.size > 0) return;
     await Promise.all([this.#addresses.repair(), this.#ports.repair()]);
   }
 

@@ -2,6 +2,10 @@
 // the recent changes, from which a watch can start and a list can be as of an
 // earlier revision. No I/O and no clock of its own: it is fed with changes in
 // the order of their revisions.
+
+import { internalError } from "../../api/status.ts";
+import type { KeyValue } from "../../client/etcd.ts";
+import { decryptionErrorOf } from "./codec.ts";
 import { type Change, Entry } from "./entry.ts";
 import { type Concern, type Listener, Listeners } from "./listeners.ts";
 import { type Index, Lookups, type Trait } from "./lookups.ts";
@@ -29,8 +33,10 @@ export const spanOf = (namespace: string | undefined): Span =>
 
 export class Bucket {
   readonly prefix: string;
-  /** Keys whose values could not be decrypted or decoded, and that lists therefore lack. */
+  /** Keys whose values could not be decoded, and that lists therefore lack. */
   readonly unreadable = new Set<string>();
+  /** Values that cannot be decrypted at the moment, by key. Their entries are missing or outdated. */
+  readonly undecrypted = new Map<string, KeyValue>();
   /** The object of the last new key, with which the next shares what is equal. */
   newest: Entry["object"] | undefined;
   readonly #rows = new Map<string, Row>();
@@ -71,6 +77,14 @@ export class Bucket {
 
   get(key: string): Entry | undefined {
     return this.#rows.get(key)?.entry;
+  }
+
+  /** Throws 500 if a read of these keys would omit an object or show an outdated one. */
+  checkDecrypted({ from, end }: Span = { from: "" }): void {
+    if (this.undecrypted.size === 0) return;
+    for (const [key, kv] of this.undecrypted)
+      if (key >= from && (end === undefined || key < end))
+        throw internalError(`unable to transform key ${JSON.stringify(Buffer.from(kv.key).toString())}: ${decryptionErrorOf(kv)}`);
   }
 
   /** All entries, ordered by key. */
@@ -129,6 +143,7 @@ export class Bucket {
   /** Takes over what the store held at a revision; history starts after it. */
   reset(entries: Iterable<Entry>, revision: number): void {
     this.#generation++;
+    this.undecrypted.clear();
     this.#rows.clear();
     this.#sorted.clear();
     this.#gone.clear();
@@ -228,6 +243,14 @@ export class Bucket {
       head = 0;
     }
     this.#head = head;
+  }
+
+  /** Forgets all changes because one is missing among them. Watches from before `revision` have to list again. */
+  dropHistory(revision: number): void {
+    for (const change of this.#ring.slice(this.#head)) this.#forget(change);
+    this.#ring = [];
+    this.#head = 0;
+    this.#since = Math.max(this.#since, revision);
   }
 
   /** Takes the oldest change out of the history of its key. */

@@ -27,6 +27,12 @@ const text = new TextDecoder();
 
 const isBuiltin = ({ apiVersion = "", kind = "" }: KubeObject) => kindRows.has(rowName({ ...parseApiVersion(apiVersion), kind }));
 
+/** Why a value is not decrypted; undefined if it is, or never was encrypted. */
+export function decryptionErrorOf({ value, decryptionError }: Pick<KeyValue, "value" | "decryptionError">): string | undefined {
+  if (decryptionError || value[0] !== encryptedMagic[0] || !encryptedMagic.every((b, i) => value[i] === b)) return decryptionError;
+  return "it is encrypted, and no key in --encryption-provider-config can decrypt it";
+}
+
 export class Codec {
   /**
    * Values on their way to the store, which need no parsing when they come back. No longer:
@@ -53,7 +59,9 @@ export class Codec {
    * The frozen object of a stored pair, resourceVersion set.
    * @param like a frozen object with which it shares the parts that are equal
    */
-  decode(kv: Pick<KeyValue, "value" | "modRevision">, like?: KubeObject): KubeObject {
+  decode(kv: Pick<KeyValue, "value" | "modRevision" | "decryptionError">, like?: KubeObject): KubeObject {
+    const problem = decryptionErrorOf(kv);
+    if (problem) throw new Error(problem);
     const resourceVersion = String(kv.modRevision);
     const known = this.#written.get(kv.value);
     this.#written.delete(kv.value);
@@ -64,8 +72,6 @@ export class Codec {
 
   #parse(value: Uint8Array): KubeObject {
     if (protobufMagic.every((b, i) => value[i] === b)) return this.#protobuf.decode(value);
-    if (value[0] === encryptedMagic[0] && encryptedMagic.every((b, i) => value[i] === b))
-      throw new Error("it is encrypted, and no key in --encryption-provider-config can decrypt it");
     const stored = text.decode(value);
     const plain = JSON.parse(stored) as KubeObject;
     const object = isBuiltin(plain) ? plain : (parseExact(stored) as KubeObject);

@@ -1,10 +1,10 @@
 // The collections that are held in memory: found by the keys of the store, read
 // from it, and kept up to date by the events of its watch.
 import type { KubeObject } from "../../api/object.ts";
-import { type KeyValue, type WatchEvent, withValue } from "../../client/etcd.ts";
+import { type KeyValue, type RenewingStore, type WatchEvent, withValue } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { Bucket } from "./bucket.ts";
-import type { Codec } from "./codec.ts";
+import { type Codec, decryptionErrorOf } from "./codec.ts";
 import { Entry } from "./entry.ts";
 import { Joining } from "./joining.ts";
 import type { Index } from "./lookups.ts";
@@ -19,6 +19,14 @@ export interface Source {
   visit(prefix: string, each: (kv: KeyValue) => void): Promise<number>;
   /** Waits until the events up to a revision have been applied. */
   until(revision: number): Promise<void>;
+  /** Hears that a collection has a value that cannot be decrypted. */
+  undecrypted(bucket: Bucket): void;
+}
+
+interface Undecrypted {
+  readonly bucket: Bucket;
+  readonly key: string;
+  readonly kv: KeyValue;
 }
 
 export class Collections {
@@ -66,15 +74,18 @@ export class Collections {
     const read = async () => {
       await this.#loaded;
       const entries: Entry[] = [];
+      const undecrypted: Undecrypted[] = [];
       const from = `${this.#prefix}${bucket.prefix}/`;
       const revision = await this.#source.visit(from, (kv) => {
         const key = Buffer.from(kv.key).toString("utf8", from.length);
+        if (decryptionErrorOf(kv)) return void undecrypted.push({ bucket, key, kv });
         const object = this.#read(bucket, key, kv);
         if (object) entries.push(new Entry(key, kv.modRevision, object));
       });
       // Everything was loaded anew meanwhile, and the collection with it or after it.
       if (this.#joining.get(bucket)?.events !== events) return;
       bucket.reset(entries, revision);
+      for (const value of undecrypted) this.#setAside(value);
       this.apply(events.hasRead(revision));
       // Lists tell the cache's revision, and a watch from there needs a history that begins no later.
       await this.#source.until(revision);
@@ -95,8 +106,10 @@ export class Collections {
   async #load(): Promise<number> {
     const found = new Map([...this.#buckets.values()].map((bucket): [Bucket, Entry[]] => [bucket, []]));
     for (const bucket of found.keys()) bucket.unreadable.clear();
+    const undecrypted: Undecrypted[] = [];
     const revision = await this.#source.visit(this.#prefix, (kv) => {
       const at = this.#locate(this.#pathOf(kv.key));
+      if (at && decryptionErrorOf(kv)) return void undecrypted.push({ ...at, kv });
       const object = at && this.#read(at.bucket, at.key, kv);
       if (object) found.get(at.bucket)?.push(new Entry(at.key, kv.modRevision, object));
     });
@@ -104,9 +117,40 @@ export class Collections {
       bucket.reset(entries, revision);
       this.#joining.delete(bucket);
     }
+    for (const value of undecrypted) this.#setAside(value);
     // Those that came meanwhile have missed what changed before this revision.
     for (const bucket of this.#joining.keys()) this.#join(bucket);
     return revision;
+  }
+
+  #setAside({ bucket, key, kv }: Undecrypted): void {
+    log.error("Failed to decrypt a value in etcd", new Error(decryptionErrorOf(kv)), { key: Buffer.from(kv.key).toString() });
+    bucket.undecrypted.set(key, kv);
+    this.#source.undecrypted(bucket);
+  }
+
+  get hasUndecrypted(): boolean {
+    return [...this.#buckets.values()].some(({ undecrypted }) => undecrypted.size > 0);
+  }
+
+  /**
+   * Adds the objects that can be decrypted by now.
+   * @param revision returns the cache's
+   */
+  async decryptAgain(store: Pick<RenewingStore, "decrypt">, revision: () => number): Promise<void> {
+    const waiting = [...this.#buckets.values()].flatMap((bucket) => [...bucket.undecrypted].map(([key, kv]) => ({ bucket, key, kv })));
+    const results = await store.decrypt(waiting.map(({ kv }) => kv));
+    for (const [i, { bucket, key, kv }] of waiting.entries()) {
+      const result = results[i]!;
+      if (bucket.undecrypted.get(key) !== kv) continue;
+      if (decryptionErrorOf(result)) {
+        bucket.undecrypted.set(key, result);
+        continue;
+      }
+      bucket.undecrypted.delete(key);
+      bucket.apply(key, kv.modRevision, this.#read(bucket, key, result), performance.now());
+      bucket.dropHistory(revision());
+    }
   }
 
   /** One value that somebody spoilt keeps no other object from being served: it is left out, and told of. */
@@ -157,6 +201,11 @@ export class Collections {
       if (!at || this.#joining.get(at.bucket)?.events.takes(event) === false) continue;
       const { bucket, key } = at;
       bucket.unreadable.delete(key);
+      if (event.type === "put" && decryptionErrorOf(event.kv)) {
+        this.#setAside({ bucket, key, kv: event.kv });
+        continue;
+      }
+      if (bucket.undecrypted.delete(key)) bucket.dropHistory(event.kv.modRevision);
       bucket.apply(key, event.kv.modRevision, event.type === "put" ? this.#read(bucket, key, this.#own(path, event.kv)) : undefined, now);
     }
   }

@@ -1,5 +1,7 @@
 // Reads and writes of the store, and the watch cache over all of it: one range
 // and one watch on the whole prefix feed every collection's bucket.
+
+import { setTimeout as sleep } from "node:timers/promises";
 import type { KubeObject } from "../../api/object.ts";
 import {
   type Compare,
@@ -27,6 +29,8 @@ import { prefixEnd, visitAll } from "./prefix.ts";
 import { noPart, type TxnPart } from "./txn-part.ts";
 
 const log = logger("kube-apiserver");
+/** Milliseconds between attempts to decrypt a value. */
+const decryptionBackoff = { initial: 100, max: 3000 };
 
 export interface StorageOptions {
   /** What new values are written in; JSON by default. */
@@ -59,6 +63,8 @@ export class Storage {
   readonly #resets = new Set<() => void>();
   readonly #leases: Leases;
   readonly #authorKey: Uint8Array | undefined;
+  readonly #undecrypted = new Set<(bucket: Bucket) => void>();
+  #isDecrypting = false;
   #delay = 100;
 
   constructor(client: StoreClient, prefix: string, protobuf: ProtobufForm, options: StorageOptions = {}) {
@@ -68,7 +74,11 @@ export class Storage {
     this.#codec = new Codec(protobuf, options.mediaType ?? "application/json");
     this.#leases = new Leases((ttl) => this.#call(this.client.leaseGrant(ttl)), options.leaseReuse);
     this.#collections = new Collections(
-      { visit: (from, each) => visitAll(this.client, from, each), until: (revision) => this.until(revision) },
+      {
+        visit: (from, each) => visitAll(this.client, from, each),
+        until: (revision) => this.until(revision),
+        undecrypted: (bucket) => this.#foundUndecrypted(bucket),
+      },
       this.#prefix,
       this.#codec,
     );
@@ -133,6 +143,28 @@ export class Storage {
   onReset(listener: () => void): () => void {
     this.#resets.add(listener);
     return () => this.#resets.delete(listener);
+  }
+
+  /** Called when a collection gets a value that cannot be decrypted, and its listeners therefore miss a change. */
+  onUndecrypted(listener: (bucket: Bucket) => void): () => void {
+    this.#undecrypted.add(listener);
+    return () => this.#undecrypted.delete(listener);
+  }
+
+  #foundUndecrypted(bucket: Bucket): void {
+    for (const listener of this.#undecrypted) listener(bucket);
+    if (!this.#isDecrypting && "decrypt" in this.client) void this.#keepDecrypting(this.client as RenewingStore);
+  }
+
+  /** A KMS plugin may come back, and a reload may bring the key. */
+  async #keepDecrypting(store: RenewingStore): Promise<void> {
+    this.#isDecrypting = true;
+    for (let pause = decryptionBackoff.initial; this.#collections.hasUndecrypted; pause = Math.min(pause * 2, decryptionBackoff.max)) {
+      await sleep(pause, undefined, { ref: false });
+      if (this.#stopped) return;
+      await this.#collections.decryptAgain(store, () => this.revision);
+    }
+    this.#isDecrypting = false;
   }
 
   key(bucket: Bucket, key: string): Uint8Array {
@@ -236,7 +268,7 @@ export class Storage {
   async get(bucket: Bucket, key: string): Promise<Entry | undefined> {
     if (bucket.get(key) && (await this.#freshness.isWhole())) {
       const entry = bucket.get(key);
-      if (entry) return entry;
+      if (entry && !bucket.undecrypted.has(key)) return entry;
     }
     const { kvs } = await this.#call(this.client.range(this.key(bucket, key)));
     return kvs[0] && this.#entry(bucket, key, kvs[0]);

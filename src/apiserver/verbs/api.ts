@@ -6,7 +6,7 @@ import { copy } from "../../api/equal.ts";
 import { type Kind, patchTypesOf } from "../../api/kinds/model/kind.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { type FieldRequirement, fieldRequirements } from "../../api/rules/selectors.ts";
-import { badRequest, isForbidden, methodNotAllowed, notFound, unsupportedMediaType } from "../../api/status.ts";
+import { badRequest, internalError, isForbidden, methodNotAllowed, notFound, unsupportedMediaType } from "../../api/status.ts";
 import type { ListOptions, PatchType, Target, WatchOptions } from "../../client/transport.ts";
 import { nodeOf } from "../auth/node-identity.ts";
 import { forbiddenFor } from "../auth/rbac.ts";
@@ -107,8 +107,9 @@ export class Api {
 
   /** Throws 403 unless the attributes are allowed. Returns a promise, which the caller must await, if a webhook has to be asked. */
   check(attributes: Attributes, audit?: Audited): Promise<void> | void {
-    const enforce = ({ allowed, reason }: Decision) => {
-      audit?.decided(allowed, reason);
+    const enforce = ({ allowed, reason, error }: Decision) => {
+      audit?.decided(allowed, error ? "internal error" : reason);
+      if (error) throw internalError(error);
       if (!allowed) throw forbiddenFor(attributes, reason);
     };
     const decision = this.#authorizer.authorize(attributes);

@@ -182,8 +182,8 @@ async function decide(
   spec: authz.SubjectAccessReviewSpec,
   user: UserInfo,
 ): Promise<authz.SubjectAccessReviewStatus> {
-  const { allowed, denied, reason } = await authorizer.authorize(attributes(spec, user));
-  const evaluationError = ignoredSelectors(spec.resourceAttributes);
+  const { allowed, denied, reason, error } = await authorizer.authorize(attributes(spec, user));
+  const evaluationError = [error, ignoredSelectors(spec.resourceAttributes)].filter(Boolean).join("; ");
   return { allowed, ...(denied ? { denied } : {}), ...(reason ? { reason } : {}), ...(evaluationError && { evaluationError }) };
 }
 

@@ -17,7 +17,10 @@ function policySets(kind: string, source: AdmissionSource, manifests: Manifests 
     const sets: PolicySet[] = [];
     if (manifests) sets.push({ bindings: manifests.of(`${kind}Binding`), policies: manifests.of(kind) });
     // Policies in the API do not apply to admission configurations, or a wrong one could not be deleted.
-    if (policies && bindings?.size && request.kind.group !== GROUP) sets.push({ policies: objects(policies), bindings: objects(bindings) });
+    if (!policies || !bindings || request.kind.group === GROUP) return sets;
+    policies.checkDecrypted();
+    bindings.checkDecrypted();
+    if (bindings.size > 0) sets.push({ policies: objects(policies), bindings: objects(bindings) });
     return sets;
   };
 }

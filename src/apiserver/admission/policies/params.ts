@@ -3,6 +3,7 @@ import type { ParamKind, ParamRef } from "../../../api/gen/admissionregistration
 import type { KubeObject } from "../../../api/object.ts";
 import { labelSelectorAsSelector } from "../../../api/rules/selectors.ts";
 import { viewed } from "../../registry/view.ts";
+import { spanOf } from "../../storage/bucket.ts";
 import type { AdmissionSource } from "../model/admission.ts";
 
 /** Throws an Error that says what is wrong with the policy or its binding. */
@@ -33,6 +34,7 @@ export async function paramsOf(
   const where = ref.namespace || namespace;
   if (info.namespaced && !where)
     throw new Misconfigured("cannot use namespaced paramRef in policy binding that matches cluster-scoped resources");
+  bucket.checkDecrypted(spanOf(info.namespaced ? where : undefined));
   const selector = labelSelectorAsSelector(ref.selector ?? {});
   const found = (info.namespaced ? bucket.within(where!) : bucket.all()).filter(({ object: { metadata } }) =>
     ref.name ? metadata.name === ref.name : selector.matches(metadata.labels),

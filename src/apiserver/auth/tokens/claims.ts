@@ -1,16 +1,6 @@
 // Who the claims of a token say that somebody is
 // (k8s.io/apiserver/plugin/pkg/authenticator/token/oidc).
-import {
-  CALL_LIMIT,
-  type Compiled,
-  compileExpression,
-  fromJson,
-  fromPlain,
-  Meter,
-  typeOfSchema,
-  types,
-  type Value,
-} from "../../../api/cel/mod.ts";
+import { CALL_LIMIT, type Compiled, compileExpression, escapeName, Meter, typeOfSchema, types, type Value } from "../../../api/cel/mod.ts";
 import { List } from "../../../api/cel/model/values.ts";
 import type { Errors } from "../../../api/validation/errors.ts";
 import { CREDENTIAL_ID_KEY, type UserInfo } from "../../model/request.ts";
@@ -43,6 +33,22 @@ export interface ClaimReader {
 
 const run = ({ program }: Compiled, name: "claims" | "user", value: Value): Value =>
   program((asked) => (asked === name ? value : undefined), new Meter(CALL_LIMIT));
+
+/** As upstream, numbers are doubles, and `a__dash__b` finds the key "a-b". */
+function claimValue(json: unknown): Value {
+  if (Array.isArray(json)) return new List(json.map(claimValue));
+  if (typeof json !== "object" || json === null) return json as Value;
+  const names = Object.keys(json);
+  return {
+    isMap: true,
+    size: names.length,
+    keys: () => names,
+    get(key) {
+      const name = typeof key === "string" && Object.hasOwn(json, key) ? key : names.find((other) => escapeName(other) === key);
+      return name === undefined ? undefined : claimValue((json as Claims)[name]);
+    },
+  };
+}
 
 function textsOf(value: Value): string[] {
   const list = value instanceof List ? value.items : [value];
@@ -79,7 +85,7 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
   const ofUser = rules(config.userValidationRules, "userValidationRules", "user");
   return {
     userOf(claims) {
-      const value = fromPlain(claims);
+      const value = claimValue(claims);
       const known: UserInfo = {
         name: name ? nameFrom(run(name, "claims", value)) : nameOf(claims, username!),
         groups: groupList ? textsOf(run(groupList, "claims", value)) : groupsOf(claims, groups),
@@ -99,7 +105,7 @@ export function claimReader(config: JwtConfig, at: string, errors: Errors): Clai
       const whole = { ...known, ...(itsUid && { uid: itsUid }), ...(Object.keys(itsExtra).length > 0 && { extra: itsExtra }) };
       if (ofUser.length > 0) {
         const { name: shown, groups: list, uid: shownId = "", extra: shownExtra = {} } = whole as UserInfo;
-        hold(ofUser, "user", fromJson({ username: shown, uid: shownId, groups: list, extra: shownExtra }, user));
+        hold(ofUser, "user", claimValue({ username: shown, uid: shownId, groups: list, extra: shownExtra }));
       }
       return whole;
     },
@@ -114,6 +120,7 @@ function hold(rules: readonly Rule[], name: "claims" | "user", value: Value): vo
 function textClaim(claims: Claims, claim: string): string {
   const value = claims[claim];
   if (value === undefined) throw new Error(`claim ${claim} not present in ID token`);
+  if (value === null) return "";
   if (typeof value !== "string") throw new Error(`claim ${claim} is not a string`);
   return value;
 }
@@ -125,6 +132,8 @@ function nameFrom(value: Value): string {
 }
 
 function nameOf(claims: Claims, { claim = "", prefix = "" }: ClaimOrExpression): string {
+  // Upstream would give all such tokens one user, named by the prefix alone.
+  if (claims[claim] === null) throw new Error(`claim ${claim} is null`);
   const name = textClaim(claims, claim);
   if (claim === "email" && claims.email_verified !== undefined && claims.email_verified !== true) throw new Error("email not verified");
   return prefix + name;
@@ -132,8 +141,8 @@ function nameOf(claims: Claims, { claim = "", prefix = "" }: ClaimOrExpression):
 
 function groupsOf(claims: Claims, { claim = "", prefix = "" }: ClaimOrExpression = {}): string[] {
   const value = claim ? claims[claim] : undefined;
-  if (value === undefined) return [];
-  const list = Array.isArray(value) ? value : [value];
+  if (value === undefined || value === null) return [];
+  const list = Array.isArray(value) ? value.map((group) => group ?? "") : [value];
   if (!list.every((v) => typeof v === "string")) throw new Error(`claim ${claim} is not a string or a list of strings`);
   return list.map((group) => prefix + group);
 }

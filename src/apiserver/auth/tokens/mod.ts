@@ -1,102 +1,104 @@
 // Who sends a request, where that is for the configuration to say: issuers of
 // tokens, a webhook, and on which paths nobody has to say who he is.
 
-import { readFile } from "node:fs/promises";
+import { deepEqual } from "../../../api/equal.ts";
 import { Errors } from "../../../api/validation/errors.ts";
-import { logger } from "../../../platform/log.ts";
-import { decodeText } from "../../../platform/text-file.ts";
-import { keepLooking } from "../../model/looks.ts";
-import { type AnonymousConfig, checkJwt, type JwtConfig, parseAuthenticationConfig, refuse } from "./config.ts";
+import { type Clock, realClock, wait } from "../../../client/clock.ts";
+import { defaultBounds, MetricSet } from "../../../platform/metrics.ts";
+import { type ReloadOptions, readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
+import { type AnonymousConfig, type AuthenticationConfig, checkJwt, type JwtConfig, parseAuthenticationConfig, refuse } from "./config.ts";
 import { JwtAuthenticator } from "./jwt.ts";
 import type { TokenSource } from "./source.ts";
 
-const log = logger("kube-apiserver");
-/** Milliseconds between looks at the file, as upstream's. */
-const LOOK_INTERVAL = 60_000;
+/** Milliseconds that the issuers of a changed file have to respond, and between attempts. */
+const RELOAD_WAIT = 60_000;
+const RELOAD_RETRY = 10_000;
 
-export interface AuthenticationOptions {
-  /** An AuthenticationConfiguration, which is looked at again every minute. */
-  readonly path?: string;
+/** `path` is an AuthenticationConfiguration. */
+export interface AuthenticationOptions extends Partial<ReloadOptions> {
   /** Issuers that flags tell of. */
   readonly jwt?: readonly JwtConfig[];
   readonly webhook?: TokenSource;
   /** Issuers that this server is itself. */
   readonly own: readonly string[];
-  /** Milliseconds between looks at the file. */
-  readonly interval?: number;
-}
-
-interface Loaded {
-  readonly text: string;
-  readonly anonymous?: AnonymousConfig | undefined;
-  readonly issuers: readonly JwtAuthenticator[];
-}
-
-function fromFlags(configs: readonly JwtConfig[], own: readonly string[]): Loaded {
-  const errors = new Errors();
-  for (const [i, config] of configs.entries()) checkJwt(config, `jwt[${i}]`, own, errors);
-  refuse(errors);
-  return { text: "", issuers: issuersOf(configs) };
-}
-
-const issuersOf = (configs: readonly JwtConfig[] = []) => configs.map((config, i) => new JwtAuthenticator(config, `jwt[${i}]`));
-
-function load(text: string, own: readonly string[]): Loaded {
-  const { jwt, anonymous } = parseAuthenticationConfig(text, own);
-  return { text, anonymous, issuers: issuersOf(jwt) };
 }
 
 export class Authentication {
   readonly #options: AuthenticationOptions;
-  #loaded: Loaded;
-  #stopLooking: (() => void) | undefined;
+  readonly #clock: Clock;
+  readonly #metrics = new MetricSet();
+  readonly #latency = this.#metrics.histogram(
+    "apiserver_authentication_jwt_authenticator_latency_seconds",
+    "Duration of the authentication of JWTs that were not cached, by issuer and result.",
+    [0.001, ...defaultBounds],
+  );
+  readonly #anonymous: AnonymousConfig | undefined;
+  readonly #closed = new AbortController();
+  #authenticators: readonly JwtAuthenticator[];
+  #stopReloading: (() => void) | undefined;
 
-  private constructor(options: AuthenticationOptions, loaded: Loaded) {
+  private constructor(options: AuthenticationOptions, { jwt, anonymous }: AuthenticationConfig) {
     this.#options = options;
-    this.#loaded = loaded;
-    for (const issuer of loaded.issuers) issuer.start();
-    const { path, interval = LOOK_INTERVAL } = options;
-    if (path)
-      this.#stopLooking = keepLooking(
-        () => interval,
-        () => this.#look(path),
-      );
+    this.#clock = options.clock ?? realClock;
+    this.#anonymous = anonymous;
+    this.#authenticators = this.#authenticatorsOf(jwt);
+    for (const { issuer } of this.#authenticators) void issuer.discover();
   }
 
   /** Rejects with what is wrong with the configuration. */
   static async open(options: AuthenticationOptions): Promise<Authentication> {
     const { path, jwt = [], own } = options;
-    return new Authentication(options, path ? load(decodeText(await readFile(path)), own) : fromFlags(jwt, own));
+    if (!path) {
+      const errors = new Errors();
+      for (const [i, config] of jwt.entries()) checkJwt(config, `jwt[${i}]`, own, errors);
+      refuse(errors);
+      return new Authentication(options, { jwt });
+    }
+    const text = await readConfigText(path);
+    const opened = new Authentication(options, parseAuthenticationConfig(text, own));
+    opened.#stopReloading = reloadOnChange("authentication", { ...options, path }, text, opened.#metrics, (next) => opened.#reload(next));
+    return opened;
+  }
+
+  #authenticatorsOf(configs: readonly JwtConfig[] = []): JwtAuthenticator[] {
+    return configs.map((config, i) => new JwtAuthenticator(config, `jwt[${i}]`, this.#clock, this.#latency));
   }
 
   /** Who is asked about a token, one after the other. */
   get sources(): readonly TokenSource[] {
     const { webhook } = this.#options;
-    return [...this.#loaded.issuers, ...(webhook ? [webhook] : [])];
+    return [...this.#authenticators, ...(webhook ? [webhook] : [])];
   }
 
   /** Whether a path is served to who shows nothing; undefined where the file leaves that to the flag. */
   allowsAnonymous(path: string): boolean | undefined {
-    const { anonymous } = this.#loaded;
+    const anonymous = this.#anonymous;
     if (!anonymous?.enabled) return anonymous && false;
     return !anonymous.conditions?.length || anonymous.conditions.some((c) => c.path === path);
   }
 
-  close(): void {
-    this.#stopLooking?.();
+  metrics(): string {
+    return this.#metrics.text();
   }
 
-  /** A file that can't be used, or that changes what only a start can, leaves all as it was. */
-  async #look(path: string): Promise<void> {
-    try {
-      const text = decodeText(await readFile(path));
-      if (text === this.#loaded.text) return;
-      const loaded = load(text, this.#options.own);
-      for (const issuer of loaded.issuers) issuer.start();
-      this.#loaded = loaded;
-      log.info("Reloaded authentication config", { path });
-    } catch (error) {
-      log.error("Failed to reload authentication config; keeping the previous configuration", error, { path });
+  close(): void {
+    this.#closed.abort();
+    this.#stopReloading?.();
+  }
+
+  /** The cached keys go with the old authenticators, so every issuer must respond first. */
+  async #reload(text: string): Promise<void> {
+    const { jwt, anonymous } = parseAuthenticationConfig(text, this.#options.own);
+    if (!deepEqual(anonymous, this.#anonymous))
+      throw new Error("anonymous: Forbidden: changed from initial configuration file; restart the API server");
+    const next = this.#authenticatorsOf(jwt);
+    const deadline = this.#clock.elapsed() + RELOAD_WAIT;
+    for (;;) {
+      const problem = (await Promise.all(next.map(({ issuer }) => issuer.discover()))).find(Boolean);
+      if (!problem) break;
+      await wait(this.#clock, RELOAD_RETRY, this.#closed.signal);
+      if (this.#clock.elapsed() >= deadline || this.#closed.signal.aborted) throw new Error(problem);
     }
+    this.#authenticators = next;
   }
 }

@@ -119,6 +119,8 @@ test("a webhook is asked about tokens that nobody else knows", async () => {
   const review = { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", spec: { token: "opaque" } };
   const { body } = await api.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", review);
   expect(body.status).toMatchObject({ authenticated: true, user: { username: "joe" }, audiences: ["https://kubernetes.default.svc"] });
+  const forOthers = { ...review, spec: { token: "opaque", audiences: ["vault"] } };
+  expect((await api.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", forOthers)).body.status.authenticated).toBeFalsy();
 });
 
 test("requests without credentials are served on the paths of the configuration alone", async () => {

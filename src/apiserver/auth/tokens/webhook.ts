@@ -55,7 +55,7 @@ export class TokenWebhook implements TokenSource {
       return undefined;
     }
     // One that says nothing of audiences does not know them, and means the API.
-    const meant = said.audiences?.length ? audiences.filter((a) => said.audiences!.includes(a)) : audiences;
-    return meant.length || !audiences.length ? { user: userOf(said.user ?? {}), audiences: meant } : undefined;
+    const user = userOf(said.user ?? {});
+    return said.audiences?.length ? { user, audiences: audiences.filter((a) => said.audiences!.includes(a)) } : { user };
   }
 }

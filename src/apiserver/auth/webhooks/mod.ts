@@ -1,19 +1,13 @@
 // Who decides what users may do, where a file or a webhook is named for that.
 
-import { readFile } from "node:fs/promises";
 import { parseDuration } from "../../../api/codec/time.ts";
-import { logger } from "../../../platform/log.ts";
-import { decodeText } from "../../../platform/text-file.ts";
-import { keepLooking } from "../../model/looks.ts";
+import { MetricSet } from "../../../platform/metrics.ts";
+import { readConfigText, reloadOnChange } from "../../model/config-reloader.ts";
 import type { AuthorizationMode } from "../../model/settings.ts";
 import { matcher } from "./conditions.ts";
 import { type AuthorizerConfig, parseAuthorizationConfig } from "./config.ts";
 import { ReviewClient } from "./review-client.ts";
 import { AuthorizationWebhook } from "./webhook.ts";
-
-const log = logger("kube-apiserver");
-/** Milliseconds between looks at the file, as upstream's. */
-const LOOK_INTERVAL = 60_000;
 
 export type Step = AuthorizationMode | AuthorizationWebhook;
 
@@ -40,26 +34,22 @@ async function stepOf({ type, name, webhook: c }: AuthorizerConfig, i: number): 
 const load = async (text: string) => Promise.all(parseAuthorizationConfig(text).map(stepOf));
 
 export class Authorization {
-  readonly #path: string | undefined;
-  #text = "";
+  readonly #metrics = new MetricSet();
   #steps: readonly Step[];
-  #stopLooking: (() => void) | undefined;
+  #stopReloading: (() => void) | undefined;
 
-  constructor(steps: readonly Step[], path?: string, text = "") {
+  constructor(steps: readonly Step[]) {
     this.#steps = steps;
-    this.#path = path;
-    this.#text = text;
-    if (path)
-      this.#stopLooking = keepLooking(
-        () => LOOK_INTERVAL,
-        () => this.#look(),
-      );
   }
 
   /** Rejects with what is wrong with the file. */
   static async open(path: string): Promise<Authorization> {
-    const text = decodeText(await readFile(path));
-    return new Authorization(await load(text), path, text);
+    const text = await readConfigText(path);
+    const opened = new Authorization(await load(text));
+    opened.#stopReloading = reloadOnChange("authorization", { path }, text, opened.#metrics, async (next) => {
+      opened.#steps = await load(next);
+    });
+    return opened;
   }
 
   /** Who decides, one after the other. */
@@ -67,19 +57,11 @@ export class Authorization {
     return this.#steps;
   }
 
-  close(): void {
-    this.#stopLooking?.();
+  metrics(): string {
+    return this.#metrics.text();
   }
 
-  async #look(): Promise<void> {
-    try {
-      const text = decodeText(await readFile(this.#path!));
-      if (text === this.#text) return;
-      this.#steps = await load(text);
-      this.#text = text;
-      log.info("Reloaded authorization config", { path: this.#path });
-    } catch (error) {
-      log.error("Failed to reload authorization config; keeping the previous configuration", error, { path: this.#path });
-    }
+  close(): void {
+    this.#stopReloading?.();
   }
 }

@@ -1,5 +1,7 @@
 // Asks a webhook of somebody else's who a user is, or what he may do, or tells it of requests
 // (k8s.io/apiserver/pkg/util/webhook).
+
+import { readFile } from "node:fs/promises";
 import type { RestConfig } from "../../../client/http.ts";
 import { loadKubeconfig } from "../../../client/kubeconfig.ts";
 import { trusting } from "../../../platform/crypto/trust.ts";
@@ -11,29 +13,42 @@ const TIMEOUT = 30_000;
 const BACKOFF = 500;
 const ATTEMPTS = 5;
 
-const isPassing = (status: number) => status === 429 || status >= 500;
+/** Milliseconds after which the credentials are read again. */
+const CREDENTIALS_TTL = 60_000;
+
+class ResponseError extends Error {
+  readonly status: number;
+  constructor(status: number, body: string) {
+    super(`webhook responded with ${status}: ${body.slice(0, 200)}`);
+    this.status = status;
+  }
+}
 
 export interface ReviewClientOptions {
   /** Milliseconds. */
   readonly timeout?: number;
   /** Milliseconds before the second attempt. */
   readonly backoff?: number;
+  /** Also retries a webhook that is down or hangs, which would multiply the time that a waiting request takes to fail. */
+  readonly retriesUnreachable?: boolean;
 }
 
 export class ReviewClient {
-  readonly #config: RestConfig;
-  readonly #timeout: number;
-  readonly #backoff: number;
+  readonly #options: ReviewClientOptions;
+  #config: RestConfig;
+  #path: string | undefined;
+  #rereadAt = 0;
 
-  constructor(config: RestConfig, { timeout = TIMEOUT, backoff = BACKOFF }: ReviewClientOptions = {}) {
+  constructor(config: RestConfig, options: ReviewClientOptions = {}) {
     this.#config = config;
-    this.#timeout = timeout;
-    this.#backoff = backoff;
+    this.#options = options;
   }
 
   /** @param path a kubeconfig, whose server is the webhook's whole address */
   static async open(path: string, options: ReviewClientOptions = {}): Promise<ReviewClient> {
-    return new ReviewClient(await loadKubeconfig(path), options);
+    const client = new ReviewClient(await loadKubeconfig(path), options);
+    client.#path = path;
+    return client;
   }
 
   /** The status of the review that comes back. Rejects where none does, after some attempts. */
@@ -44,30 +59,45 @@ export class ReviewClient {
 
   /** The answer to a body that is JSON already. Rejects where none comes, after some attempts. */
   async send(body: string): Promise<Response> {
-    let wait = this.#backoff;
+    let wait = this.#options.backoff ?? BACKOFF;
     for (let left = ATTEMPTS - 1; ; left--) {
       try {
         const response = await this.#post(body);
         if (response.ok) return response;
-        const error = new Error(`webhook responded with ${response.status}: ${(await response.text()).slice(0, 200)}`);
-        if (!isPassing(response.status) || left === 0) throw Object.assign(error, { isFinal: true });
+        throw new ResponseError(response.status, await response.text());
       } catch (error) {
-        if (left === 0 || (error as { isFinal?: boolean }).isFinal) throw error;
+        this.#rereadAt = 0;
+        if (left === 0 || !this.#isRetried(error)) throw error;
       }
       await new Promise((resolve) => setTimeout(resolve, wait));
       wait *= 1.5;
     }
   }
 
-  #post(body: string): Promise<Response> {
-    const { server, ca, cert, key, token, username, password, insecureSkipTlsVerify, tlsServerName } = this.#config;
+  #isRetried(error: unknown): boolean {
+    if (error instanceof ResponseError) return error.status === 429 || error.status >= 500;
+    return this.#options.retriesUnreachable || (error as { code?: string }).code === "ECONNRESET";
+  }
+
+  /** Certificates and tokens are rotated on disk. While a file is unreadable, the previous ones are used. */
+  async #currentConfig(): Promise<RestConfig> {
+    if (!this.#path || performance.now() < this.#rereadAt) return this.#config;
+    const config = await loadKubeconfig(this.#path).catch(() => this.#config);
+    const token = config.tokenFile ? await readFile(config.tokenFile, "utf8").catch(() => this.#config.token) : config.token;
+    this.#config = { ...config, token: token?.trim() };
+    this.#rereadAt = performance.now() + CREDENTIALS_TTL;
+    return this.#config;
+  }
+
+  async #post(body: string): Promise<Response> {
+    const { server, ca, cert, key, token, username, password, insecureSkipTlsVerify, tlsServerName } = await this.#currentConfig();
     const basic = username === undefined ? undefined : `Basic ${Buffer.from(`${username}:${password ?? ""}`).toString("base64")}`;
     const authorization = token ? `Bearer ${token}` : basic;
     return directFetch(server, {
       method: "POST",
       headers: { "content-type": "application/json", accept: "application/json", ...(authorization ? { authorization } : {}) },
       body,
-      signal: AbortSignal.timeout(this.#timeout),
+      signal: AbortSignal.timeout(this.#options.timeout ?? TIMEOUT),
       tls: {
         ...trusting(ca, insecureSkipTlsVerify),
         ...(cert ? { cert, key } : {}),

@@ -87,7 +87,10 @@ export class AuthorizationWebhook {
     try {
       const review = { apiVersion: `authorization.k8s.io/${version}`, kind: "SubjectAccessReview", spec: asked };
       const { allowed = false, denied = false, reason = "" } = await client.ask<authorization.SubjectAccessReviewStatus>(review);
-      if (allowed && denied) throw new Error("webhook subject access review returned both allow and deny response");
+      if (allowed && denied) {
+        const error = "webhook subject access review returned both allow and deny response";
+        return { decision: { allowed: false, denied, reason, error }, until: 0 };
+      }
       const ttl = allowed ? authorizedTtl : unauthorizedTtl;
       return { decision: { allowed, reason, ...(denied ? { denied } : {}) }, until: now() + ttl };
     } catch (error) {
@@ -98,6 +101,6 @@ export class AuthorizationWebhook {
   #failed(error: Error): Decision {
     const { name, failsClosed } = this.#options;
     log.error("Failed to make webhook authorizer request", error, { webhook: name });
-    return failsClosed ? { allowed: false, denied: true, reason: `webhook ${name} failed` } : noOpinion;
+    return { ...noOpinion, ...(failsClosed && { denied: true }), error: `authorization webhook ${name} failed: ${error.message}` };
   }
 }

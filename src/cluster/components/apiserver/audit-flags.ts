@@ -46,6 +46,7 @@ export const auditFlags = {
   "audit-webhook-batch-buffer-size": integer("N", 10_000, "maximum number of audit events buffered for the webhook", [1, MOST]),
   "audit-webhook-batch-max-size": integer("N", 400, "maximum number of audit events in one webhook batch", [1, MOST]),
   "audit-webhook-batch-max-wait": duration(30_000, "maximum time to wait before sending an incomplete batch to the audit webhook"),
+  "audit-webhook-initial-backoff": duration(500, "time to wait before the first of four retries of a failed request to the audit webhook"),
   "audit-webhook-truncate-enabled": bool(
     false,
     "drop request and response bodies from webhook events larger than --audit-webhook-truncate-max-event-size",
@@ -103,9 +104,11 @@ export async function auditOptions(
 
 async function webhookOptions(o: Settings<typeof auditFlags>, path: string): Promise<AuditOptions["webhook"]> {
   const { ReviewClient } = await import("../../../apiserver/auth/webhooks/review-client.ts");
-  const client = await ReviewClient.open(path).catch((error: Error) => {
-    throw new UsageError(`--audit-webhook-config-file: ${error.message}`);
-  });
+  const client = await ReviewClient.open(path, { retriesUnreachable: true, backoff: o["audit-webhook-initial-backoff"] }).catch(
+    (error: Error) => {
+      throw new UsageError(`--audit-webhook-config-file: ${error.message}`);
+    },
+  );
   return {
     client,
     bufferSize: o["audit-webhook-batch-buffer-size"],

@@ -10,7 +10,7 @@ export const encryptionFlags = {
     "FILE",
     "EncryptionConfiguration file: which resources are encrypted at rest in etcd, and how",
   ),
-  "encryption-provider-config-automatic-reload": bool(false, "reload --encryption-provider-config within a minute when it changes"),
+  "encryption-provider-config-automatic-reload": bool(false, "reload --encryption-provider-config when it changes"),
 };
 
 /** Undefined where nothing is encrypted. Throws a UsageError for a file that can't be used. */

@@ -25,7 +25,7 @@ export const unusedApiserverFlags: UnusedFlags = {
     tunes(AUDIT_FILE),
   ),
   "audit-log-version": refuses("events are always audit.k8s.io/v1", "audit.k8s.io/v1"),
-  ...each("audit-webhook-batch-throttle-burst audit-webhook-batch-throttle-qps audit-webhook-initial-backoff", tunes(AUDIT_WEBHOOK)),
+  ...each("audit-webhook-batch-throttle-burst audit-webhook-batch-throttle-qps", tunes(AUDIT_WEBHOOK)),
   "audit-webhook-version": refuses("events are always audit.k8s.io/v1", "audit.k8s.io/v1"),
   "authorization-policy-file": refuses("ABAC is not supported; use Roles and ClusterRoles"),
   ...each(

@@ -1,0 +1,134 @@
+// An OIDC issuer's discovery document and signing keys, cached as in kube-apiserver (github.com/coreos/go-oidc).
+import { createPublicKey, type JsonWebKey, type KeyObject } from "node:crypto";
+import { decodeProtectedHeader } from "jose/decode/protected_header";
+import { compactVerify } from "jose/jws/compact/verify";
+import { type Clock, waitAtMost, withTimeout } from "../../../client/clock.ts";
+import { logger } from "../../../platform/log.ts";
+import { outsideFetch } from "../../../platform/outside-fetch.ts";
+import type { Issuer } from "./config.ts";
+
+const log = logger("kube-apiserver");
+
+/** Milliseconds. */
+const REQUEST_TIMEOUT = 30_000;
+const DISCOVERY_RETRY = 1000;
+/** How long a token waits for the discovery of an issuer that hangs. */
+const DISCOVERY_WAIT = 5000;
+/** Older keys are refreshed in the background, so that a withdrawn key stops working. */
+const REFRESH_AGE = 600_000;
+/** Keys count as expired this much earlier than their response says. */
+const EXPIRY_MARGIN = 30_000;
+
+interface SigningKey {
+  readonly id: unknown;
+  readonly key: KeyObject;
+}
+
+/** A key of an unknown type must not disable the issuer's other keys. */
+function importKey(jwk: JsonWebKey): SigningKey[] {
+  try {
+    return [{ id: jwk.kid, key: createPublicKey({ key: jwk, format: "jwk" }) }];
+  } catch {
+    return [];
+  }
+}
+
+/** Milliseconds for which a response may be cached (RFC 9111, section 4.2.1). */
+function lifetimeOf(headers: Headers, now: number): number {
+  const control = headers.get("cache-control") ?? "";
+  const seconds = (/\bs-maxage=(\d+)/i.exec(control) ?? /\bmax-age=(\d+)/i.exec(control))?.[1];
+  if (seconds) return Number(seconds) * 1000;
+  return Date.parse(headers.get("expires") ?? "") - (Date.parse(headers.get("date") ?? "") || now) || 0;
+}
+
+export class IssuerClient {
+  readonly #issuer: Issuer;
+  readonly #clock: Clock;
+  #keysUrl: string | undefined;
+  #discovery: Promise<string | undefined> | undefined;
+  #rediscoverAt = 0;
+  #keys: readonly SigningKey[] = [];
+  #fetching: Promise<void> | undefined;
+  #freshUntil = 0;
+  #refreshAt = 0;
+
+  constructor(issuer: Issuer, clock: Clock) {
+    this.#issuer = issuer;
+    this.#clock = clock;
+  }
+
+  /** Reads the discovery document unless that is done. Resolves with the reason if it fails. */
+  async discover(): Promise<string | undefined> {
+    if (this.#clock.elapsed() < this.#rediscoverAt) return this.#discovery;
+    this.#rediscoverAt = Number.POSITIVE_INFINITY;
+    this.#discovery = this.#readDiscovery().catch((error: Error) => {
+      log.error("Failed to discover the signing keys of the OIDC issuer", error, { issuer: this.#issuer.url });
+      this.#rediscoverAt = this.#clock.elapsed() + DISCOVERY_RETRY;
+      return `oidc: authenticator for issuer ${JSON.stringify(this.#issuer.url)} is not healthy: ${error.message}`;
+    });
+    return this.#discovery;
+  }
+
+  async #readDiscovery(): Promise<undefined> {
+    const { url, discoveryURL } = this.#issuer;
+    const { text } = await this.get(discoveryURL || `${url.replace(/\/$/, "")}/.well-known/openid-configuration`);
+    const { issuer, jwks_uri: keysUrl } = JSON.parse(text) as { issuer?: string; jwks_uri?: string };
+    if (issuer !== url)
+      throw new Error(
+        `oidc: issuer did not match the issuer returned by provider, expected ${JSON.stringify(url)} got ${JSON.stringify(issuer)}`,
+      );
+    if (!keysUrl) throw new Error("provider did not return JWKS URL");
+    this.#keysUrl = keysUrl;
+  }
+
+  /** Rejects unless one of the issuer's keys signed the token. Cached keys work while the issuer is down. */
+  async verifySignature(token: string, algorithms: readonly string[]): Promise<void> {
+    const { alg = "", kid, b64 } = decodeProtectedHeader(token);
+    if (!algorithms.includes(alg) || b64 === false)
+      throw new Error(`oidc: id token signed with unsupported algorithm ${JSON.stringify(alg)}`);
+    if (!this.#keysUrl) await waitAtMost(this.#clock, DISCOVERY_WAIT, this.discover());
+    if (!this.#keysUrl) throw new Error("oidc: authenticator not initialized");
+    if (await this.#isSigned(token, kid)) {
+      if (this.#clock.elapsed() >= this.#refreshAt)
+        this.#fetchKeys().catch((error: Error) => log.error("Failed to refresh OIDC signing keys", error, { issuer: this.#issuer.url }));
+      return;
+    }
+    if (this.#clock.elapsed() >= this.#freshUntil) await this.#fetchKeys();
+    if (!(await this.#isSigned(token, kid))) throw new Error("failed to verify id token signature");
+  }
+
+  async #isSigned(token: string, kid: string | undefined): Promise<boolean> {
+    for (const { id, key } of this.#keys) if ((!kid || id === kid) && (await compactVerify(token, key).catch(() => false))) return true;
+    return false;
+  }
+
+  /** One request at a time, however many tokens wait for it. */
+  #fetchKeys(): Promise<void> {
+    this.#refreshAt = this.#clock.elapsed() + REFRESH_AGE;
+    this.#fetching ??= this.get(this.#keysUrl!)
+      .then(({ text, headers }) => {
+        this.#keys = ((JSON.parse(text) as { keys?: JsonWebKey[] }).keys ?? []).flatMap(importKey);
+        this.#freshUntil = this.#clock.elapsed() + Math.min(lifetimeOf(headers, this.#clock.now()) - EXPIRY_MARGIN, REFRESH_AGE);
+      })
+      .finally(() => {
+        this.#fetching = undefined;
+      });
+    return this.#fetching;
+  }
+
+  /** A GET that trusts the issuer's CA. Rejects unless it succeeds. */
+  get(url: string, accessToken?: string): Promise<{ text: string; headers: Headers }> {
+    return withTimeout(this.#clock, REQUEST_TIMEOUT, async (signal) => {
+      // Bun's fetch also reads file: and s3: URLs.
+      if (!/^https?:/i.test(url)) throw new Error(`unsupported protocol scheme in ${JSON.stringify(url)}`);
+      const response = await outsideFetch(url, {
+        signal,
+        headers: accessToken ? { authorization: `Bearer ${accessToken}` } : {},
+        hop: () => ({ tls: { roots: this.#issuer.certificateAuthority } }),
+      });
+      const text = await response.text();
+      if (!response.ok) throw new Error(`${response.status} ${response.statusText}: ${text.slice(0, 200)}`);
+      return { text, headers: response.headers };
+    });
+  }
+}

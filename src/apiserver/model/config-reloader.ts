@@ -1,0 +1,68 @@
+// Applies the changes of a configuration file while the API server runs.
+import { readFile } from "node:fs/promises";
+import { type Clock, realClock } from "../../client/clock.ts";
+import { logger } from "../../platform/log.ts";
+import type { MetricSet } from "../../platform/metrics.ts";
+import { decodeText } from "../../platform/text-file.ts";
+import { keepLooking } from "./looks.ts";
+
+const log = logger("kube-apiserver");
+/** Milliseconds. */
+const POLL_INTERVAL = 1000;
+const RETRY_INTERVAL = 60_000;
+
+export interface ReloadOptions {
+  readonly path: string;
+  /** Milliseconds between reads of the file. */
+  readonly interval?: number;
+  readonly clock?: Clock;
+}
+
+export const readConfigText = async (path: string): Promise<string> => decodeText(await readFile(path));
+
+/**
+ * Returns a function that stops the reloads.
+ * @param loaded the text that is in effect
+ * @param apply rejects, having changed nothing, if the text cannot be used now
+ */
+export function reloadOnChange(
+  kind: "encryption" | "authentication" | "authorization",
+  { path, interval = POLL_INTERVAL, clock = realClock }: ReloadOptions,
+  loaded: string,
+  metrics: MetricSet,
+  apply: (text: string) => Promise<void>,
+): () => void {
+  const name = `apiserver_${kind}_config_controller_automatic_reload`;
+  const reloads = metrics.counter(`${name}s_total`, `Number of automatic reloads of the ${kind} configuration, by status.`);
+  const times = metrics.gauge(
+    `${name}_last_timestamp_seconds`,
+    `Time of the last automatic reload of the ${kind} configuration, by status.`,
+  );
+  const record = (status: "success" | "failure"): void => {
+    reloads.inc(1, { status });
+    times.set(clock.now() / 1000, { status });
+  };
+  let [applied, previous, retryAt] = [loaded, loaded, 0];
+  const poll = async (): Promise<void> => {
+    const read = await readConfigText(path).catch((error: Error) => error);
+    const text = String(read);
+    // A file that is still being written can be valid, so two reads must agree.
+    if (text !== previous) {
+      [previous, retryAt] = [text, 0];
+      return;
+    }
+    if (text === applied || clock.elapsed() < retryAt) return;
+    try {
+      if (read instanceof Error) throw read;
+      await apply(text);
+      applied = text;
+      record("success");
+      log.info(`Reloaded ${kind} config`, { path });
+    } catch (error) {
+      retryAt = clock.elapsed() + RETRY_INTERVAL;
+      record("failure");
+      log.error(`Failed to reload ${kind} config; keeping the previous configuration`, error, { path });
+    }
+  };
+  return keepLooking(() => interval, poll);
+}
