@@ -1,0 +1,90 @@
+// Where a cluster keeps data: an external etcd, and S3 for backups.
+import { expect } from "bun:test";
+import { Readable } from "node:stream";
+import { text } from "node:stream/consumers";
+import { EtcdClient } from "../../src/client/etcd-grpc.ts";
+import { etcdTls, storeThere } from "../../src/client/external-etcd.ts";
+import { openLocation } from "../../src/cluster/backup/location.ts";
+import { startApiServer, type TestApiServer } from "../../src/testing/api-server.ts";
+import { testPki } from "../../src/testing/certificates.ts";
+import { startEtcd } from "../../src/testing/etcd.ts";
+import { outcome, type Row } from "./cases.ts";
+import { SECRETS } from "./kms.ts";
+import { Link } from "./link.ts";
+
+export const externalEtcd: Row["start"] = async (scene) => {
+  const [first, second] = [testPki(), testPki()];
+  // etcd reads its own certificate again for each connection.
+  const install = (pki: typeof first) => {
+    const { cert, key } = pki.issue("etcd");
+    return { caFile: scene.file("ca.crt", pki.ca), certFile: scene.file("tls.crt", cert), keyFile: scene.file("tls.key", key) };
+  };
+  const files = install(first);
+  const trusted = scene.file("trusted.crt", `${first.ca}\n${second.ca}`);
+  const flags = [`--cert-file=${files.certFile}`, `--key-file=${files.keyFile}`, `--trusted-ca-file=${trusted}`, "--client-cert-auth"];
+  const etcd = scene.use(await startEtcd(flags, "https"));
+  const link = scene.use(new Link(Number(etcd.endpoint.split(":")[1])));
+  const store = new EtcdClient({ endpoints: [`https://localhost:${link.address}`], tls: etcdTls(files), requestTimeout: 3000 });
+  scene.defer(() => store.close());
+  const ended = scene.adopt(Promise.withResolvers<void>(), ({ resolve }) => resolve());
+  let api: TestApiServer | undefined;
+  const started = storeThere(store, ended.promise).then(async (isThere) => {
+    if (isThere) api = scene.use(await startApiServer({ store }));
+  });
+  const acknowledged: string[] = [];
+  return {
+    set: link.set,
+    rotate() {
+      install(second);
+      return link.set("up");
+    },
+    async probe() {
+      await Promise.race([started, Bun.sleep(200)]);
+      if (!api) return "waiting";
+      const [created, list] = await Promise.all([api.call("POST", SECRETS, { metadata: { generateName: "a" } }), api.call("GET", SECRETS)]);
+      if (list.code === 200) for (const name of acknowledged) expect(JSON.stringify(list.body)).toContain(name);
+      if (created.code === 201) acknowledged.push(created.body.metadata.name);
+      return `create ${created.code}, list ${list.code}`;
+    },
+  };
+};
+
+export const s3: Row["start"] = async (scene) => {
+  let [accessKey, stored] = ["", ""];
+  const server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    async fetch(request) {
+      if (!request.headers.get("authorization")?.includes(`Credential=${accessKey}/`)) return new Response(null, { status: 403 });
+      if (request.method === "PUT") stored = await request.text();
+      return new Response(request.url.includes("list-type") ? "<ListBucketResult></ListBucketResult>" : stored);
+    },
+  });
+  scene.defer(() => server.stop(true));
+  const link = scene.use(new Link(server.port!));
+  const rotate = async (): Promise<string> => {
+    accessKey = crypto.randomUUID();
+    const variables = [
+      `AWS_ENDPOINT_URL_S3=http://127.0.0.1:${link.address}`,
+      `AWS_ACCESS_KEY_ID=${accessKey}`,
+      "AWS_SECRET_ACCESS_KEY=a",
+      "AWS_SESSION_TOKEN=",
+    ];
+    return scene.file("s3.env", variables.join("\n"));
+  };
+  const config = await rotate();
+  return {
+    set: link.set,
+    rotate,
+    async probe() {
+      const { location } = openLocation("s3://backups/", config);
+      const calls = [
+        location.write("a", Readable.from([Buffer.from("data")])),
+        text(location.read("a")),
+        location.list(),
+        location.delete("b"),
+      ];
+      return (await Promise.all(calls.map(outcome))).map((result) => /\((\w+)\)$/.exec(result)?.[1] ?? result).join();
+    },
+  };
+};
