@@ -184,6 +184,29 @@ ${build} -t staged:2`);
     300_000,
   );
 
+  test.skipIf(lacks("buildah"))(
+    "Buildah sees the same files by COPY, a bind mount and an additional context",
+    async () => {
+      dataDir(join(dir, "tree/src/deep/state"), host, "embedded");
+      const { stderr, code } = await script(`cd tree; cp ${Bun.which("busybox")} .
+touch .env src/deep/app.json src/notes.txt
+printf '%s\\n' '*' '!.dockerignore' '!busybox' '!src/**/*.json' >.dockerignore
+cat >Dockerfile <<END
+FROM scratch
+COPY . /copy
+COPY --from=more . /more
+RUN --mount=type=bind,target=/bind ["/copy/busybox", "find", "/bind", "/copy", "/more", "-type", "f"]
+END
+kubun image build . -t tree:1 -o ../tree.tar --builder buildah --build-context more=.`);
+      expect(code, stderr).toBe(0);
+      const files = [".dockerignore", "busybox", "src/deep/app.json"];
+      expect([...stderr.match(/^\/.*/gm)!].sort()).toEqual(
+        ["bind", "copy", "more"].flatMap((top) => files.map((file) => `/${top}/${file}`)),
+      );
+    },
+    300_000,
+  );
+
   test("under sudo, Docker builds and saves as the calling user, with the cluster's base images", async () => {
     mkdirSync(join(dir, "bin"));
     const calls = join(dir, "calls");
@@ -191,6 +214,7 @@ ${build} -t staged:2`);
     const docker = `#!/bin/sh
 echo "$(id -u) $*" >>${calls}
 for word; do case $word in *oci-layout://*) layout=\${word##*://}; test -r "\${layout%@*}/index.json" || exit 1 ;; esac; done
+for word; do case $word in */Dockerfile) grep -qx deep/.kubun "$word.dockerignore" || exit 1 ;; esac; done
 case $1 in save) cat ${dir}/from-docker.tar ;; image) test "$3" != absent ;; esac`;
     writeFileSync(join(dir, "bin/docker"), docker, { mode: 0o755 });
     chmodSync(calls, 0o666);
@@ -199,7 +223,9 @@ case $1 in save) cat ${dir}/from-docker.tar ;; image) test "$3" != absent ;; esa
     const sudo = (command: string) =>
       `SUDO_UID=65534 unshare --mount sh -c 'mount -t tmpfs tmpfs /var/cache && exec "$@"' sh "${executable}" ${command}`;
     const { stdout, stderr } = await script(`kubun image build app -t other:1 -o from-docker.tar
+mkdir -p app/deep/.kubun
 ${sudo("image build app -t docker:1 --label a=b,c")}
+rm -r app/deep
 ${sudo("image load loaded --from docker")}
 ${sudo("image load absent --from docker")}`);
     expect(stdout, stderr).toBe("docker.io/library/docker:1\ndocker.io/library/loaded:latest\n");

@@ -9,11 +9,11 @@
 
 import { createHash } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { backupMagic } from "../../platform/backup-magic.ts";
 import { Encoder } from "../../platform/cbor.ts";
 import { needsVersionedFormat } from "../model/upgrade.ts";
 import type { Part } from "./state.ts";
 
-const magic = Buffer.from("kubunbak");
 const FORMAT = 2;
 const FILE_HEADER = 12;
 const FRAME_HEADER = 36;
@@ -50,7 +50,7 @@ export async function* encodeArchive(parts: AsyncIterable<Part>): AsyncGenerator
   for await (const part of parts) {
     if (checksum.length === 0) {
       // The first part is the header. Earlier versions of kubun can restore what needs nothing of format 2.
-      checksum = Buffer.concat([magic, u32("cluster" in part && needsVersionedFormat(part.cluster) ? 2 : 1)]);
+      checksum = Buffer.concat([backupMagic, u32("cluster" in part && needsVersionedFormat(part.cluster) ? 2 : 1)]);
       yield checksum;
     }
     // The encoder reuses its buffer.
@@ -105,9 +105,9 @@ class ByteReader implements AsyncDisposable {
 export async function* decodeArchive(source: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<Part> {
   await using reader = new ByteReader(source);
   let checksum = await reader.read(FILE_HEADER);
-  if (checksum.length < FILE_HEADER || !magic.equals(checksum.subarray(0, magic.length)))
+  if (checksum.length < FILE_HEADER || !backupMagic.equals(checksum.subarray(0, backupMagic.length)))
     throw new NotABackup(`${name} is not a file of 'kubun backup', or its beginning is damaged`);
-  const format = checksum.readUInt32LE(magic.length);
+  const format = checksum.readUInt32LE(backupMagic.length);
   if (format > FORMAT)
     throw new Error(`${name} is damaged, or was written by a newer version of kubun (format ${format}, this one reads up to ${FORMAT})`);
   for (;;) {

@@ -3,7 +3,7 @@ import { join, resolve } from "node:path";
 import { normalise } from "../../api/rules/image-reference.ts";
 import type { Nodes } from "../../cluster/images/nodes.ts";
 import type { Base } from "../../runtime/build/archive.ts";
-import { clusterFlags, locateCluster } from "../model/find-cluster.ts";
+import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, choice, command, type Flag, type FlagValues, text, UsageError } from "../model/flags.ts";
 import { builderArguments, builderFlags, repeated } from "./build-flags.ts";
 import { checkedName } from "./names.ts";
@@ -15,9 +15,14 @@ const buildArg: Flag<readonly string[]> = {
   ...repeated("NAME[=VALUE]", "value of an ARG instruction, by default from the environment"),
   parse: (s) => {
     if (!/^[A-Za-z_]\w*(=|$)/.test(s)) throw new Error("must be NAME=VALUE, or the NAME of an environment variable");
-    return s.includes("=") ? [s] : process.env[s] === undefined ? [] : [`${s}=${process.env[s]}`];
+    return s.includes("=") || process.env[s] !== undefined ? [s] : [];
   },
 };
+
+function nameAndValue(given: string): [name: string, value: string] {
+  const at = given.indexOf("=");
+  return at < 0 ? [given, process.env[given]!] : [given.slice(0, at), given.slice(at + 1)];
+}
 
 const flags = {
   ...clusterFlags,
@@ -42,6 +47,7 @@ interface Build {
   values: Values;
   dir: string;
   dockerfile: string | undefined;
+  ignore: readonly string[];
   buildArgs: Record<string, string>;
   scratch: string;
   /** Opens the cluster's nodes, once. */
@@ -62,13 +68,13 @@ async function baseOf(name: string, { values, scratch, nodes }: Build): Promise<
 
 /** Resolves to the reason if the built-in builder does not support the build. */
 async function buildBuiltIn(build: Build): Promise<Error | undefined> {
-  const { values, dir, dockerfile, buildArgs, deliver } = build;
+  const { values, dir, dockerfile, ignore, buildArgs, deliver } = build;
   const { buildImage, isUnsupported } = await import("../../runtime/build/build.ts");
   const [flag] = builderArguments(values);
   if (flag !== undefined)
     return new UsageError(`${flag.replace(/=.*/s, "")} needs a Dockerfile, and Docker, Podman or Buildah to build it`);
   try {
-    const options = { dir, name: values.tag[0]!, file: dockerfile, buildArgs, base: (name: string) => baseOf(name, build) };
+    const options = { dir, name: values.tag[0]!, file: dockerfile, ignore, buildArgs, base: (name: string) => baseOf(name, build) };
     await buildImage(options, ({ archive }) => deliver(archive));
     return undefined;
   } catch (error) {
@@ -78,20 +84,25 @@ async function buildBuiltIn(build: Build): Promise<Error | undefined> {
 }
 
 async function buildExternally(build: Build, dockerfile: string, name: Exclude<Values["builder"], "builtin">): Promise<void> {
-  const { values, dir, buildArgs, scratch } = build;
+  const { values, dir, ignore, buildArgs, scratch } = build;
   const { buildWith, chooseBuilder } = await import("./builders/external.ts");
   const builder = await chooseBuilder(name);
-  const located = await locateCluster(values);
   // An archive can be built without a cluster.
   const nodes = values.output === "" ? await build.nodes() : await build.nodes().catch(() => undefined);
   const archive = await buildWith(builder, {
     context: dir,
     dockerfile,
     buildArgs,
-    flags: [...builderArguments(values), ...(values["no-cache"] ? ["--no-cache"] : []), ...(values.quiet ? ["--quiet"] : [])],
+    flags: [
+      // A value from the environment stays there: every user can read a command line.
+      ...values["build-arg"].map((given) => `--build-arg=${given}`),
+      ...builderArguments(values),
+      ...(values["no-cache"] ? ["--no-cache"] : []),
+      ...(values.quiet ? ["--quiet"] : []),
+    ],
     progress: values.quiet ? "quiet" : values.progress,
     images: values.pull ? undefined : nodes,
-    dataDir: located.dir.path,
+    ignore,
     scratch,
   });
   await build.deliver(archive);
@@ -127,6 +138,9 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
     const { findDockerfile } = await import("../../runtime/build/build.ts");
     const dir = resolve(directory);
     const dockerfile = findDockerfile(dir, values.file === "" ? undefined : resolve(values.file));
+    const { patterns, withheld } = (await import("../../runtime/build/exclusions.ts")).exclusionsOf(dir, dockerfile);
+    if (!values.quiet)
+      for (const path of withheld) process.stderr.write(`Leaving out ${JSON.stringify(path)}, which has a cluster's keys.\n`);
     await using opened = new AsyncDisposableStack();
     const scratch = opened.use(scratchDirectory()).path;
     let target: Nodes | undefined;
@@ -136,9 +150,8 @@ Without a Dockerfile, DIR becomes the image's root file system.`,
       values,
       dir,
       dockerfile,
-      buildArgs: Object.fromEntries(
-        values["build-arg"].map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)]),
-      ),
+      ignore: patterns,
+      buildArgs: Object.fromEntries(values["build-arg"].map(nameAndValue)),
       scratch,
       nodes,
       deliver: async (archive) =>

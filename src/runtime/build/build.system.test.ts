@@ -60,6 +60,34 @@ test.skipIf(lacks("root"))("a cluster's data directory is left out of COPY, what
   const kept = ["other", "other/cluster.json", "other/pki", "other/pki/ca.crt", "test"];
   const copied = await built({ ...files, Dockerfile: "FROM scratch\nCOPY . /\n" });
   expect(copied.layers.map(copied.tree)).toEqual([["Dockerfile", ...kept]]);
+  const plain = await built(files);
+  expect(plain.layers.map(plain.tree)).toEqual([kept]);
+  const matched = await built({ ...files, Dockerfile: "FROM scratch\nCOPY .k* test/* other/pki /\n" });
+  expect(matched.layers.map(matched.tree)).toEqual([["ca.crt"]]);
+  await expect(built({ ...files, Dockerfile: "FROM scratch\nCOPY test/data/pki /\n" })).rejects.toThrow("not found");
+  await expect(built({ "cluster.json": cluster })).rejects.toThrow("is a cluster's data directory");
+});
+
+test.skipIf(lacks("root"))("only an exception that names one file lets in a backup or part of a data directory", async () => {
+  const { layers, tree } = await built({
+    ".dockerignore": ".dockerignore\n!.kubun\n!**/*.key\n!.kubun/pki/ca.crt\n!seed\n",
+    ".kubun/pki/ca.crt": "certificate",
+    ".kubun/pki/ca.key": "key",
+    "!odd [name]\n ": "kubunbak",
+    seed: "kubunbak",
+  });
+  expect(layers.map(tree)).toEqual([[".kubun", ".kubun/pki", ".kubun/pki/ca.crt", "seed"]]);
+});
+
+test.skipIf(lacks("root"))("a source tree does not become the image by mistake, and ignore files apply without a Dockerfile", async () => {
+  const text = "FROM scratch\nCOPY app /\n";
+  const lower = await built({ dockerfile: text, app: "", ".env": "" });
+  expect(lower.layers.map(lower.tree)).toEqual([["app"]]);
+  for (const name of ["Dockerfile.dev", "web.Dockerfile"]) await expect(built({ [name]: text })).rejects.toThrow(/select one with -f/);
+  for (const name of [".dockerignore", ".containerignore"]) {
+    const plain = await built({ [name]: ".*", app: "", ".env": "" });
+    expect(plain.layers.map(plain.tree)).toEqual([["app"]]);
+  }
 });
 
 test.skipIf(lacks("root"))("a Dockerfile gives layers and a configuration", async () => {

@@ -1,6 +1,6 @@
 // Builds images from a folder: its Dockerfile, as far as that needs no program
 // to run, or else the folder as the root file system.
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, posix, resolve } from "node:path";
 import { normalise } from "../../api/rules/image-reference.ts";
@@ -12,10 +12,11 @@ import { addArchive, isArchive } from "./add-archive.ts";
 import { type Base, type BuiltImage, writeImage } from "./archive.ts";
 import { Context, copyTo, type Source, type Target } from "./copy.ts";
 import { DockerfileError, expand, type Instruction, pairs, parseDockerfile, Unsupported, unsupportedAt, words } from "./dockerfile.ts";
+import { exclusionsOf } from "./exclusions.ts";
 import { ImageRoot, noFiles, type Owner } from "./image-root.ts";
-import { type BuiltLayer, filesOf, writeLayer } from "./layer.ts";
+import { type BuiltLayer, writeLayer } from "./layer.ts";
 import { ownerOf } from "./owner.ts";
-import { ignoreLines, ignoring, readBuildFile } from "./patterns.ts";
+import { readBuildFile } from "./patterns.ts";
 
 export { type Base, type BuiltImage, saveArchive } from "./archive.ts";
 
@@ -24,12 +25,15 @@ export interface BuildOptions {
   name: string;
   /** Dockerfile; looked for in the folder if absent. */
   file?: string;
+  /** The patterns of `exclusionsOf`, if the caller has them already. */
+  ignore?: readonly string[];
   buildArgs?: Record<string, string>;
   /** Looks up what FROM names. @throws Error where that can't be. */
   base: (name: string) => Promise<Base>;
 }
 
-const usualFiles = ["Dockerfile", "Containerfile"];
+const usualFiles = ["Dockerfile", "dockerfile", "Containerfile"];
+const OTHER_DOCKERFILE = /^(docker|container)file([._-]|$)|\.(docker|container)file$/i;
 
 /** Instructions that are known, and why they are refused. */
 const refusedInstructions: Readonly<Record<string, string>> = {
@@ -74,7 +78,7 @@ export const isUnsupported = (error: unknown): error is DockerfileError =>
 class Build {
   readonly #options: BuildOptions;
   readonly #work: string;
-  readonly #ignoreLines: string[];
+  readonly #ignoreLines: readonly string[];
   #base: Base = { config: { architecture, os: "linux", rootfs: { type: "layers", diff_ids: [] } }, layers: [] };
   #root = new ImageRoot(noFiles);
   readonly #layers: BuiltLayer[] = [];
@@ -91,12 +95,12 @@ class Build {
   constructor(options: BuildOptions, work: string, dockerfile: string | undefined) {
     this.#options = options;
     this.#work = work;
-    this.#ignoreLines = ignoreLines(options.dir, dockerfile);
+    this.#ignoreLines = options.ignore ?? exclusionsOf(resolve(options.dir), dockerfile).patterns;
   }
 
   plainFolder(): BuiltImage {
     const { dir } = this.#options;
-    this.#layers.push(writeLayer(join(this.#work, "0.tar"), filesOf(binary(resolve(dir)))));
+    this.#layers.push(writeLayer(join(this.#work, "0.tar"), new Context(resolve(dir), this.#ignoreLines).files()));
     if (existsSync(join(dir, "bin/sh"))) this.#config.Cmd = ["/bin/sh"];
     return this.#write();
   }
@@ -254,8 +258,8 @@ class Build {
     const written = list.pop()!;
     if (i.name === "ADD" && list.some((source) => /^(https?|git):|^git@/.test(source)))
       throw new Unsupported(`ADD of ${list.join(" ")} is not supported: only files in the build context are`);
-    const excluded = i.flags.exclude === undefined ? [] : [this.#expand(i.flags.exclude)];
-    const context = new Context(resolve(this.#options.dir), ignoring([...this.#ignoreLines, ...excluded]));
+    const excluded = i.excludes.map((pattern) => this.#expand(pattern));
+    const context = new Context(resolve(this.#options.dir), this.#ignoreLines, excluded);
     const sources = list.flatMap((pattern) => this.#sources(i, context, pattern));
     const mode = i.flags.chmod === undefined ? undefined : this.#expand(i.flags.chmod);
     if (mode !== undefined && !/^[0-7]{3,4}$/.test(mode))
@@ -296,11 +300,22 @@ class Build {
   }
 }
 
-/** The given file, or else the directory's own, if it has one. @throws Error if the directory or the given file does not exist. */
+/**
+ * The given file, or else the directory's own, if it has one.
+ * @throws Error if the directory or the given file does not exist, or if its only Dockerfiles have other names
+ */
 export function findDockerfile(dir: string, given: string | undefined): string | undefined {
   if (!existsSync(dir) || !statSync(dir).isDirectory()) throw new Error(`${dir}: no such directory`);
   if (given !== undefined && !existsSync(given)) throw new Error(`${given}: no such file`);
-  return given ?? usualFiles.map((f) => join(dir, f)).find((f) => existsSync(f));
+  const found = given ?? usualFiles.map((f) => join(dir, f)).find((f) => existsSync(f));
+  // Such a directory is a source tree, and must not become a root file system.
+  const other =
+    found === undefined &&
+    readdirSync(dir)
+      .sort()
+      .find((name) => OTHER_DOCKERFILE.test(name));
+  if (other) throw new Error(`${dir} has no file named Dockerfile: select one with -f, such as -f ${join(dir, other)}`);
+  return found;
 }
 
 /** Builds, hands the archive to `use`, and takes the scratch files away. @throws Error saying what is wrong with the input. */

@@ -122,7 +122,11 @@ describe.skipIf(lacks("root"))("an image with files", () => {
         "/s/keep/four.log": "nothing",
       },
     ],
-    ["COPY --exclude=*/deep sub /s", { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing" }],
+    ["COPY --exclude=deep sub /s", { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing" }],
+    ["COPY --exclude=*.txt sub/ /s/", { "/s/one.txt": "nothing", "/s/deep/two.txt": "file 644 0:0" }],
+    ["COPY --exclude=*.sh --exclude=.hid* . /s/", { "/s/hello.sh": "nothing", "/s/.hidden": "nothing", "/s/a b": "file 644 0:0" }],
+    ["COPY --exclude=*.sh hel* .hid* /s/", { "/s/hello.sh": "nothing", "/s/.hidden": "file 644 0:0" }],
+    ["COPY --exclude=* --exclude=!*.t* sub /s", { "/s/one.txt": "file 644 0:0", "/s/deep": "nothing", "/s/a.tmp": "nothing" }],
     [
       "COPY --chown=app --chmod=0750 sub /s",
       { "/s": "folder 755 1000:1001", "/s/deep": "folder 750 1000:1001", "/s/one.txt": "file 750 1000:1001" },

@@ -1,12 +1,11 @@
 // COPY and ADD: which files of the folder they mean, and where they go. Where
 // something is there already, it goes as BuildKit does it (tonistiigi/fsutil, copy).
-import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { binary, bytesOf, follow } from "../images/bytes.ts";
 import { linkTarget, statOf } from "../images/layer-folders.ts";
 import type { ImageRoot, MadeFile, Owner } from "./image-root.ts";
 import { fileAt, namesIn } from "./layer.ts";
-import { hasWildcard, type Ignore, matcher } from "./patterns.ts";
+import { hasWildcard, type Ignore, ignoring, matcher } from "./patterns.ts";
 
 /** A file or folder that is copied. */
 export interface Source {
@@ -20,21 +19,25 @@ export interface Source {
 
 const text = (name: string) => bytesOf(name).toString();
 
-/** A cluster's data directory is often inside the project, and holds private keys and all images. */
-export function isClusterData(directory: string): boolean {
-  const file = `${directory}/cluster.json`;
-  if (!statOf(`${directory}/pki`)?.isDirectory() || !statOf(file)?.isFile()) return false;
-  return readFileSync(bytesOf(file), "utf8").includes('"runDir"');
-}
-
 /** The folder that is built. Paths in it are as those of an image. */
 export class Context {
   readonly #folder: string;
   readonly #ignored: Ignore;
+  readonly #excluded: Ignore;
 
-  constructor(folder: string, ignored: Ignore) {
+  /**
+   * @param ignored patterns that are relative to the directory
+   * @param excluded those of COPY --exclude, which are relative to each source
+   */
+  constructor(folder: string, ignored: readonly string[], excluded: readonly string[] = []) {
     this.#folder = binary(folder);
-    this.#ignored = ignored;
+    this.#ignored = ignoring(ignored);
+    this.#excluded = ignoring(excluded);
+  }
+
+  /** Everything that is not left out, each directory before its content. */
+  files(): Generator<[path: string, file: MadeFile]> {
+    return this.content({ name: "", path: this.#folder, inside: "" });
   }
 
   /** What a pattern means; a name without wildcards has to be there. @throws Error if it isn't. */
@@ -44,19 +47,21 @@ export class Context {
     const paths = hasWildcard(relative) ? this.#matching(relative.split("/")) : [`/${binary(relative.replace(/^\.$/, ""))}`];
     const found = paths.map((path) => this.#source(path)).filter((s) => s !== undefined);
     if (found.length === 0 && !hasWildcard(relative)) throw new Error(`${JSON.stringify(pattern)}: not found`);
-    return found;
+    return found.filter(({ name, path }) => name === "" || statOf(path)?.isDirectory() || !this.#excluded(text(name)));
   }
 
   /** What is in a folder, and isn't left out, with its path in that folder. */
   *content(folder: Source, under = ""): Generator<[path: string, file: MadeFile]> {
     for (const name of namesIn(folder.path + under)) {
       const path = `${under}/${name}`;
-      const isIgnored = this.#ignored(text((folder.inside + path).replace(/^\//, "")));
-      const file = isIgnored && !this.#ignored.hasExceptions ? undefined : fileAt(folder.path + path);
-      if (file === undefined || (file.type === "directory" && isClusterData(folder.path + path))) continue;
+      const [inContext, inSource] = [text((folder.inside + path).replace(/^\//, "")), text(path.slice(1))];
+      const [isIgnored, isExcluded] = [this.#ignored(inContext), this.#excluded(inSource)];
+      if ((isIgnored && !this.#ignored.mayKeepBelow(inContext)) || (isExcluded && !this.#excluded.mayKeepBelow(inSource))) continue;
+      const file = fileAt(folder.path + path);
+      if (file === undefined) continue;
       const below = file.type === "directory" ? [...this.content(folder, path)] : [];
       // A folder that is left out comes only with what is kept in it.
-      if (!isIgnored || below.length > 0) yield [path, file];
+      if (!(isIgnored || isExcluded) || below.length > 0) yield [path, file];
       yield* below;
     }
   }
@@ -81,7 +86,7 @@ export class Context {
     const stats = statOf(this.#folder + real);
     const inside = real.slice(1);
     const isFolder = stats?.isDirectory() ?? false;
-    if (stats === undefined || (inside !== "" && this.#ignored(text(inside)) && !(isFolder && this.#ignored.hasExceptions)))
+    if (stats === undefined || (inside !== "" && this.#ignored(text(inside)) && !(isFolder && this.#ignored.mayKeepBelow(text(inside)))))
       return undefined;
     return { name: posix.basename(path), path: this.#folder + real, inside };
   }

@@ -9,6 +9,8 @@ export interface Instruction {
   line: number;
   /** Options such as --chown, before the arguments. */
   flags: Record<string, string>;
+  /** Every value of --exclude, which may be repeated. */
+  excludes: string[];
   /** The rest of it, as written. */
   rest: string;
   /** The arguments, if they are written as a JSON list. */
@@ -64,13 +66,15 @@ function instruction(line: string, at: number): Instruction {
   if (!/^[A-Za-z]+$/.test(word!)) throw new DockerfileError(at, `unknown instruction: ${word}`);
   const name = word!.toUpperCase();
   const flags: Record<string, string> = {};
+  const excludes: string[] = [];
   let rest = afterWord!;
   for (let m = /^--([a-z-]+)(?:=(\S*))?(?:\s+|$)/.exec(rest); m !== null; m = /^--([a-z-]+)(?:=(\S*))?(?:\s+|$)/.exec(rest)) {
     flags[m[1]!] = m[2] ?? "true";
+    if (m[1] === "exclude") excludes.push(m[2] ?? "");
     rest = rest.slice(m[0].length);
   }
   if (/^(COPY|ADD|RUN)$/.test(name) && /<<-?["']?\w+/.test(rest)) throw unsupportedAt(at, "here-documents are not supported");
-  return { name, line: at, flags, rest, json: jsonList(rest) };
+  return { name, line: at, flags, excludes, rest, json: jsonList(rest) };
 }
 
 function jsonList(text: string): string[] | undefined {

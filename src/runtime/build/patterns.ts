@@ -1,7 +1,7 @@
 // Patterns of file names as Dockerfiles have them (Go's path/filepath.Match), and
 // .dockerignore with "**" besides (docs.docker.com/build/concepts/context).
 import { existsSync } from "node:fs";
-import { join, posix } from "node:path";
+import { posix } from "node:path";
 import { readTextFile } from "../../platform/text-file.ts";
 
 const quote = (text: string) => text.replace(/[\\^$.*+?()[\]{}|/-]/g, "\\$&");
@@ -30,11 +30,14 @@ export function matcher(pattern: string, deep = false): RegExp {
 
 export const hasWildcard = (pattern: string): boolean => /[*?[]/.test(pattern.replace(/\\./g, ""));
 
+/** The pattern for a path. "?" stands for the characters that a line cannot hold, or that Docker does not escape. */
+export const literal = (path: string): string => path.replace(/[\\*?[\]!#]/g, "\\$&").replace(/^\s|\s$|[\p{Cc}\ufffd^]/gu, "?");
+
 export interface Ignore {
   /** Whether a path of the folder is left out. */
   (path: string): boolean;
   /** Whether something in a folder that is left out may be kept. */
-  readonly hasExceptions: boolean;
+  mayKeepBelow(directory: string): boolean;
 }
 
 /** The rules of some lines; the last that fits a path, or a folder that it is in, decides. */
@@ -51,14 +54,18 @@ export function ignoring(lines: readonly string[]): Ignore {
             .trim()}`,
         )
         .replace(/^\/|\/$/g, "");
-      return { keeps, pattern: matcher(pattern, true) };
+      return { keeps, pattern: matcher(pattern, true), start: pattern.replace(/[\\*?[].*/s, "") };
     });
   const ignores = (path: string) => {
     const prefixes = path.split("/").map((_, i, parts) => parts.slice(0, i + 1).join("/"));
     const last = rules.findLast(({ pattern }) => prefixes.some((p) => pattern.test(p)));
     return last !== undefined && !last.keeps;
   };
-  return Object.assign(ignores, { hasExceptions: rules.some((r) => r.keeps) });
+  const mayKeepBelow = (directory: string): boolean =>
+    rules
+      .slice(rules.findLastIndex(({ keeps, pattern }) => !keeps && pattern.test(directory)) + 1)
+      .some(({ keeps, start }) => keeps && (directory.startsWith(start) || start.startsWith(`${directory}/`)));
+  return Object.assign(ignores, { mayKeepBelow });
 }
 
 /** The text of a Dockerfile or a .dockerignore. @throws Error that names the file */
@@ -70,9 +77,9 @@ export function readBuildFile(file: string): string {
   }
 }
 
-/** Lines of the file that says what isn't part of a build: the Dockerfile's own, or the folder's. */
+/** The lines of Docker's and Podman's ignore files: those of the Dockerfile if it has any, or else the directory's. */
 export function ignoreLines(dir: string, dockerfile: string | undefined): string[] {
-  const files = [...(dockerfile === undefined ? [] : [`${dockerfile}.dockerignore`]), join(dir, ".dockerignore")];
-  const file = files.find((path) => existsSync(path));
-  return file === undefined ? [] : readBuildFile(file).split("\n");
+  const filesAt = (stem: string): string[] => [`${stem}.dockerignore`, `${stem}.containerignore`].filter((path) => existsSync(path));
+  const own = dockerfile === undefined ? [] : filesAt(dockerfile);
+  return (own.length > 0 ? own : filesAt(`${dir}/`)).flatMap((file) => readBuildFile(file).split("\n"));
 }

@@ -6,8 +6,9 @@ import { invokingHome, isRoot, sudoUser } from "../../../cluster/model/owner.ts"
 import { cgroups } from "../../../platform/linux/cgroup.ts";
 import { which } from "../../../platform/runtime/which.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
+import { stageContext } from "../../../runtime/build/stage.ts";
 import { hex } from "../../../runtime/images/oci.ts";
-import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed } from "./builder.ts";
+import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed, inputsDir } from "./builder.ts";
 import { Program } from "./program.ts";
 
 const storageDir = (): string => join(buildCacheDir(), "storage");
@@ -35,16 +36,18 @@ export class Buildah implements Builder {
     mkdirSync(storageDir(), { recursive: true, mode: 0o700 });
     for (const base of bases) await this.#provide(base, scratch);
     const [idFile, ignoreFile, archive] = [join(scratch, "id"), join(scratch, "ignore"), join(scratch, "image.tar")];
-    if (ignore) writeFileSync(ignoreFile, ignore.join("\n"));
+    // Buildah applies no patterns to RUN --mount=type=bind, and reads exceptions differently, so it gets a copy and no patterns.
+    const dir = ignore.length === 0 ? context : stageContext(context, ignore, join(inputsDir(scratch), "context"));
+    writeFileSync(ignoreFile, "");
     const built = await this.#program.show(
       ...["build", "--layers", "--format=docker", "--iidfile", idFile, "--file", dockerfile],
       // A network of its own would add a bridge and firewall rules to the machine.
       ...(flags.some((flag) => flag.startsWith("--network=")) ? [] : ["--network=host"]),
       // crun, the default, refuses the hybrid cgroup layout.
       ...(cgroups().version === 1 && which("runc") ? ["--runtime=runc"] : []),
-      ...(ignore ? ["--ignorefile", ignoreFile] : []),
+      `--ignorefile=${ignoreFile}`,
       ...flags,
-      context,
+      dir,
     );
     if (!built) throw buildFailed(this.#program.name);
     await this.#program.output("push", "--quiet", readFileSync(idFile, "utf8").trim(), `docker-archive:${archive}`);

@@ -16,13 +16,13 @@ export interface BuildRequest {
   context: string;
   dockerfile: string;
   /** Patterns to use instead of those of .dockerignore. */
-  ignore?: readonly string[] | undefined;
+  ignore: readonly string[];
   /** Flags that `docker build`, `podman build` and `buildah build` all take. */
   flags: readonly string[];
   /** For builders that have `--progress`. */
   progress: string;
   bases: readonly BaseImage[];
-  /** An empty directory of this user. */
+  /** A private directory of this user. */
   scratch: string;
 }
 
@@ -30,6 +30,9 @@ export interface Builder {
   /** Shows the build on stderr. Returns a Docker archive in `scratch` that holds the image. */
   build(request: BuildRequest): Promise<string>;
 }
+
+/** For the copies that the builder's program reads, which may run as another user. */
+export const inputsDir = (scratch: string): string => join(scratch, "inputs");
 
 export const buildFailed = (program: string): Error => new Error(`the build with ${program} failed`);
 

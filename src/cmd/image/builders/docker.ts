@@ -8,13 +8,22 @@ import { removeTree } from "../../../platform/remove-tree.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
 import { hex, type Index } from "../../../runtime/images/oci.ts";
-import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed } from "./builder.ts";
+import { type BaseImage, type Builder, type BuildRequest, buildCacheDir, buildFailed, inputsDir } from "./builder.ts";
 import { type Program, waysToRun } from "./program.ts";
 
 const layoutsDir = (): string => join(buildCacheDir(), "layouts");
 
 /** BuildKit looks a named context up by the short form of the image's name. */
 export const contextName = (image: string): string => image.replace(/^(index\.)?docker\.io\/(library\/)?/, "").replace(/:latest$/, "");
+
+/** Docker has no flag for it, but prefers NAME.dockerignore next to the Dockerfile. Returns the copy of the Dockerfile in `dir`. */
+function withIgnoreFile(dockerfile: string, ignore: readonly string[], dir: string): string {
+  const copy = join(dir, basename(dockerfile));
+  mkdirSync(dir, { recursive: true });
+  copyFileSync(dockerfile, copy);
+  writeFileSync(`${copy}.dockerignore`, ignore.join("\n"));
+  return copy;
+}
 
 export class Docker implements Builder {
   readonly #program: Program;
@@ -34,7 +43,13 @@ export class Docker implements Builder {
     const contexts: string[] = [];
     for (const { name, inCluster } of bases)
       if (inCluster) contexts.push(`--build-context=${contextName(name)}=oci-layout://${await this.#layout(inCluster, scratch)}`);
-    const file = ignore ? await this.#withIgnoreFile(dockerfile, ignore, scratch) : dockerfile;
+    const inputs = inputsDir(scratch);
+    const file = ignore.length > 0 ? withIgnoreFile(dockerfile, ignore, join(inputs, "dockerfile")) : dockerfile;
+    const { user } = this.#program;
+    if (user && existsSync(inputs)) {
+      await this.#handOver(inputs);
+      chownSync(scratch, user.uid, user.gid);
+    }
     // The default driver cannot write an archive, so the image passes through the daemon, under a name that is not the user's.
     const tag = `kubun-build:${randomUUID()}`;
     const args = ["--load", "--tag", tag, "--file", file, `--progress=${progress}`, ...contexts, ...flags];
@@ -62,19 +77,6 @@ export class Docker implements Builder {
       else renameSync(partial, dir);
     }
     return `${dir}@${(JSON.parse(readFileSync(join(dir, "index.json"), "utf8")) as Index).manifests[0]!.digest}`;
-  }
-
-  /** Docker has no flag for it, but prefers NAME.dockerignore next to the Dockerfile. Returns the copy of the Dockerfile. */
-  async #withIgnoreFile(dockerfile: string, ignore: readonly string[], scratch: string): Promise<string> {
-    const dir = join(scratch, "dockerfile");
-    const copy = join(dir, basename(dockerfile));
-    mkdirSync(dir);
-    copyFileSync(dockerfile, copy);
-    writeFileSync(`${copy}.dockerignore`, ignore.join("\n"));
-    await this.#handOver(dir);
-    const { user } = this.#program;
-    if (user) chownSync(scratch, user.uid, user.gid);
-    return copy;
   }
 
   async #handOver(dir: string): Promise<void> {

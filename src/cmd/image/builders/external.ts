@@ -1,19 +1,19 @@
 // Hands a build over to Docker, Podman or Buildah.
 
-import { existsSync, readdirSync } from "node:fs";
-import { join, relative } from "node:path";
+import { statSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { which } from "../../../platform/runtime/which.ts";
 import { baseImages } from "../../../runtime/build/base-images.ts";
-import { isClusterData } from "../../../runtime/build/copy.ts";
-import { ignoreLines, readBuildFile } from "../../../runtime/build/patterns.ts";
-import { binary } from "../../../runtime/images/bytes.ts";
+import { exclusionsOf } from "../../../runtime/build/exclusions.ts";
+import { readBuildFile } from "../../../runtime/build/patterns.ts";
+import { stageContext } from "../../../runtime/build/stage.ts";
 import { parseConfig } from "../../../runtime/images/oci.ts";
 import { historyOf } from "../../../runtime/targets/export.ts";
 import type { ImageTarget } from "../../../runtime/targets/target.ts";
 import { buildah, installPackages } from "../../doctor/packages.ts";
 import { UsageError } from "../../model/flags.ts";
 import { Buildah } from "./buildah.ts";
-import type { BaseImage, Builder, BuildRequest } from "./builder.ts";
+import { type BaseImage, type Builder, type BuildRequest, inputsDir } from "./builder.ts";
 import { Docker } from "./docker.ts";
 
 export type BuilderName = "auto" | "docker" | "podman" | "buildah";
@@ -29,20 +29,18 @@ export async function chooseBuilder(name: BuilderName): Promise<Builder> {
   return new Buildah("buildah");
 }
 
-/** The ignore patterns with those of clusters' data directories, which hold private keys. Undefined if the context has none. */
-function ignoringClusters(context: string, dockerfile: string, dataDir: string | undefined): string[] | undefined {
-  const candidates = [...readdirSync(context).map((name) => join(context, name)), ...(dataDir ? [dataDir] : [])];
-  const found = candidates.filter((dir) => isClusterData(binary(dir))).map((dir) => relative(context, dir));
-  const inside = found.filter((path) => path !== "" && !path.startsWith("../")).map((path) => path.replace(/[\\*?[!#]/g, "\\$&"));
-  if (inside.length === 0 && !existsSync(`${dockerfile}.dockerignore`)) return undefined;
-  return [...ignoreLines(context, dockerfile), "**/.kubun", ...inside];
+/** No builder takes patterns for the directory of a --build-context flag, so one with exclusions is replaced by a copy. */
+function withStagedContext(flag: string, copy: string): string {
+  const [, start, dir] = /^(--build-context=[^=]+=)(.+)$/s.exec(flag) ?? [];
+  if (dir === undefined || !statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return flag;
+  const { patterns } = exclusionsOf(resolve(dir));
+  return patterns.length === 0 ? flag : start + stageContext(resolve(dir), patterns, copy);
 }
 
-export interface ExternalBuild extends Omit<BuildRequest, "bases" | "ignore"> {
+export interface ExternalBuild extends Omit<BuildRequest, "bases"> {
   buildArgs: Readonly<Record<string, string>>;
   /** Where base images are looked for first. */
   images: ImageTarget | undefined;
-  dataDir: string | undefined;
 }
 
 async function baseImage(name: string, { images, scratch }: ExternalBuild): Promise<BaseImage> {
@@ -58,13 +56,12 @@ async function baseImage(name: string, { images, scratch }: ExternalBuild): Prom
 
 /** Returns an archive of the image, which has no name. */
 export async function buildWith(builder: Builder, build: ExternalBuild): Promise<string> {
-  const { context, dockerfile, buildArgs, dataDir } = build;
+  const { dockerfile, buildArgs, scratch } = build;
   const replaced = build.flags.flatMap((flag) => /^--build-context=([^=]+)=/.exec(flag)?.[1] ?? []);
   const names = baseImages(readBuildFile(dockerfile), buildArgs).filter((name) => !replaced.includes(name));
   return builder.build({
     ...build,
-    flags: [...Object.entries(buildArgs).map(([name, value]) => `--build-arg=${name}=${value}`), ...build.flags],
-    ignore: ignoringClusters(context, dockerfile, dataDir),
+    flags: build.flags.map((flag, i) => withStagedContext(flag, join(inputsDir(scratch), `context-${i}`))),
     bases: await Promise.all(names.map((name) => baseImage(name, build))),
   });
 }

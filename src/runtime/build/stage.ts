@@ -1,0 +1,37 @@
+// A copy of a build context without what is excluded, for a builder that would not leave it all out by itself.
+import { chmodSync, constants, copyFileSync, linkSync, lutimesSync, mkdirSync, symlinkSync } from "node:fs";
+import { setXattr } from "../../platform/ffi.ts";
+import { binary, bytesOf } from "../images/bytes.ts";
+import { Context } from "./copy.ts";
+import { entriesOf } from "./layer.ts";
+
+const CAPABILITY = "security.capability";
+
+/**
+ * Keeps modes, times, links and file capabilities. Devices and FIFOs are left out.
+ * @param to a new directory, below a private one
+ */
+export function stageContext(dir: string, patterns: readonly string[], to: string): string {
+  mkdirSync(to, { recursive: true });
+  const inCopy = (name: string): Buffer => bytesOf(`${binary(to)}/${name}`);
+  const entries = [...entriesOf(new Context(dir, patterns).files())].filter(({ header }) => !/device|fifo/.test(header.type));
+  for (const { header, source } of entries) {
+    const path = inCopy(header.name);
+    if (header.type === "directory") mkdirSync(path);
+    else if (header.type === "symlink") symlinkSync(bytesOf(header.linkname!), path);
+    else if (header.type === "link") linkSync(inCopy(header.linkname!), path);
+    else copyFileSync(bytesOf(source!), path, constants.COPYFILE_FICLONE);
+  }
+  // Other users than root may set no file capabilities, and could not empty a read-only directory.
+  const isRoot = process.getuid?.() === 0;
+  for (const { header } of entries) {
+    const { name, type, mode = 0, mtime = 0n, xattrs } = header;
+    const path = inCopy(name);
+    if (type !== "symlink") chmodSync(path, type === "directory" && !isRoot ? mode | 0o700 : mode);
+    const capability = xattrs?.get(CAPABILITY);
+    if (capability && isRoot) setXattr(path, CAPABILITY, capability);
+    const seconds = Number(mtime / 1_000_000_000n);
+    lutimesSync(path, seconds, seconds);
+  }
+  return to;
+}
