@@ -94,6 +94,20 @@ test("a request for another host than localhost is refused", async () => {
   expect(status).toBe(403);
 });
 
+test.each<Record<string, string>>([
+  { origin: "https://example.com" },
+  { origin: "null" },
+  { origin: "http://localhost:1" },
+  { "sec-fetch-site": "cross-site" },
+])("a web page's upload with %j is refused", async (headers) => {
+  const response = await send("POST", `page/blobs/uploads/?digest=${digestOf("page")}`, "page", {
+    "content-type": "text/plain",
+    ...headers,
+  });
+  expect(await refusal(response)).toEqual([403, "DENIED"]);
+  expect((await send("HEAD", `page/blobs/${digestOf("page")}`)).status).toBe(404);
+});
+
 test("tags are listed in pages, and referrers by their type", async () => {
   const subject = await push("listed", "a", "x");
   const signature = await push("listed", "b", "y", { subject: { digest: subject }, artifactType: "signature" });

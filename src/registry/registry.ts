@@ -37,10 +37,15 @@ export interface RegistryOptions {
 const GARBAGE_AGE = 3_600_000;
 const LOOPBACK_HOST = /^(?:(?:[\w-]+\.)*localhost|127\.0\.0\.1)(?::\d+)?$/i;
 
+/** A manifest has the media type that was pushed, so a browser must not run it as a page of this origin. */
+const commonHeaders = { "docker-distribution-api-version": "registry/2.0", "content-security-policy": "sandbox" };
+
 const log = logger("registry");
 
-/** A web page whose domain resolves to 127.0.0.1 could otherwise read and replace images. */
-function checkLocal({ headers: { host = "" } }: IncomingMessage): void {
+/** Keeps web pages out: one can send a POST without a preflight, and one whose domain resolves to 127.0.0.1 can do anything. */
+function checkLocal({ headers: { host = "", origin, "sec-fetch-site": site } }: IncomingMessage): void {
+  if ((origin !== undefined && origin !== `http://${host}`) || site === "cross-site" || site === "same-site")
+    throw new RegistryError("DENIED", "this registry does not answer requests from web pages");
   if (!LOOPBACK_HOST.test(host))
     throw new RegistryError("DENIED", `this registry answers only as localhost, not as ${JSON.stringify(host)}`);
 }
@@ -72,7 +77,7 @@ async function serve(
   const { status, headers: fields, body } = await answer().catch((error: unknown) => failure(error, request));
   log.info("Handled request", { method, path: url, status }, 3);
   const length = typeof body === "function" || status === 204 ? {} : { "content-length": body?.length ?? 0 };
-  response.writeHead(status, { "docker-distribution-api-version": "registry/2.0", ...length, ...fields });
+  response.writeHead(status, { ...commonHeaders, ...length, ...fields });
   if (method === "HEAD" || body === undefined) response.end();
   else if (typeof body !== "function") response.end(body);
   else await pipeline(body(), response).catch((error: unknown) => log.info("A download was interrupted", { path: url, err: error }, 2));
