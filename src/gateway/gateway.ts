@@ -110,7 +110,7 @@ export class Gateway implements Component {
     const caches = this.#caches;
     if (caches.isLoading) return;
     try {
-      const next = plan(caches.snapshot(this.#publisher.failures));
+      const next = plan({ ...caches.snapshot(this.#publisher.failures), ignoreRestrictions: this.#settings.ingressIgnoreRestrictions });
       await this.#servicePorts.update(
         next.frontends,
         ({ service, port }) => caches.endpointSlices.lister.get(service)?.ports?.find(({ name }) => name === portName(port))?.port,

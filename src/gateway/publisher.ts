@@ -11,7 +11,7 @@ import type { Lister } from "../client/store.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { portName } from "./core/exposure.ts";
 import type { Exposure, Plan } from "./core/model.ts";
-import { FIELD_MANAGER, ingresses, manages, SERVICE_LABEL } from "./model/ownership.ts";
+import { FIELD_MANAGER, manages, SERVICE_LABEL } from "./model/ownership.ts";
 
 export interface PublisherOptions {
   readonly transport: ApiTransport;
@@ -74,9 +74,9 @@ export class Publisher {
 
   #warn({ warnings }: Plan): void {
     const warned = new Set<string>();
-    for (const { object, reason, message } of warnings) {
+    for (const { of, object, reason, message } of warnings) {
       const id = `${object.metadata.uid} ${message}`;
-      if (!this.#warned.has(id) && !warned.has(id)) this.#events.event(referenceTo(object, ingresses), "Warning", reason, message);
+      if (!this.#warned.has(id) && !warned.has(id)) this.#events.event(referenceTo(object, of), "Warning", reason, message);
       warned.add(id);
     }
     this.#warned = warned;

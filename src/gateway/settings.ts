@@ -41,6 +41,10 @@ export const gatewayOptions = {
     [0, 65535],
   ),
   ingressAccessLog: bool(false, "log every request to an Ingress or Gateway"),
+  ingressIgnoreRestrictions: bool(
+    false,
+    "serve routes to everyone, instead of responding with 503, if their annotations ask for authentication or an allow list",
+  ),
   ingressTrustedProxies: checked(list("CIDR", [], "clients whose X-Forwarded-* headers are passed on instead of replaced"), parseNetwork),
   ingressMaxHeaderBytes: integer("BYTES", 65_536, "maximum size of the header of a request to an Ingress or Gateway", [1024, 1_048_576]),
   ingressClientTimeout: integer(

@@ -50,6 +50,8 @@ test("an Ingress is served on localhost and at the address in its status", async
   ]);
   const addressOf = (name: string) => cluster.kubectl(["get", "ingress", name, "-o", "jsonpath={.status.loadBalancer.ingress[0].ip}"]);
   const address = await until("the Ingress has an address", () => addressOf("hello"));
+  expect((await curl("-H", "Host: hello.localhost", `http://127.0.0.1:${port}/`)).stdout).toMatch(/^503 .*auth-url/);
+  await cluster.kubectl(["annotate", "ingress", "hello", "nginx.ingress.kubernetes.io/auth-url-"]);
   for (const host of [`127.0.0.1:${port}`, `[::1]:${port}`, address]) await answers("-H", "Host: hello.localhost", `http://${host}/`);
   await answers("--insecure", "-H", "Host: hello.localhost", `https://${address}/`);
   expect((await curl("-H", "Host: theirs.localhost", `http://127.0.0.1:${port}/`)).stdout).toStartWith("404");

@@ -74,6 +74,7 @@ export const specSettings = {
   ingressHttpPort: setting("gateway.httpPort", "restart", gatewayOptions.ingressHttpPort),
   ingressHttpsPort: setting("gateway.httpsPort", "restart", gatewayOptions.ingressHttpsPort),
   ingressAccessLog: setting("gateway.accessLog", "restart", gatewayOptions.ingressAccessLog),
+  ingressIgnoreRestrictions: setting("gateway.ignoreRestrictions", "restart", gatewayOptions.ingressIgnoreRestrictions),
   ingressTrustedProxies: setting("gateway.trustedProxies", "restart", gatewayOptions.ingressTrustedProxies),
   ingressMaxHeaderBytes: setting("gateway.maxHeaderBytes", "restart", gatewayOptions.ingressMaxHeaderBytes),
   ingressClientTimeout: setting("gateway.clientTimeoutSeconds", "restart", gatewayOptions.ingressClientTimeout),

@@ -16,8 +16,9 @@ import { CONTROLLER } from "../model/ownership.ts";
 import type { Frontend } from "../model/table.ts";
 import { addressesOf, gatewayExposure } from "./exposure.ts";
 import { GatewayListener } from "./listener.ts";
-import { grpcMatch, httpMatch } from "./matches.ts";
+import { grpcMatch, httpMatch, type RankedMatch } from "./matches.ts";
 import { byAge, type Plan, type Snapshot } from "./model.ts";
+import { checkAnnotations } from "./refusal.ts";
 import { type CompiledRoute, compileRoute } from "./route.ts";
 
 interface Parent {
@@ -53,12 +54,12 @@ function attach(route: CompiledRoute, ref: ParentRef, { listeners }: Parent): Pr
 const refKey = ({ group, kind, namespace, name, sectionName, port }: ParentRef) =>
   [group, kind, namespace, name, sectionName, port].join("/");
 
-function planRoute(
+function planRoute<M extends object>(
   of: Collection,
-  route: Route,
-  compile: () => CompiledRoute,
+  route: Route<M>,
+  rank: (match: M) => RankedMatch,
   parents: ReadonlyMap<string, Parent>,
-  now: string,
+  snapshot: Snapshot,
   plan: Plan,
 ): void {
   const before = route.status?.parents ?? [];
@@ -67,11 +68,11 @@ function planRoute(
   for (const parentRef of route.spec.parentRefs ?? []) {
     const parent = parents.get(`${parentRef.namespace ?? route.metadata.namespace}/${parentRef.name}`);
     if (!parent || parentRef.group !== GROUP || parentRef.kind !== "Gateway") continue;
-    compiled ??= compile();
+    compiled ??= compileRoute(snapshot, of.kind, route, rank, checkAnnotations(snapshot, plan, of, route));
     const key = refKey(parentRef);
     const old = before.find((entry) => entry.controllerName === CONTROLLER && refKey(entry.parentRef) === key);
     const verdicts = [verdict("Accepted", attach(compiled, parentRef, parent)), verdict("ResolvedRefs", compiled.unresolved)];
-    ours.set(key, { parentRef, controllerName: CONTROLLER, conditions: withVerdicts(old?.conditions, verdicts, route, now) });
+    ours.set(key, { parentRef, controllerName: CONTROLLER, conditions: withVerdicts(old?.conditions, verdicts, route, snapshot.now) });
   }
   if (ours.size === 0 && !before.some(({ controllerName }) => controllerName === CONTROLLER)) return;
   // Entries keep their places, or two controllers would reorder them in turn forever.
@@ -138,9 +139,7 @@ export function planGateways(snapshot: Snapshot, plan: Plan): void {
     const listeners = gateway.spec.listeners.map((spec) => new GatewayListener(snapshot, gateway, spec));
     parents.set(keyOf(gateway), { gateway, listeners, rejected: rejection(gateway, gatewayClass, listeners) });
   }
-  for (const route of snapshot.httpRoutes.toSorted(byAge))
-    planRoute(httpRoutes, route, () => compileRoute(snapshot, "HTTPRoute", route, httpMatch), parents, snapshot.now, plan);
-  for (const route of snapshot.grpcRoutes.toSorted(byAge))
-    planRoute(grpcRoutes, route, () => compileRoute(snapshot, "GRPCRoute", route, grpcMatch), parents, snapshot.now, plan);
+  for (const route of snapshot.httpRoutes.toSorted(byAge)) planRoute(httpRoutes, route, httpMatch, parents, snapshot, plan);
+  for (const route of snapshot.grpcRoutes.toSorted(byAge)) planRoute(grpcRoutes, route, grpcMatch, parents, snapshot, plan);
   for (const parent of parents.values()) planGateway(snapshot, parent, plan);
 }

@@ -3,18 +3,17 @@ import type * as networking from "../../api/gen/networking/v1.ts";
 import { keyOf } from "../../client/resources.ts";
 import { ingresses, ingressFilter, manages } from "../model/ownership.ts";
 import type { Certificate, PathMatch, Rule } from "../model/table.ts";
+import { isCanary } from "./annotations.ts";
 import { addressesOf, ingressExposure } from "./exposure.ts";
+import { exactPath, pathPrefix } from "./matches.ts";
 import { byAge, type Plan, type Snapshot } from "./model.ts";
 import { isProblem, resolveSecret, resolveService } from "./references.ts";
-
-/** The annotations by which other controllers are configured. */
-const FOREIGN_ANNOTATION =
-  /(^|\.)(ingress\.kubernetes\.io|nginx\.org|nginx\.com|haproxy\.org|haproxy-ingress\.github\.io|konghq\.com|projectcontour\.io|ingress\.cilium\.io|k8s\.apisix\.apache\.org|networking\.gke\.io)\//;
+import { checkAnnotations } from "./refusal.ts";
 
 const everyPath: PathMatch = { type: "prefix", value: "" };
 
 const pathMatch = ({ path = "", pathType }: networking.HTTPIngressPath): PathMatch =>
-  pathType === "Exact" ? { type: "exact", value: path } : { type: "prefix", value: path.replace(/\/+$/, "") };
+  pathType === "Exact" ? exactPath(path) : pathPrefix(path);
 
 /** An exact path first, then the longest prefix. */
 const rank = ({ match: { path } }: Rule): number => (path.type === "prefix" ? path.value.length : Number.MAX_SAFE_INTEGER);
@@ -36,31 +35,31 @@ class IngressTable {
   }
 
   add(ingress: networking.Ingress): void {
+    if (isCanary(ingress))
+      return this.warn(ingress, "UnsupportedAnnotation", "Sending no requests to this canary Ingress: use an HTTPRoute with weights");
+    const refusal = checkAnnotations(this.#snapshot, this.#plan, ingresses, ingress);
     const { rules = [], tls = [], defaultBackend } = ingress.spec ?? {};
     const hosts = rules.map(({ host = "" }) => host);
-    for (const { host = "", http } of rules) for (const path of http?.paths ?? []) this.#addPath(ingress, host, path);
+    for (const { host = "", http } of rules) for (const path of http?.paths ?? []) this.#addPath(ingress, host, path, refusal);
     if (defaultBackend) {
-      const rule = this.#rule(ingress, "", everyPath, defaultBackend);
+      const rule = this.#rule(ingress, "", everyPath, defaultBackend, refusal);
       this.defaults.push(...(hosts.length > 0 ? hosts : [""]).map((hostname) => ({ ...rule, hostname })));
       this.lastResorts.push(rule);
     }
     for (const entry of tls) this.#addCertificate(ingress, entry, hosts.length > 0 ? hosts : [""]);
-    const ignored = Object.keys(ingress.metadata.annotations ?? {}).filter((name) => FOREIGN_ANNOTATION.test(name));
-    if (ignored.length > 0)
-      this.warn(ingress, "UnsupportedAnnotation", `Ignoring annotations of other Ingress controllers: ${ignored.sort().join(", ")}`);
   }
 
   warn(object: networking.Ingress, reason: string, message: string): void {
-    this.#plan.warnings.push({ object, reason, message });
+    this.#plan.warnings.push({ of: ingresses, object, reason, message });
   }
 
-  #addPath(ingress: networking.Ingress, host: string, path: networking.HTTPIngressPath): void {
+  #addPath(ingress: networking.Ingress, host: string, path: networking.HTTPIngressPath, refusal: string | undefined): void {
     const match = pathMatch(path);
     const id = `${host} ${match.type} ${match.value}`;
     const owner = this.#owners.get(id);
     if (owner) return this.warn(ingress, "PathConflict", `Ignoring ${host}${path.path ?? "/"}, which Ingress ${owner} already defines`);
     this.#owners.set(id, keyOf(ingress));
-    this.rules.push(this.#rule(ingress, host, match, path.backend));
+    this.rules.push(this.#rule(ingress, host, match, path.backend, refusal));
   }
 
   #addCertificate(ingress: networking.Ingress, { hosts, secretName }: networking.IngressTLS, ruleHosts: readonly string[]): void {
@@ -71,14 +70,24 @@ class IngressTable {
       this.certificates.set(host, [...(this.certificates.get(host) ?? []), certificate]);
   }
 
-  #rule(ingress: networking.Ingress, hostname: string, path: PathMatch, { service }: networking.IngressBackend): Rule {
+  #rule(
+    ingress: networking.Ingress,
+    hostname: string,
+    path: PathMatch,
+    { service }: networking.IngressBackend,
+    refusal: string | undefined,
+  ): Rule {
     const { namespace = "", name = "" } = ingress.metadata;
     const found = service
       ? resolveService(this.#snapshot, `${namespace}/${service.name}`, service.port?.name || service.port?.number)
       : { reason: "InvalidKind", message: "Resource backends are not supported" };
     if (isProblem(found)) this.warn(ingress, "InvalidBackend", found.message);
     const targets = [{ weight: 1, filters: [], backend: isProblem(found) ? (503 as const) : found }];
-    return { hostname, match: { path, oneLabel: true }, action: { source: { kind: "Ingress", namespace, name }, targets, policy: {} } };
+    return {
+      hostname,
+      match: { path, oneLabel: true },
+      action: { source: { kind: "Ingress", namespace, name }, targets, policy: {}, refusal },
+    };
   }
 }
 

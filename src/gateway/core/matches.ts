@@ -1,7 +1,8 @@
 // The matches of HTTPRoutes and GRPCRoutes, and their precedence.
 import { RE2JS } from "re2js";
 import type { GrpcMatch, HttpMatch, NameMatch } from "../model/api.ts";
-import type { Match, PathMatch, Pattern, ValueMatch } from "../model/table.ts";
+import { canonicalPath } from "../model/paths.ts";
+import { type Match, type PathMatch, type Pattern, TextTooLong, type ValueMatch } from "../model/table.ts";
 
 /** A value in a route that cannot be served. The route is not accepted. */
 export class UnsupportedValue extends Error {}
@@ -20,13 +21,38 @@ export function byRank(a: RankedMatch, b: RankedMatch): number {
 /** Header values are bytes on the wire, and the data path has one character for each. */
 export const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
 
-/** RE2 takes linear time, so no route can stall the others. */
-function regex(source: string): Pattern {
+export const exactPath = (path: string): PathMatch => ({ type: "exact", value: canonicalPath(asBytes(path)) });
+
+export const pathPrefix = (path: string): PathMatch & { type: "prefix" } => ({
+  type: "prefix",
+  value: canonicalPath(asBytes(path)).replace(/\/$/, ""),
+});
+
+/** RE2's time grows with the instructions of an expression times the length of the text, and all routes share one thread. */
+const MAX_INSTRUCTIONS = 1000;
+const MAX_STEPS = 2_000_000;
+
+function compile(source: string): RE2JS {
   try {
     return RE2JS.compile(source);
   } catch (error) {
     throw new UnsupportedValue(`Invalid regular expression ${JSON.stringify(source)}: ${(error as Error).message}`);
   }
+}
+
+function regex(source: string): Pattern {
+  const program = compile(source);
+  const size = program.programSize();
+  if (size > MAX_INSTRUCTIONS)
+    throw new UnsupportedValue(
+      `The regular expression ${JSON.stringify(source)} has ${size} instructions, and the limit is ${MAX_INSTRUCTIONS}`,
+    );
+  return {
+    testExact(text) {
+      if (size * text.length > MAX_STEPS) throw new TextTooLong();
+      return program.testExact(text);
+    },
+  };
 }
 
 /** Of several entries with one name, only the first counts. */
@@ -49,10 +75,10 @@ export function httpMatch({ path = { type: "PathPrefix", value: "/" }, method, .
     match: { path, method, headers, query },
     rank: [0, kind, length, method ? 1 : 0, headers?.length ?? 0, query?.length ?? 0],
   });
-  if (path.type === "Exact") return ranked({ type: "exact", value: path.value }, EXACT, 0);
+  if (path.type === "Exact") return ranked(exactPath(path.value), EXACT, 0);
   if (path.type !== "PathPrefix") return ranked({ type: "regex", value: regex(path.value) }, REGEX, path.value.length);
-  const value = path.value.replace(/\/$/, "");
-  return ranked({ type: "prefix", value }, PREFIX, value.length);
+  const prefix = pathPrefix(path.value);
+  return ranked(prefix, PREFIX, prefix.value.length);
 }
 
 function grpcPath({ type, service, method }: NonNullable<GrpcMatch["method"]>): PathMatch {

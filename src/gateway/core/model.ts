@@ -28,6 +28,8 @@ export interface Snapshot {
   readonly secrets: Lookup<core.Secret>;
   /** Why one of the controller's own Services could not be set up. */
   readonly failures: Lookup<string>;
+  /** Serve routes although their annotations restrict access. */
+  readonly ignoreRestrictions?: boolean;
 }
 
 /** A Service without a selector that leads to the controller, and so gives frontends an address. */
@@ -37,6 +39,7 @@ export interface Exposure {
 }
 
 export interface Warning {
+  readonly of: Collection;
   readonly object: KubeObject;
   readonly reason: string;
   readonly message: string;
@@ -47,7 +50,7 @@ export interface Plan {
   readonly exposures: Exposure[];
   /** The status that each object should have, whether it has it already or not. */
   readonly statuses: { readonly of: Collection; readonly object: KubeObject & { status?: object }; readonly status: object }[];
-  /** About Ingresses, which have no conditions. */
+  /** About Ingresses, which have no conditions, and about annotations. */
   readonly warnings: Warning[];
 }
 

@@ -77,13 +77,29 @@ describe("Ingress", () => {
     second.metadata.annotations = { "nginx.ingress.kubernetes.io/rewrite-target": "/", "cert-manager.io/issuer": "ca" };
     const objects = { ingresses: [second, first], services: [...services, service("out", {}, { type: "ExternalName" })] };
     expect(planOf(objects).warnings.map(({ object, message }) => `${object.metadata.name}: ${message}`)).toEqual([
+      "second: Ignoring annotations of other Ingress controllers: nginx.ingress.kubernetes.io/rewrite-target",
       "second: Ignoring x/, which Ingress default/first already defines",
       "second: Service default/gone not found",
       "second: Service default/out is of type ExternalName, which is not supported",
       "second: Secret default/none not found; using a self-signed certificate",
-      "second: Ignoring annotations of other Ingress controllers: nginx.ingress.kubernetes.io/rewrite-target",
     ]);
     expect([routerOf(objects)("x/"), routerOf(objects)("x/gone")]).toEqual(["a", 503]);
+  });
+
+  test("a canary gets no requests, even if it is the older one", () => {
+    const canary = ingress("canary", ["x Prefix / b"]);
+    canary.metadata.annotations = { "nginx.ingress.kubernetes.io/canary": "true", "nginx.ingress.kubernetes.io/canary-weight": "10" };
+    const objects = { ingresses: [canary, ingress("production", ["x Prefix / a"])] };
+    expect(routerOf(objects)("x/")).toBe("a");
+    expect(planOf(objects).warnings).toMatchObject([{ object: canary, reason: "UnsupportedAnnotation" }]);
+  });
+
+  test("every spelling of a path goes to the same rule", () => {
+    const find = routerOf({ ingresses: [ingress("i", ["x Prefix / a", "x Prefix /admin b", "x Exact /café c", "x Exact /a%20b d"])] });
+    for (const path of ["/%61dmin", "//admin", "/%2Fadmin", "/admin%2fusers", "/%2e%2fadmin", "/x/..//%61dmin/"])
+      expect(find(`x${path}`), path).toBe("b");
+    const others = ["/caf%C3%A9", "/caf%c3%a9", "/a%20b", "/%2561dmin", "/admin%3F", "/%"];
+    expect(others.map((path) => find(`x${path}`))).toEqual(["c", "c", "d", "a", "a", "a"]);
   });
 
   test("an Ingress without a class is served only while no other controller may want it", () => {

@@ -135,6 +135,7 @@ export function compileRoute<M extends object>(
   kind: string,
   route: Route<M>,
   rank: (match: M) => RankedMatch,
+  refusal: string | undefined,
 ): CompiledRoute {
   const source = { kind, namespace: route.metadata.namespace!, name: route.metadata.name! };
   const compiler = new RuleCompiler(snapshot, source);
@@ -142,7 +143,7 @@ export function compileRoute<M extends object>(
   let unsupported: Problem | undefined;
   try {
     rules = (route.spec.rules ?? []).flatMap((rule) => {
-      const action = compiler.action(rule);
+      const action = { ...compiler.action(rule), refusal };
       return (rule.matches?.length ? rule.matches : [{} as M]).map((match) => ({ ...rank(match), action }));
     });
   } catch (error) {

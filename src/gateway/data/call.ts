@@ -78,6 +78,7 @@ export class Call implements Destination, Outcome {
     const rule = this.#entrance.router.match(subject, this.#client.serverName);
     if (rule === undefined) return this.#refuse(404, "no Ingress or route matches this host and path");
     if (rule === "misdirected") return this.#refuse(421);
+    if (rule === "too long") return this.#refuse(400, "the path, a header or a parameter is too long for a route's regular expression");
     request.path = subject.path + subject.query;
     request.headers = withForwarded(request, this.#client);
     const listener = this.#serve(rule, subject, end);
@@ -90,6 +91,7 @@ export class Call implements Destination, Outcome {
     const { filters, backend } = chooseTarget(action.targets);
     const isUpgrade = !end && fieldValue(request.headers, "upgrade") !== undefined;
     this.source = action.source;
+    if (action.refusal) return this.#refuse(503, action.refusal);
     let answer: string[] | undefined;
     let copies: [Backend, ProxyRequest][] | undefined;
     for (const step of filters) {

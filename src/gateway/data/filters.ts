@@ -1,6 +1,7 @@
 // What the filters of a route do to a request or its response. Pure.
 import { fieldValue, withoutFields } from "../../rpc/model/fields.ts";
 import type { Cors, PathModifier, Redirect } from "../model/api.ts";
+import { afterPrefix } from "../model/paths.ts";
 import type { HeaderChange, PathMatch } from "../model/table.ts";
 import type { Arrival } from "./request.ts";
 import type { Subject } from "./router.ts";
@@ -16,7 +17,7 @@ export function changeHeaders(fields: readonly string[], { set, add, remove }: H
 export function changePath(path: string, match: PathMatch, modifier: PathModifier | undefined): string {
   if (modifier?.replaceFullPath !== undefined) return modifier.replaceFullPath || "/";
   if (modifier?.replacePrefixMatch === undefined || match.type !== "prefix") return path;
-  const rest = path.slice(match.value.length);
+  const rest = afterPrefix(path, match.value);
   return (rest ? modifier.replacePrefixMatch.replace(/\/$/, "") + rest : modifier.replacePrefixMatch) || "/";
 }
 

@@ -324,6 +324,53 @@ describe("failures", () => {
     expect(seen).not.toMatch(/secret|h2c/);
   });
 
+  test.each(["Ingress", "HTTPRoute"])(
+    "an %s that asks for a password gets a 503 and a warning, unless restrictions are ignored",
+    async (kind) => {
+      const closedIngress = ingress("closed", ["- Prefix /admin a"]);
+      const closedRoute = route("closed", [{ matches: [{ path: { type: "PathPrefix", value: "/admin" } }], backendRefs: [to("a")] }]);
+      for (const { metadata } of [closedIngress, closedRoute]) metadata.annotations = { "example.com/auth-type": "basic" };
+      const objects: Objects =
+        kind === "Ingress"
+          ? { ingresses: [...everything.ingresses, closedIngress] }
+          : { gateways: [gateway("gw")], httpRoutes: [route("open", [{ backendRefs: [to("a")] }]), closedRoute] };
+      const { get, update } = await open([echo()], objects);
+      const refused = await get("/admin");
+      expect([refused.status, (await get("/")).status]).toEqual([503, 200]);
+      expect(await refused.text()).toEndWith(`the ${kind} has access restrictions that kubun does not enforce: example.com/auth-type\n`);
+      const warnings = (ignoreRestrictions: boolean) =>
+        plan(snapshot({ ...objects, services: [service("a")], ignoreRestrictions })).warnings;
+      expect(warnings(false)).toMatchObject([{ of: { kind }, reason: "UnenforcedRestriction" }]);
+      expect(warnings(true)).toMatchObject([{ of: { kind }, reason: "UnsupportedAnnotation" }]);
+      await update({ ...objects, ignoreRestrictions: true });
+      expect((await get("/admin")).status).toBe(200);
+    },
+  );
+
+  test("a backend gets the client's spelling of a path, also after a replaced prefix", async () => {
+    const filters = [{ type: "URLRewrite", urlRewrite: { path: { type: "ReplacePrefixMatch", replacePrefixMatch: "/new" } } }];
+    const backendRefs = [to("a")];
+    const { raw } = await open(
+      [echo()],
+      routed({ matches: [{ path: { type: "PathPrefix", value: "/api/v1" } }], filters, backendRefs }, { backendRefs }),
+    );
+    for (const [sent, received] of [
+      ["/a//b%2F%63", "/a//b%2F%63"],
+      ["//%61pi//v1/a%2Fb//c", "/new/a%2Fb//c"],
+      ["/api%2Fv1%2Fa", "/new/a"],
+    ])
+      expect(await raw(`GET ${sent} HTTP/1.0\r\nhost: x\r\n\r\n`)).toContain(`"http://x${received}"`);
+  });
+
+  test("a long host, a large expression and a text that is too long for its expression are refused", async () => {
+    const matching = (value: string) => routed({ matches: [{ path: { type: "RegularExpression", value } }], backendRefs: [to("a")] });
+    const { get } = await open([echo()], matching("(.*a){100}"));
+    const status = async (length: number, host = "x") => (await get(`/${"a".repeat(length)}`, { headers: { host } })).status;
+    expect([await status(100), await status(7000)]).toEqual([200, 400]);
+    expect([await status(100, `${"a.".repeat(126)}a`), await status(100, `${"a.".repeat(126)}aa`)]).toEqual([200, 400]);
+    expect(JSON.stringify(plan(snapshot(matching("(.*a){1000}x"))).statuses)).toContain("instructions, and the limit is 1000");
+  });
+
   test("dot segments are resolved, or refused where servers disagree about them", () => {
     const paths = ["/a/./b/../c", "/a/b/..", "/../..", "/.well-known/x..y", "/a/..%2Fb", "/a%2f../b", "/a/..;/b", "/a/..\\b"];
     expect(paths.map(normalizePath)).toEqual(["/a/c", "/a/", "/", "/.well-known/x..y", undefined, undefined, undefined, undefined]);

@@ -1,8 +1,11 @@
 // What is done to every request before it is routed. Pure.
 import { fieldValue } from "../../rpc/model/fields.ts";
 import type { ProxyRequest } from "../../rpc/proxy/request.ts";
+import { canonicalPath } from "../model/paths.ts";
 import type { Subject } from "./router.ts";
 
+/** RFC 1035, section 2.3.4. Each label costs a lookup of wildcard hosts. */
+const MAX_HOST_LENGTH = 253;
 const MAYBE_DOTS = /\.\.|\/\.|%2e/i;
 /** Servers differ on whether these leave the directory, so no route could be trusted to contain them. */
 const AMBIGUOUS_DOTS = /(?:\/|\\|%2f|%5c)\.\.(?:\\|%2f|%5c|;)|(?:\\|%2f|%5c)\.\.(?:\/|$)/i;
@@ -33,14 +36,15 @@ export function hostOf(authority: string): string {
   return host.endsWith(".") ? host.slice(0, -1) : host;
 }
 
-/** Returns undefined if the path is not acceptable. */
+/** Returns undefined if the host or the path is not acceptable. */
 export function subjectOf({ method, path: target, authority, headers }: ProxyRequest): Subject | undefined {
   const mark = target.indexOf("?");
   const given = mark < 0 ? target : target.slice(0, mark);
   const path = given.includes("#") ? undefined : normalizePath(given);
-  if (path === undefined) return undefined;
+  const host = hostOf(authority);
+  if (path === undefined || host.length > MAX_HOST_LENGTH) return undefined;
   const grpc = method === "POST" && GRPC.test(fieldValue(headers, "content-type") ?? "");
-  return { method, host: hostOf(authority), path, query: mark < 0 ? "" : target.slice(mark), headers, grpc };
+  return { method, host, path, canonicalPath: canonicalPath(path), query: mark < 0 ? "" : target.slice(mark), headers, grpc };
 }
 
 /** How a request reached the gateway. */

@@ -1,6 +1,6 @@
 // Finds the rule for a request. Pure.
 import { HostMap, specificity } from "../model/hostnames.ts";
-import type { Certificate, Frontend, Listener, PathMatch, Rule, ValueMatch } from "../model/table.ts";
+import { type Certificate, type Frontend, type Listener, type PathMatch, type Rule, TextTooLong, type ValueMatch } from "../model/table.ts";
 
 /** What rules look at. */
 export interface Subject {
@@ -9,15 +9,17 @@ export interface Subject {
   readonly host: string;
   /** Without the query. */
   readonly path: string;
+  readonly canonicalPath: string;
   /** With its "?", or empty. */
   readonly query: string;
   readonly headers: readonly string[];
   readonly grpc: boolean;
 }
 
-function matchesPath(match: PathMatch, path: string): boolean {
+function matchesPath(match: PathMatch, { path: given, canonicalPath: path }: Subject): boolean {
   if (match.type === "exact") return path === match.value;
-  if (match.type === "regex") return match.value.testExact(path);
+  // An expression may be written for either form.
+  if (match.type === "regex") return match.value.testExact(given) || (path !== given && match.value.testExact(path));
   const { length } = match.value;
   return length === 0 || (path.startsWith(match.value) && (path.length === length || path[length] === "/"));
 }
@@ -37,7 +39,7 @@ function matches({ hostname, match }: Rule, subject: Subject): boolean {
   const { host } = subject;
   if (match.oneLabel && hostname[0] === "*" && host.indexOf(".") !== host.length - hostname.length + 1) return false;
   if ((match.grpc && !subject.grpc) || (match.method && match.method !== subject.method)) return false;
-  if (!matchesPath(match.path, subject.path)) return false;
+  if (!matchesPath(match.path, subject)) return false;
   if (match.headers && !match.headers.every((header) => matchesValue(header, headerOf(subject, header.name)))) return false;
   if (!match.query) return true;
   const query = new URLSearchParams(subject.query);
@@ -89,7 +91,16 @@ export class Router {
    * @param serverName of the TLS handshake. If it selected another listener than the request's host
    *   does, the client reused a connection that it should not have, and the request is misdirected.
    */
-  match(subject: Subject, serverName?: string): Rule | "misdirected" | undefined {
+  match(subject: Subject, serverName?: string): Rule | "misdirected" | "too long" | undefined {
+    try {
+      return this.#match(subject, serverName);
+    } catch (error) {
+      if (error instanceof TextTooLong) return "too long";
+      throw error;
+    }
+  }
+
+  #match(subject: Subject, serverName: string | undefined): Rule | "misdirected" | undefined {
     let best: Found | undefined;
     let misdirected = false;
     for (const listeners of this.#frontends) {

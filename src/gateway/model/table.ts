@@ -28,11 +28,15 @@ export interface Listener {
   readonly defaults: readonly Rule[];
 }
 
+/** Matching a text would take too long. */
+export class TextTooLong extends Error {}
+
 export interface Pattern {
-  /** Whether the whole text matches. */
+  /** Whether the whole text matches. Throws TextTooLong. */
   testExact(text: string): boolean;
 }
 
+/** A path is in the form of `canonicalPath`. */
 export type PathMatch =
   | { readonly type: "exact"; readonly value: string }
   /** Whole segments. `value` has no slash at its end, so "" matches every path. */
@@ -73,6 +77,8 @@ export interface Action {
   /** At least one, each with a positive weight. */
   readonly targets: readonly Target[];
   readonly policy: ForwardPolicy;
+  /** If set, every request gets a 503 with this reason. The rule stays, or a wider one would serve its requests. */
+  readonly refusal?: string | undefined;
 }
 
 export interface Target {

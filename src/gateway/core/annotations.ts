@@ -1,0 +1,72 @@
+// Annotations that configure other controllers. None is implemented, so a route with one that restricts access is not served.
+// Controllers are many and share a vocabulary, so restrictions are recognized by the words of a key, under any prefix.
+import type { KubeObject } from "../../api/object.ts";
+
+const KNOWN_CONTROLLER =
+  /(^|\.)(ingress\.[^/]+|nginx\.(org|com)|haproxy[^/]+|konghq\.com|projectcontour\.io|k8s\.apisix\.apache\.org|networking\.gke\.io|higress\.io|ngrok\.com|traefik\.io|zalando\.org|getambassador\.io)\//;
+
+/** Matches whole words in a text of `wordsOf`. */
+const anyOf = (...phrases: string[]): RegExp => new RegExp(`\\b(${phrases.join("|")})\\b`);
+
+/** "example com ip allow list" for "example.com/ip_allowList". */
+const wordsOf = (text: string): string =>
+  text
+    .replace(/([a-z])([A-Z])/g, "$1 $2")
+    .toLowerCase()
+    .replace(/[^a-z\d]+/g, " ");
+
+const authentication = anyOf(
+  "(o|basic|digest|forward|ext)?auth[nz2]?|authenticat(e|ed|ion)|authori[sz](e|ed|ation)",
+  "jwt|jwks|oidc|openid|saml|sso|ldap|iap|htpasswd|password|api ?keys?|required? login|login required",
+  "allow(ed)? (users|groups|domains|emails|roles|idp)",
+);
+const allowList = anyOf(
+  "(ip)?(white|allow) ?list(ed|s)?|allow(ed)? (ips?|cidrs?|sources?|networks?|countries)",
+  "source (ranges?|ips?|cidrs?)|inbound cidrs|ip (allow|filter|restrictions?|polic(y|ies))|acls?|security groups?",
+);
+const denyList = anyOf("(ip)?(black|block) ?list(ed|s)?|deny(list)?|denied|block(ed)? (ips?|cidrs?|countries)");
+const clientCertificate = anyOf("m ?tls|mutual tls|client (ca|certs?|certificates?)|verify client|tls options|ssl profile");
+const restrictions: readonly RegExp[] = [authentication, allowList, denyList, clientCertificate];
+
+/** These have the same words, but turn no client away. */
+const harmless = anyOf("^checksum|^gethomepage|cors|limit (white|allow) ?list|no auth");
+/** These name other objects, which may be restrictions. */
+const REFERENCE = /[/.](middlewares?|plugins|plugin-config-name|(access|security|traffic)-polic(y|ies))$/;
+/** The same, in words that other tools than controllers also use. */
+const CONTROLLER_REFERENCE = /\/(policy|policies|modules)$/;
+/** These have a controller's own configuration as their value. */
+const snippet = anyOf("snippets?|config (backend|frontend)|skipper (filter|predicate|routes)|io conditions");
+const restrictingDirective = anyOf("(return|exit|status) 4(01|03|04|44)|reject|access by lua|secure link|ssl client verify|webhook");
+const RESTRICTING_SYNTAX = /(^|[\s{;])internal\s*;|\b(ClientIP|Source(FromLast)?)\(/;
+/** Headers such as Authorization or X-Frame-Options: DENY are often set in snippets. */
+const HEADER_DIRECTIVE = /\b(add_header|more_set_headers|proxy_(set|pass|hide)_header|(set|add)-header)\s[^;\n]*/g;
+
+const OFF = /^(|false|off|no|none|disabled?)$/i;
+
+function restricts(key: string, value: string): boolean {
+  const words = wordsOf(key);
+  if (OFF.test(value.trim()) || harmless.test(words)) return false;
+  if (REFERENCE.test(key) || (CONTROLLER_REFERENCE.test(key) && KNOWN_CONTROLLER.test(key))) return true;
+  const asked = restrictions.filter((restriction) => restriction.test(words));
+  // cert-manager puts an allow list of everyone on the Ingresses of its challenges.
+  if (asked.length === 1 && asked[0] === allowList) return value.includes("!") || !value.split(/[\s,]+/).includes("0.0.0.0/0");
+  if (asked.length > 0 || !snippet.test(words)) return asked.length > 0;
+  const directives = wordsOf(value.replace(HEADER_DIRECTIVE, ""));
+  return RESTRICTING_SYNTAX.test(value) || [...restrictions, restrictingDirective].some((pattern) => pattern.test(directives));
+}
+
+const keysOf = ({ metadata: { annotations = {} } }: KubeObject, selects: (key: string, value: string) => boolean): string[] =>
+  Object.keys(annotations)
+    .filter((key) => selects(key, annotations[key]!))
+    .sort();
+
+/** Those that ask for authentication, a list of clients or a client certificate, or may do so. */
+export const restrictingAnnotations = (object: KubeObject): string[] => keysOf(object, restricts);
+
+/** All that are meant for another controller. */
+export const foreignAnnotations = (object: KubeObject): string[] =>
+  keysOf(object, (key, value) => KNOWN_CONTROLLER.test(key) || restricts(key, value));
+
+/** Whether an Ingress is meant to get only some requests of another one, whose restrictions it then shares. */
+export const isCanary = (object: KubeObject): boolean =>
+  keysOf(object, (key, value) => KNOWN_CONTROLLER.test(key) && key.endsWith("/canary") && /^(1|t|true)$/i.test(value)).length > 0;

@@ -1,0 +1,18 @@
+// Closes an Ingress or a route whose access restrictions would otherwise be dropped.
+import type { KubeObject } from "../../api/object.ts";
+import type { Collection } from "../../client/resources.ts";
+import { foreignAnnotations, restrictingAnnotations } from "./annotations.ts";
+import type { Plan, Snapshot } from "./model.ts";
+
+/** Adds the warnings about an object's annotations to the plan. Returns its `Action.refusal`. */
+export function checkAnnotations(snapshot: Snapshot, plan: Plan, of: Collection, object: KubeObject): string | undefined {
+  const warn = (reason: string, message: string): void => void plan.warnings.push({ of, object, reason, message });
+  const unenforced = new Set(snapshot.ignoreRestrictions ? [] : restrictingAnnotations(object));
+  const ignored = foreignAnnotations(object).filter((key) => !unenforced.has(key));
+  if (ignored.length > 0) warn("UnsupportedAnnotation", `Ignoring annotations of other Ingress controllers: ${ignored.join(", ")}`);
+  if (unenforced.size === 0) return undefined;
+  const refusal = `the ${of.kind} has access restrictions that kubun does not enforce: ${[...unenforced].join(", ")}`;
+  const remedy = "To serve it to everyone, remove these annotations or start the cluster with --ingress-ignore-restrictions";
+  warn("UnenforcedRestriction", `Responding with 503, because ${refusal}. ${remedy}`);
+  return refusal;
+}

@@ -1,0 +1,20 @@
+// The form in which paths are compared. Many backends decode a path and merge its slashes, so rules do too, as in nginx:
+// otherwise "/%61dmin" and "//admin" would pass by the rule for "/admin". Backends still get the client's spelling.
+
+/** Not those of control characters, at which "." in an expression would stop. */
+const ESCAPE = /%[2-9a-f][\da-f]/gi;
+/** One segment, with all that decodes to the slash before it. */
+const SEGMENT = /^(?:\/|%2f)(?:\.?(?:\/|%2f))*(?:(?!%2f)[^/])*/i;
+
+/** @param path one character for each byte, as in the result */
+export function canonicalPath(path: string): string {
+  if (!path.includes("%") && !path.includes("//")) return path;
+  return path.replace(ESCAPE, (hex) => String.fromCharCode(Number.parseInt(hex.slice(1), 16))).replace(/\/(?:\.?\/)+/g, "/");
+}
+
+/** What follows a canonical prefix in a path that matches it, in the client's spelling. */
+export function afterPrefix(path: string, prefix: string): string {
+  let rest = path;
+  for (let segments = prefix.split("/").length - 1; segments > 0; segments--) rest = rest.replace(SEGMENT, "");
+  return rest.replace(/^%2f/i, "/");
+}
