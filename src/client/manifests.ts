@@ -33,13 +33,16 @@ export async function objectsOf(manifests: Manifests): Promise<KubeObject[]> {
   return parseDocuments(dedented(manifests), { allowDuplicates: true, isExact: true }).flatMap(objectsIn);
 }
 
+/** Errors go to logs, so they quote no values: a manifest may be a Secret. */
 function objectsIn(manifests: unknown): KubeObject[] {
   if (Array.isArray(manifests)) return manifests.flatMap(objectsIn);
-  if (typeof manifests !== "object" || manifests === null) throw new TypeError(`a manifest is not an object: ${JSON.stringify(manifests)}`);
+  if (typeof manifests !== "object" || manifests === null)
+    throw new TypeError(`a manifest is not an object: it is ${manifests === null ? "null" : `a ${typeof manifests}`}`);
   const object = manifests as KubeObject & { items?: object[] };
   if (object.kind?.endsWith("List") && Array.isArray(object.items)) return objectsIn(object.items);
   for (const field of ["apiVersion", "kind", "metadata"] as const)
-    if (!object[field]) throw new TypeError(`a manifest has no ${field}: ${JSON.stringify(manifests)?.slice(0, 200)}`);
+    if (!object[field])
+      throw new TypeError(`a manifest has no ${field}: its fields are ${JSON.stringify(Object.keys(object)).slice(0, 200)}`);
   if (!object.metadata.name) throw new TypeError(`a ${object.kind} has no metadata.name, which apply needs`);
   return [object];
 }

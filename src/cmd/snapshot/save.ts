@@ -48,7 +48,9 @@ export default command({
 async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const { syncDirectory } = await import("../../platform/files.ts");
   const part = `${path}.part`;
-  const file = await open(part, "w", 0o600);
+  // An existing file would keep its mode and owner.
+  rmSync(part, { force: true });
+  const file = await open(part, "wx", 0o600);
   try {
     const hash = createHash("sha256");
     let held: Uint8Array = new Uint8Array(0);

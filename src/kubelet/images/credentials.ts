@@ -43,8 +43,9 @@ export function dockerConfig(secret: coreV1.Secret): DockerConfig | undefined {
     if (data === undefined) return undefined;
     try {
       return JSON.parse(Buffer.from(data, "base64").toString("utf8"));
-    } catch (cause) {
-      throw new Error(`secret ${secret.metadata.namespace}/${secret.metadata.name}: ${key} is not JSON`, { cause });
+    } catch {
+      // No cause: the parser's message quotes the text.
+      throw new Error(`secret ${secret.metadata.namespace}/${secret.metadata.name}: ${key} is not JSON`);
     }
   };
   const registries =
