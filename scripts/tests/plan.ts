@@ -70,6 +70,7 @@ const runtimeIndependent: readonly string[] = [
   "release",
   "rootless",
   "run",
+  "security",
   "services",
   "shared-host",
   "soak",

@@ -182,3 +182,18 @@ test("erasing also covers what a kill left: a torn block and a temporary file", 
   await (await start()).recorder.forget([shop], admin);
   expect(historyText(dir)).not.toContain("leaked");
 });
+
+test("a file from before there were tombstones is read, continued and erased", async () => {
+  const { start, put, dir } = setUp();
+  const segment = [
+    "a3VidW5oaXMBAAAAABqdU5IAAAANAAAAeyJhZnRlciI6MCwidGhyb3VnaCI6MSwic2luY2UiOjEsInVudGlsIjoxLCJlbmNyeXB0ZWQiOiIiLCJyb3dzIjpbWyJzZWNy",
+    "ZXRzL3Nob3AvYSIsMSwxLCJhbm4iLCIiLCIiLDAsMl0sWyJzZWNyZXRzL290aGVyL2IiLDEsMSwiYW5uIiwiIiwiIiwwLDJdXX0otS/9IAQhAAB7fXt9",
+  ];
+  fs.mkdirSync(dir);
+  fs.writeFileSync(join(dir, "000000000001.history"), segment.join(""), "base64");
+  const { recorder } = await start();
+  await put("secrets/other/c");
+  expect(names(await all(recorder))).toEqual(["a ann", "b ann", "c ann"]);
+  await recorder.forget([shop], admin);
+  expect(names(await all(recorder))).toEqual(["b ann", "c ann"]);
+});
