@@ -6,7 +6,7 @@ import { MAX_BATCH } from "../../src/scheduler/columns.ts";
 import { Cycle } from "../../src/scheduler/cycle.ts";
 import { diagnose } from "../../src/scheduler/diagnosis.ts";
 import { type PodInfo, podInfo } from "../../src/scheduler/pod-info.ts";
-import { cheapest, preemptions } from "../../src/scheduler/preemption.ts";
+import { findCandidates, pickOneNodeForPreemption } from "../../src/scheduler/preemption.ts";
 import { SchedulingQueue } from "../../src/scheduler/queue.ts";
 import { Topology } from "../../src/scheduler/topology.ts";
 import { gatedPod, nodeOf, otherPod, pauseOf, podOf, selects } from "./objects.ts";
@@ -71,7 +71,7 @@ export class Bare {
     while (batch.length < room) {
       const queued = this.#queue.pop(performance.now());
       if (!queued) break;
-      const its = this.#cycle.group(queued.info, group);
+      const its = this.#cycle.batchKey(queued.info, group);
       if (batch.length > 0 && (its === undefined || its !== group)) return [batch, [queued.info]];
       batch.push(queued.info);
       if (its === undefined) break;
@@ -101,7 +101,7 @@ export class Bare {
     const found = this.#cycle.run(batch, true);
     batch.forEach((info, i) => {
       if (!found[i]) throw new Error(`${this.#workload.name}: ${info.key} fits nowhere`);
-      this.#cache.assume(info, found[i].name, true);
+      this.#cache.assumePod(info, found[i].name, true);
       this.#queue.done(info.key);
     });
   }
@@ -119,13 +119,13 @@ export class Bare {
     if (meanwhile === undefined || meanwhile === "gated") return;
     const info = podInfo(otherPod(name, meanwhile), this.#cache.columns);
     const [at] = this.#cycle.run([info], false);
-    if (at) return this.#cache.assume(info, at.name);
+    if (at) return this.#cache.assumePod(info, at.name);
     const { candidates } = diagnose(info, this.#cache, { topology: this.#topology.rules(info) });
-    const victims = preemptions(info, candidates, this.#cache, [], () => undefined, this.#random);
+    const victims = findCandidates(info, candidates, this.#cache, [], () => undefined, this.#random);
     if (typeof victims === "string") return;
-    const { at: where, victims: gone } = cheapest(victims);
+    const { nodeInfo: where, victims: gone } = pickOneNodeForPreemption(victims);
     for (const victim of gone) this.#cache.removePod(victim.key);
-    this.#cache.assume(info, where.name);
+    this.#cache.assumePod(info, where.name);
   }
 
   run(): Measured {

@@ -1,11 +1,10 @@
-// What a pod says about other pods near it (spec.affinity.podAffinity and
-// podAntiAffinity), worked out once for each version of it.
+// Parses a pod's podAffinity and podAntiAffinity terms, once per version of the pod.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type LabelMatcher, labelMatcher, selectsAll } from "../api/rules/label-matcher.ts";
 import type { Labels } from "../api/rules/selectors.ts";
 
 export interface AffinityTerm {
-  /** Which pods it means; terms with the same key mean the same. */
+  /** Terms with the same key match the same pods. */
   readonly key: string;
   readonly topologyKey: string;
   readonly namespaces: ReadonlySet<string>;
@@ -22,20 +21,20 @@ export interface WeightedTerm {
   readonly weight: number;
 }
 
-/** A term as others feel it while its pod runs. */
-export interface HeldTerm extends WeightedTerm {
+/** A term of an existing pod, as it applies to incoming pods. */
+export interface ExistingPodTerm extends WeightedTerm {
   readonly key: string;
-  /** Required anti-affinity: keeps those it means away. */
-  readonly forbids: boolean;
-  /** Required affinity: counts as much as the profile of who comes says (hardPodAffinityWeight). */
-  readonly attracts: boolean;
+  /** Filters out the domain for matching pods. */
+  readonly isRequiredAntiAffinity: boolean;
+  /** Scores with the hardPodAffinityWeight of the incoming pod's profile. */
+  readonly isRequiredAffinity: boolean;
 }
 
 export interface AffinityTerms {
-  readonly near: readonly AffinityTerm[];
-  readonly apart: readonly AffinityTerm[];
+  readonly requiredAffinity: readonly AffinityTerm[];
+  readonly requiredAntiAffinity: readonly AffinityTerm[];
   readonly preferred: readonly WeightedTerm[];
-  readonly held: readonly HeldTerm[];
+  readonly asExistingPod: readonly ExistingPodTerm[];
 }
 
 function parse(term: coreV1.PodAffinityTerm, pod: coreV1.Pod): AffinityTerm {
@@ -53,7 +52,7 @@ function parse(term: coreV1.PodAffinityTerm, pod: coreV1.Pod): AffinityTerm {
   };
 }
 
-/** Undefined for a pod that says nothing about others. */
+/** Returns undefined if the pod has no terms. */
 export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
   const { podAffinity, podAntiAffinity } = pod.spec.affinity ?? {};
   if (!podAffinity && !podAntiAffinity) return undefined;
@@ -64,36 +63,36 @@ export function affinityTerms(pod: coreV1.Pod): AffinityTerms | undefined {
       term: parse(w.podAffinityTerm, pod),
       weight: sign * w.weight,
     }));
-  const near = required(podAffinity);
-  const apart = required(podAntiAffinity);
+  const requiredAffinity = required(podAffinity);
+  const requiredAntiAffinity = required(podAntiAffinity);
   const weighted = [...preferred(podAffinity, 1), ...preferred(podAntiAffinity, -1)];
-  if (near.length + apart.length + weighted.length === 0) return undefined;
-  const held = (term: AffinityTerm, weight: number, required?: "forbids" | "attracts"): HeldTerm => ({
+  if (requiredAffinity.length + requiredAntiAffinity.length + weighted.length === 0) return undefined;
+  const existingTerm = (term: AffinityTerm, weight: number, required?: "anti-affinity" | "affinity"): ExistingPodTerm => ({
     key: JSON.stringify([term.key, term.topologyKey, weight, required]),
     term,
     weight,
-    forbids: required === "forbids",
-    attracts: required === "attracts",
+    isRequiredAntiAffinity: required === "anti-affinity",
+    isRequiredAffinity: required === "affinity",
   });
   return {
-    near,
-    apart,
+    requiredAffinity,
+    requiredAntiAffinity,
     preferred: weighted,
-    held: [
-      ...near.map((t) => held(t, 0, "attracts")),
-      ...apart.map((t) => held(t, 0, "forbids")),
-      ...weighted.map((w) => held(w.term, w.weight)),
+    asExistingPod: [
+      ...requiredAffinity.map((t) => existingTerm(t, 0, "affinity")),
+      ...requiredAntiAffinity.map((t) => existingTerm(t, 0, "anti-affinity")),
+      ...weighted.map((w) => existingTerm(w.term, w.weight)),
     ],
   };
 }
 
-/** Whether the term means the pod, whose namespace has these labels. */
-export function means(term: AffinityTerm, pod: coreV1.Pod, namespaceLabels: Labels): boolean {
+/** `namespaceLabels` are those of the pod's namespace. */
+export function termMatches(term: AffinityTerm, pod: coreV1.Pod, namespaceLabels: Labels): boolean {
   const { namespace, labels } = pod.metadata;
   const inside = term.everyNamespace || term.namespaces.has(namespace!) || (term.inNamespace?.(namespaceLabels) ?? false);
   return inside && term.selects(labels);
 }
 
-/** Whether the term means the pod if its namespace has the right labels. */
-export const mayMean = (term: AffinityTerm, { metadata }: coreV1.Pod): boolean =>
+/** Like `termMatches`, but assumes that any namespaceSelector matches. */
+export const termMayMatch = (term: AffinityTerm, { metadata }: coreV1.Pod): boolean =>
   (term.inNamespace !== undefined || term.namespaces.has(metadata.namespace!)) && term.selects(metadata.labels);

@@ -1,16 +1,15 @@
-// What other pods mean for a batch of equal ones, as numbers for the kernel, which
-// counts where it places them.
+// The affinity and spread terms of a batch of identical pods, encoded for the kernel, which updates the counts as it places each pod.
 import type { Scope } from "./pod-counts.ts";
 
-/** By row and by domain; see TERM_* of wasm/scheduler/layout.ts. */
+/** `domains` is indexed by row, and `counts` by domain. See TERM_* in wasm/scheduler/layout.ts. */
 export interface BatchTerm {
   kind: number;
   domains: Int32Array;
   counts: Int32Array;
-  /** Domains by row that a pod of the batch adds to; undefined when it does not count for the term. */
+  /** For each row, the domain whose count a placed pod increases. Undefined if the batch's pods do not match the term. */
   adds: Int32Array | undefined;
   value: number;
-  /** Domains among which the fewest pods are looked for. */
+  /** The domains over which the minimum count is taken. */
   list?: readonly number[];
   size: number;
 }
@@ -22,7 +21,7 @@ export interface BatchTopology {
   weights: { spread: number; affinity: number };
 }
 
-/** Pods of a kind in all domains of a topology; `adds`: those of the batch are of the kind. */
+/** Builds a term over all domains of `scope`. `adds` is whether the batch's own pods match it. */
 export const termOf = (kind: number, scope: Scope, counts: Int32Array, adds: boolean, value = 0): BatchTerm => ({
   kind,
   domains: scope.domainOf,

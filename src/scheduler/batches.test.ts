@@ -22,8 +22,8 @@ const spread = (topologyKey: string, maxSkew: number, whenUnsatisfiable: "DoNotS
 });
 const others = { matchLabels: { app: "db" } };
 
-/** What templates say of each other's pods, of themselves and of those that are there. */
-const wishes: Partial<coreV1.PodSpec>[] = [
+/** Affinity and spread constraints that match the batch's own pods, existing pods, or both. */
+const constraints: Partial<coreV1.PodSpec>[] = [
   spread("zone", 1, "DoNotSchedule"),
   spread(HOST, 2, "DoNotSchedule"),
   spread("zone", 1, "ScheduleAnyway"),
@@ -38,23 +38,25 @@ const wishes: Partial<coreV1.PodSpec>[] = [
       podAntiAffinity: preferred(9, { topologyKey: HOST, labelSelector: others }),
     },
   },
-  // Says nothing itself, but the pods that are there do.
+  // No constraints of its own, but those of existing pods apply.
   {},
 ];
 const rows = fc.array(fc.record({ zone: fc.constantFrom("a", "b", undefined), cpu: fc.constantFrom("1", "2", "4") }), {
   minLength: 1,
   maxLength: 9,
 });
-const there = fc.array(fc.record({ at: fc.nat(8), app: fc.constantFrom("web", "db"), says: fc.constantFrom(...wishes) }), { maxLength: 8 });
+const existingPods = fc.array(fc.record({ at: fc.nat(8), app: fc.constantFrom("web", "db"), says: fc.constantFrom(...constraints) }), {
+  maxLength: 8,
+});
 
-test("a batch of equal pods goes where they would go one after the other", () => {
-  // One memory for all runs: the engine collects for nearly every new one.
+test("a batch of identical pods gets the same nodes as when scheduled one by one", () => {
+  // Reuse one WebAssembly memory, because almost every new one triggers a garbage collection.
   const cache = new Cache();
   fc.assert(
     fc.property(
       rows,
-      there,
-      fc.constantFrom(...wishes),
+      existingPods,
+      fc.constantFrom(...constraints),
       fc.boolean(),
       fc.integer({ min: 2, max: 12 }),
       (nodes, pods, says, isWeb, count) => {
@@ -75,18 +77,18 @@ test("a batch of equal pods goes where they would go one after the other", () =>
           const batch = Array.from({ length: count }, (_, i) => podInfo(made(`new${i}`, isWeb ? "web" : "db", says), cache.columns));
           let found: (string | undefined)[];
           if (together) {
-            const groups = batch.map((info) => cycle.group(info, cycle.group(batch[0]!)));
+            const groups = batch.map((info) => cycle.batchKey(info, cycle.batchKey(batch[0]!)));
             expect(new Set(groups).size).toBe(1);
             const at = cycle.run(batch, true);
-            at.forEach((to, i) => to && cache.assume(batch[i]!, to.name, true));
+            at.forEach((to, i) => to && cache.assumePod(batch[i]!, to.name, true));
             found = at.map((to) => to?.name);
           } else
             found = batch.map((info) => {
               const [at] = cycle.run([info], false);
-              if (at) cache.assume(info, at.name);
+              if (at) cache.assumePod(info, at.name);
               return at?.name;
             });
-          // In the order in which their rows come back.
+          // Remove in reverse, so that the rows are reused in order.
           for (const i of [...nodes.keys()].reverse()) {
             for (const key of [...cache.node(`n${i}`)!.pods.keys()]) cache.removePod(key);
             cache.removeNode(`n${i}`);

@@ -1,5 +1,4 @@
-// Takes a pod to the node that was chosen for it: by the extension points from
-// Permit to PostBind, with the binding itself between them.
+// The binding cycle: runs the Permit, PreBind and Bind extension points for a pod's chosen node.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { pods } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
@@ -7,9 +6,9 @@ import type { Extender } from "./extenders/extender.ts";
 import type { Attempt } from "./framework/plugin.ts";
 import type { PodInfo } from "./pod-info.ts";
 import type { VolumeBinding } from "./volume-binding.ts";
-import type { Late, Volumes } from "./volumes.ts";
+import type { BindingInfo, Volumes } from "./volumes.ts";
 
-/** A plugin does not let the pod go there after all. */
+/** A plugin rejected the pod. */
 export class Rejected extends Error {
   readonly plugin: string;
   constructor(plugin: string, reason: string) {
@@ -31,40 +30,39 @@ export class Binder {
     this.#options = options;
   }
 
-  /** Whether there is something to wait for before the pod is bound. */
-  static prepares({ hasClaims, profile }: PodInfo): boolean {
-    return hasClaims || profile.own.permit.length > 0 || profile.own.preBind.length > 0;
+  static needsPrepare({ hasClaims, profile }: PodInfo): boolean {
+    return hasClaims || profile.plugins.permit.length > 0 || profile.plugins.preBind.length > 0;
   }
 
-  /** Whether that may take a while. */
-  waits(info: PodInfo, at: coreV1.Node | undefined): boolean {
-    const { own } = info.profile;
-    return own.permit.length + own.preBind.length + this.#late(info, at).length > 0;
+  /** Whether Permit or PreBind may block. */
+  mayWait(info: PodInfo, at: coreV1.Node | undefined): boolean {
+    const { plugins } = info.profile;
+    return plugins.permit.length + plugins.preBind.length + this.#delayedBindings(info, at).length > 0;
   }
 
-  #late(info: PodInfo, at: coreV1.Node | undefined): Late[] {
-    return (at && info.hasClaims && this.#options.volumes.needs(info.pod, info.profile.on.filter)?.late(at)) || [];
+  #delayedBindings(info: PodInfo, at: coreV1.Node | undefined): BindingInfo[] {
+    return (at && info.hasClaims && this.#options.volumes.needs(info.pod, info.profile.on.filter)?.bindings(at)) || [];
   }
 
-  /** Does all that has to be done before the binding. Throws why it can't be. */
+  /** Runs Permit and PreBind, including volume binding. Throws if a plugin rejects the pod or fails. */
   async prepare(info: PodInfo, at: coreV1.Node | undefined, node: string, attempt: Attempt): Promise<void> {
-    const { own } = info.profile;
-    for (const { name, plugin } of own.permit) {
+    const { plugins } = info.profile;
+    for (const { name, plugin } of plugins.permit) {
       const reason = await plugin.permit!(attempt, node);
       if (reason !== undefined) throw new Rejected(name, reason);
     }
-    await named("VolumeBinding", () => this.#bindVolumes(info, at, node));
-    for (const { name, plugin } of own.preBind) await named(name, () => plugin.preBind!(attempt, node));
+    await runPreBindPlugin("VolumeBinding", () => this.#bindVolumes(info, at, node));
+    for (const { name, plugin } of plugins.preBind) await runPreBindPlugin(name, () => plugin.preBind!(attempt, node));
   }
 
   async #bindVolumes(info: PodInfo, at: coreV1.Node | undefined, node: string): Promise<void> {
     const { volumes, volumeBinding } = this.#options;
-    const late = this.#late(info, at);
-    if (late.length === 0) return;
+    const bindings = this.#delayedBindings(info, at);
+    if (bindings.length === 0) return;
     const holder = info.pod.metadata.uid ?? info.key;
-    volumes.reserve(holder, late);
+    volumes.reserve(holder, bindings);
     try {
-      await volumeBinding.bind(late, node, 1000 * info.profile.bindTimeout);
+      await volumeBinding.bind(bindings, node, 1000 * info.profile.bindTimeout);
     } finally {
       volumes.release(holder);
     }
@@ -72,7 +70,7 @@ export class Binder {
 
   async bind({ pod, profile }: PodInfo, node: string, attempt: Attempt | undefined, extender: Extender | undefined): Promise<void> {
     if (extender) return extender.bind(pod, node);
-    for (const { plugin } of profile.own.bind) if (await plugin.bind!(attempt!, node)) return;
+    for (const { plugin } of profile.plugins.bind) if (await plugin.bind!(attempt!, node)) return;
     const { namespace, name, uid } = pod.metadata;
     if (!profile.on.bind.has("DefaultBinder")) throw new Error(`no bind plugin has bound pod ${namespace}/${name}`);
     const binding: coreV1.Binding = {
@@ -85,7 +83,7 @@ export class Binder {
   }
 }
 
-async function named(plugin: string, work: () => Promise<void>): Promise<void> {
+async function runPreBindPlugin(plugin: string, work: () => Promise<void>): Promise<void> {
   try {
     await work();
   } catch (error) {

@@ -3,20 +3,20 @@ import { Cache } from "./cache.ts";
 import { podInfo } from "./pod-info.ts";
 import { node, pod } from "./testing.ts";
 
-test("pods that were bound and not heard of since are given up when their time is over", () => {
+test("assumed pods expire if their binding is never confirmed", () => {
   const cache = new Cache();
   cache.setNode(node("a"));
   const [one, two, three, four] = ["one", "two", "three", "four"].map((name) => pod(name));
-  for (const made of [one, two, three, four]) cache.assume(podInfo(made!, cache.columns), "a");
+  for (const made of [one, two, three, four]) cache.assumePod(podInfo(made!, cache.columns), "a");
   cache.finishBinding("default/two", 100);
   cache.finishBinding("default/one", 200);
   cache.finishBinding("default/three", 300);
   expect(cache.nextExpiry).toBe(100);
   cache.setPod({ ...two!, spec: { ...two!.spec, nodeName: "a" } });
   expect(cache.nextExpiry).toBe(200);
-  expect(cache.expire(199)).toEqual([]);
-  expect(cache.expire(200)).toEqual(["default/one"]);
-  cache.forget("default/three");
+  expect(cache.cleanupAssumedPods(199)).toEqual([]);
+  expect(cache.cleanupAssumedPods(200)).toEqual(["default/one"]);
+  cache.forgetPod("default/three");
   // The binding of the fourth is still under way.
   expect([cache.nextExpiry, [...cache.node("a")!.pods.keys()]]).toEqual([undefined, ["default/four", "default/two"]]);
 });

@@ -1,5 +1,4 @@
-// The cluster as the scheduler sees it: nodes in columns, the pods on them, and
-// the pods it assumes there before the apiserver says so.
+// The scheduler cache: nodes in columns, their pods, and the assumed pods whose binding the API server has yet to confirm.
 
 import { FLAG_PRESENT, FLAG_UNSCHEDULABLE } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -10,35 +9,36 @@ import type { NodeInfo } from "./node-info.ts";
 import { PodCounts } from "./pod-counts.ts";
 import { type PodInfo, podInfo, podKey } from "./pod-info.ts";
 
-interface Placed {
+interface PodState {
   info: PodInfo;
-  at: NodeInfo;
-  /** The apiserver has not said yet that it is there. */
+  nodeInfo: NodeInfo;
+  /** The informer has not confirmed the binding yet. */
   isAssumed: boolean;
 }
 
-/** What of a node decides where it stands among others. */
-const marks = ({ metadata, spec, status }: coreV1.Node) => JSON.stringify([metadata.labels, spec?.taints, status?.declaredFeatures]);
+/** The fields of a node on which cached filter results depend. */
+const nodeFingerprint = ({ metadata, spec, status }: coreV1.Node) =>
+  JSON.stringify([metadata.labels, spec?.taints, status?.declaredFeatures]);
 
 export class Cache {
   readonly columns: Columns;
   readonly counts = new PodCounts(() => this.#nodes.values());
   readonly #nodes = new Map<string, NodeInfo>();
   readonly #byRow: (NodeInfo | undefined)[] = [];
-  readonly #pods = new Map<string, Placed>();
-  /** When assumed pods that are bound are given up, the next one first. */
+  readonly #pods = new Map<string, PodState>();
+  /** The deadlines of assumed pods whose binding has finished, earliest first. */
   readonly #expiries = new Map<string, number>();
   /** Image name → row → bytes. */
   readonly #images = new Map<string, Map<number, number>>();
   #present = 0;
-  /** Grows when a node comes, goes or changes its labels, taints or declared features, so that what is derived can be kept. */
+  /** Increases when a node is added or removed, or changes its labels, taints or declared features. Invalidates derived data. */
   generation = 0;
 
   constructor(columns = new Columns()) {
     this.columns = columns;
   }
 
-  /** Nodes that there are objects of. */
+  /** The number of Node objects. */
   get size(): number {
     return this.#present;
   }
@@ -51,7 +51,7 @@ export class Cache {
   nodes(): Iterable<NodeInfo> {
     return this.#nodes.values();
   }
-  /** Rows that hold the image, with its bytes there. */
+  /** The image's size in bytes on each row that has it. */
   image(name: string): ReadonlyMap<number, number> | undefined {
     return this.#images.get(name);
   }
@@ -60,7 +60,7 @@ export class Cache {
     const info = this.#nodeInfo(node.metadata.name!);
     if (!info.node) this.#present++;
     this.#setImages(info, node);
-    if (!info.node || marks(info.node) !== marks(node)) this.generation++;
+    if (!info.node || nodeFingerprint(info.node) !== nodeFingerprint(node)) this.generation++;
     info.node = node;
     const slots = new Map<number, number>();
     const others = new Map<string, number>();
@@ -83,73 +83,73 @@ export class Cache {
     info.node = undefined;
     this.generation++;
     this.columns.setNode(info.row, new Map(), 0, []);
-    this.#drop(info);
+    this.#removeIfEmpty(info);
   }
 
-  /** A pod that the apiserver says is on a node. */
+  /** Adds or updates a pod that the informer shows as bound. */
   setPod(pod: coreV1.Pod): void {
     const key = podKey(pod);
     const known = this.#pods.get(key);
     if (known && known.info.pod === pod && !known.isAssumed) return;
-    if (known) this.#unplace(known);
+    if (known) this.#removePod(known);
     if (isTerminal(pod) || !pod.spec.nodeName) return;
-    this.#place(podInfo(pod, this.columns), pod.spec.nodeName, false, true);
+    this.#addPod(podInfo(pod, this.columns), pod.spec.nodeName, false, true);
   }
 
   removePod(key: string): void {
     const known = this.#pods.get(key);
-    if (known) this.#unplace(known);
+    if (known) this.#removePod(known);
   }
 
-  /** Counts a pod on a node before it is bound there. `counted`: the kernel has added what it requests. */
-  assume(info: PodInfo, node: string, counted = false): void {
+  /** Adds a pod to a node ahead of its binding. `counted` means that the kernel has already added its requests. */
+  assumePod(info: PodInfo, node: string, counted = false): void {
     if (this.#pods.has(info.key)) throw new Error(`pod ${info.key} is in the cache already`);
-    this.#place(info, node, true, !counted);
+    this.#addPod(info, node, true, !counted);
   }
 
   isAssumed(key: string): boolean {
     return this.#pods.get(key)?.isAssumed === true;
   }
 
-  /** The binding is done; without news of the pod until `expires`, which is after that of pods before it, it counts no more. */
+  /** Starts the assumed pod's TTL. `expires` must not be earlier than in previous calls. */
   finishBinding(key: string, expires: number): void {
     if (!this.isAssumed(key)) return;
     this.#expiries.delete(key);
     this.#expiries.set(key, expires);
   }
 
-  /** The pod was not bound after all. */
-  forget(key: string): void {
+  /** Removes an assumed pod whose binding failed. */
+  forgetPod(key: string): void {
     const known = this.#pods.get(key);
-    if (known?.isAssumed) this.#unplace(known);
+    if (known?.isAssumed) this.#removePod(known);
   }
 
-  /** Gives up assumed pods whose time is over; returns their keys. */
-  expire(now: number): string[] {
+  /** Removes expired assumed pods, and returns their keys. */
+  cleanupAssumedPods(now: number): string[] {
     const gone: string[] = [];
     for (const [key, expires] of this.#expiries) {
       if (expires > now) break;
-      this.#unplace(this.#pods.get(key)!);
+      this.#removePod(this.#pods.get(key)!);
       gone.push(key);
     }
     return gone;
   }
 
-  /** The earliest time that expire() has something to do. */
+  /** When the next assumed pod expires. */
   get nextExpiry(): number | undefined {
     for (const expires of this.#expiries.values()) return expires;
     return undefined;
   }
 
   /**
-   * Counts a pod on a node as if it were there, or with -1 as if it were not. Whoever asks takes it back
-   * before anything else happens. `promised`: it may come there, which is nothing for others to rely on.
+   * Temporarily adds a pod to a node (1) or removes it (-1). The caller must undo this before it yields. A `nominated`
+   * pod does not satisfy other pods' required affinity.
    */
-  suppose(info: PodInfo, at: NodeInfo, sign: 1 | -1, promised = false): void {
-    if (sign === 1) at.pods.set(info.key, info);
-    else at.pods.delete(info.key);
-    this.columns.use(at.row, info.usage, sign);
-    this.counts.add(info, at, sign, promised);
+  simulate(info: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
+    if (sign === 1) nodeInfo.pods.set(info.key, info);
+    else nodeInfo.pods.delete(info.key);
+    this.columns.use(nodeInfo.row, info.usage, sign);
+    this.counts.add(info, nodeInfo, sign, nominated);
   }
 
   #nodeInfo(name: string): NodeInfo {
@@ -163,25 +163,25 @@ export class Cache {
     return info;
   }
 
-  #place(info: PodInfo, node: string, isAssumed: boolean, count: boolean): void {
-    const at = this.#nodeInfo(node);
-    at.pods.set(info.key, info);
-    this.#pods.set(info.key, { info, at, isAssumed });
-    if (count) this.columns.use(at.row, info.usage, 1);
-    this.counts.add(info, at, 1);
+  #addPod(info: PodInfo, node: string, isAssumed: boolean, count: boolean): void {
+    const nodeInfo = this.#nodeInfo(node);
+    nodeInfo.pods.set(info.key, info);
+    this.#pods.set(info.key, { info, nodeInfo, isAssumed });
+    if (count) this.columns.use(nodeInfo.row, info.usage, 1);
+    this.counts.add(info, nodeInfo, 1);
   }
 
-  #unplace({ info, at }: Placed): void {
+  #removePod({ info, nodeInfo }: PodState): void {
     this.#pods.delete(info.key);
     this.#expiries.delete(info.key);
-    at.pods.delete(info.key);
-    this.columns.use(at.row, info.usage, -1);
-    this.counts.add(info, at, -1);
-    this.#drop(at);
+    nodeInfo.pods.delete(info.key);
+    this.columns.use(nodeInfo.row, info.usage, -1);
+    this.counts.add(info, nodeInfo, -1);
+    this.#removeIfEmpty(nodeInfo);
   }
 
-  /** A node without object and pods needs no row. */
-  #drop(info: NodeInfo): void {
+  /** Frees the row of a deleted node once it has no pods. */
+  #removeIfEmpty(info: NodeInfo): void {
     if (info.node || info.pods.size > 0) return;
     this.#nodes.delete(info.name);
     this.#byRow[info.row] = undefined;

@@ -4,7 +4,7 @@ import * as L from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { type Kernel, loadKernel } from "./kernel.ts";
 
-/** Pods in one call of the kernel. */
+/** The maximum number of pods in one call of the kernel. */
 export const MAX_BATCH = 64;
 
 const HEADER_AT = 1024;
@@ -15,7 +15,7 @@ const BYTES_PER_ROW = (2 * L.RESOURCES_MAX + 2) * 8 + 4 * 4;
 
 const fixed = ["cpu", "memory", "ephemeral-storage", "pods"];
 
-/** Requests by resource slot; what has no slot is compared in TypeScript. */
+/** A pod's requests. Resources without a slot are in `others`, and are checked in TypeScript. */
 export interface Usage {
   readonly slots: readonly (readonly [slot: number, amount: number])[];
   readonly others: readonly (readonly [name: string, amount: number])[];
@@ -45,7 +45,7 @@ export class Columns {
     this.#layOut(64);
   }
 
-  /** Rows in use, and those between them that are not. */
+  /** The number of rows, including freed ones. */
   get rows(): number {
     return this.#rows;
   }
@@ -57,14 +57,14 @@ export class Columns {
     return this.#taints;
   }
 
-  /** The slot of a resource, made at its first use; undefined when there are no more. */
+  /** Returns a resource's slot, allocating it on first use. Undefined if all slots are taken. */
   slot(name: string): number | undefined {
     const found = this.#slots.get(name);
     if (found !== undefined || this.#slots.size === L.RESOURCES_MAX) return found;
-    const made = this.#slots.size;
-    this.#slots.set(name, made);
-    this.i32[HEADER_AT / 4 + L.HEADER_RESOURCES] = made + 1;
-    return made;
+    const slot = this.#slots.size;
+    this.#slots.set(name, slot);
+    this.i32[HEADER_AT / 4 + L.HEADER_RESOURCES] = slot + 1;
+    return slot;
   }
 
   addRow(): number {
@@ -93,7 +93,7 @@ export class Columns {
     this.i32[this.#word(L.HEADER_TAINTS) / 4 + row] = this.#taintSet(taints);
   }
 
-  /** Adds what a pod requests to a row, or with -1 takes it away. */
+  /** Adds a pod's requests to a row (1), or subtracts them (-1). */
   use(row: number, usage: Usage, sign: 1 | -1): void {
     for (const [slot, amount] of usage.slots) this.f64[this.#cell(L.HEADER_USED, slot, row)]! += sign * amount;
     this.f64[this.#cell(L.HEADER_NONZERO, 0, row)]! += sign * usage.nonzeroCpu;
@@ -106,11 +106,11 @@ export class Columns {
   used(row: number, slot: number): number {
     return this.f64[this.#cell(L.HEADER_USED, slot, row)]!;
   }
-  /** As used(), with what containers without requests count as when nodes are scored; 0 is cpu, 1 memory. */
+  /** Like `used`, but with scoring's default requests for containers that have none. Slot 0 is CPU, and 1 is memory. */
   nonzero(row: number, slot: number): number {
     return this.f64[this.#cell(L.HEADER_NONZERO, slot, row)]!;
   }
-  /** What the last run said of a row: VERDICT_* and resource bits. */
+  /** The row's filter result from the last run: VERDICT_* and resource bits. */
   verdict(row: number): number {
     return this.i32[this.#word(L.HEADER_VERDICT) / 4 + row]!;
   }
@@ -118,14 +118,14 @@ export class Columns {
     return this.i32[this.#word(L.HEADER_SCORE) / 4 + row]!;
   }
 
-  /** Forgets all that take() gave out. */
+  /** Frees everything that `allocate` returned. */
   beginBatch(): void {
     this.#scratch = this.#scratchAt;
     this.i32.fill(0, PODS_AT / 4, (PODS_AT + MAX_BATCH * L.POD_BYTES) / 4);
   }
 
-  /** Zeroed bytes for a table of one batch. May replace the views. */
-  take(bytes: number): number {
+  /** Allocates zeroed bytes for the current batch, and returns their offset. May replace the typed array views. */
+  allocate(bytes: number): number {
     const at = this.#scratch;
     this.#scratch += Math.ceil(bytes / 16) * 16;
     this.#ensure(this.#scratch);

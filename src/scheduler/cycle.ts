@@ -8,25 +8,25 @@ import { matchesAffinity, matchesRequired, namedNodes, preference, preferredKey,
 import { disliked, toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
 import type { Cache } from "./cache.ts";
 import { MAX_BATCH } from "./columns.ts";
-import { ownOthers, usedOther } from "./diagnosis.ts";
+import { slotlessRequests, slotlessUsage } from "./diagnosis.ts";
 import type { Profile } from "./framework/profile.ts";
 import { imageScores, imagesOf } from "./image-locality.ts";
 import type { NodeInfo } from "./node-info.ts";
-import { placeTopology } from "./place-topology.ts";
 import type { PodInfo } from "./pod-info.ts";
 import { balanceScore, capacityScore, fitScore } from "./resource-scores.ts";
 import type { Topology, TopologyRules } from "./topology.ts";
-import { MASK_AFFINITY, MASK_LIMITS, MASK_OWN, MASK_PORTS, MASK_RESOURCES, MASK_TOPOLOGY, MASK_VOLUMES } from "./verdicts.ts";
+import { MASK_AFFINITY, MASK_LIMITS, MASK_PLUGINS, MASK_PORTS, MASK_RESOURCES, MASK_TOPOLOGY, MASK_VOLUMES } from "./verdicts.ts";
 import type { Volumes } from "./volumes.ts";
+import { writeTopology } from "./write-topology.ts";
 
-/** Answers kept over cycles, by what was asked. */
-const MAX_KEPT = 256;
+/** The maximum number of entries in each cache of per-node results. */
+const MAX_CACHED = 256;
 
-/** What plugins of the user's and extenders say, by row. */
-export interface OwnVerdict {
-  /** 1 for a node that they leave. */
-  left: Uint8Array;
-  /** Added to the score as it is. */
+/** The results of framework plugins and extenders, by row. */
+export interface PluginResults {
+  /** 1 if the node passed their filters. */
+  feasible: Uint8Array;
+  /** Weighted scores, which are added to the kernel's. */
   scores: Int32Array;
 }
 
@@ -35,17 +35,17 @@ export class Cycle {
   readonly #random: () => number;
   readonly #volumes: Pick<Volumes, "needs" | "limits"> | undefined;
   readonly #topology: Pick<Topology, "rules"> | undefined;
-  #looked: { info: PodInfo; version: number; rules: TopologyRules | undefined } | undefined;
-  /** Pods that name their node have no other looked at. */
-  #narrows = false;
+  #lastRules: { info: PodInfo; version: number; rules: TopologyRules | undefined } | undefined;
+  /** Whether a pod that is pinned to one node is evaluated only against that node. */
+  #checksPinnedOnly = false;
   #generation = -1;
   readonly #affinity = new Map<string, Uint8Array>();
   readonly #preferred = new Map<string, Int32Array>();
   readonly #taints = new Map<string, Int32Array>();
-  /** Where this batch has its tables. */
+  /** The offsets of the current batch's tables. */
   readonly #offsets = new Map<string, number>();
 
-  /** `random`: from 0 to less than 1; breaks ties. */
+  /** `random` returns numbers in [0, 1), and breaks ties. */
   constructor(cache: Cache, random: () => number, volumes?: Pick<Volumes, "needs" | "limits">, topology?: Pick<Topology, "rules">) {
     this.#cache = cache;
     this.#volumes = volumes;
@@ -54,44 +54,44 @@ export class Cycle {
   }
 
   /**
-   * Names a group of pods that can be placed in one batch: those whom nothing ties to others, or those of one template.
-   * Undefined for a pod that has to come alone. `before`: the group of the pod before.
+   * Pods with the same key can share a batch: those without inter-pod constraints, or those of one template. Returns
+   * undefined if the pod must be scheduled alone. `before` is the previous pod's key.
    */
-  group(info: PodInfo, before?: string): string | undefined {
-    if (!independent(info) || !isUsual(info.profile)) return undefined;
+  batchKey(info: PodInfo, before?: string): string | undefined {
+    if (!usesOnlyColumns(info) || !usesKernelScoring(info.profile)) return undefined;
     const template = before ? templateOf(info.pod) : undefined;
     if (before && template === before) return before;
-    // What others say of nodes is nothing to choose by where there is one.
-    const rules = this.#topology?.rules(info, onlyNode(info) === undefined);
-    this.#looked = { info, version: this.#cache.counts.version, rules };
+    // A pod that is pinned to one node needs no scores.
+    const rules = this.#topology?.rules(info, pinnedNode(info) === undefined);
+    this.#lastRules = { info, version: this.#cache.counts.version, rules };
     if (!rules) return "";
     return rules.batch ? (template ?? templateOf(info.pod)) : undefined;
   }
 
-  /** What group() has found, if nothing has changed since. */
+  /** Reuses the rules that `batchKey` computed, unless the counts have changed since. */
   #rules(info: PodInfo): TopologyRules | undefined {
-    const looked = this.#looked;
-    this.#looked = undefined;
-    return looked?.info === info && looked.version === this.#cache.counts.version ? looked.rules : this.#topology?.rules(info);
+    const last = this.#lastRules;
+    this.#lastRules = undefined;
+    return last?.info === info && last.version === this.#cache.counts.version ? last.rules : this.#topology?.rules(info);
   }
 
   /**
-   * Finds a node for each pod, at most `MAX_BATCH`. With `commit` each counts on
-   * its node before the next is looked at. Several are of one group; `own` is for a pod that comes alone.
+   * Finds a node for each of at most `MAX_BATCH` pods with the same batch key. With `commit`, each pod's requests are
+   * added to its node before the next is evaluated. `pluginResults` is only for a batch of one.
    */
-  run(infos: readonly PodInfo[], commit: boolean, own?: OwnVerdict): (NodeInfo | undefined)[] {
+  run(infos: readonly PodInfo[], commit: boolean, pluginResults?: PluginResults): (NodeInfo | undefined)[] {
     if (infos.length > MAX_BATCH) throw new RangeError(`${infos.length} pods in a batch of ${MAX_BATCH}`);
     const { columns } = this.#cache;
     this.#forgetStale();
     columns.beginBatch();
     this.#offsets.clear();
     const rules = infos.length > 0 ? this.#rules(infos[0]!) : undefined;
-    this.#narrows = commit && !rules;
+    this.#checksPinnedOnly = commit && !rules;
     const alone = infos.length === 1 ? rules : undefined;
-    for (let i = 0; i < infos.length; i++) this.#write(infos[i]!, columns.pods + i * L.POD_BYTES, alone, own);
+    for (let i = 0; i < infos.length; i++) this.#write(infos[i]!, columns.pods + i * L.POD_BYTES, alone, pluginResults);
     if (alone?.scores) this.#addScores(alone.scores);
     else if (rules?.batch && !alone) {
-      const at = placeTopology(rules.batch(), columns);
+      const at = writeTopology(rules.batch(), columns);
       for (let i = 0; i < infos.length; i++) columns.i32[(columns.pods + i * L.POD_BYTES) / 4 + L.POD_TOPOLOGY] = at;
     }
     columns.run(infos.length, commit);
@@ -101,15 +101,15 @@ export class Cycle {
     });
   }
 
-  /** Nodes that the filters left in the last run. */
+  /** The nodes that passed the filters in the last run. */
   feasible(): NodeInfo[] {
     const { columns } = this.#cache;
-    const left: NodeInfo[] = [];
-    for (const at of this.#cache.nodes()) if (at.node && columns.verdict(at.row) === 0) left.push(at);
-    return left;
+    const nodes: NodeInfo[] = [];
+    for (const at of this.#cache.nodes()) if (at.node && columns.verdict(at.row) === 0) nodes.push(at);
+    return nodes;
   }
 
-  /** These scores are relative to those of other nodes that the filters leave, so the kernel has to filter first. */
+  /** These scores are normalized over the feasible nodes, so the kernel must filter first. */
   #addScores(scoresOf: NonNullable<TopologyRules["scores"]>): void {
     const { columns } = this.#cache;
     columns.run(1, false);
@@ -120,25 +120,25 @@ export class Cycle {
     const scores = scoresOf(rows);
     const word = columns.pods / 4 + L.POD_EXTRA;
     const before = columns.i32[word]!;
-    const at = columns.take(Math.ceil(columns.rows / 4) * 16);
+    const at = columns.allocate(Math.ceil(columns.rows / 4) * 16);
     const { i32 } = columns;
     for (let i = 0; i < count; i++) i32[at / 4 + rows[i]!] = (before === 0 ? 0 : i32[before / 4 + rows[i]!]!) + scores[i]!;
     i32[word] = at;
   }
 
-  #write(info: PodInfo, at: number, topology: TopologyRules | undefined, own: OwnVerdict | undefined): void {
+  #write(info: PodInfo, at: number, topology: TopologyRules | undefined, pluginResults: PluginResults | undefined): void {
     const { columns } = this.#cache;
     const { spec } = info.pod;
     const { profile } = info;
     const tolerations = spec.tolerations ?? [];
     const taints = this.#taintTable(tolerations, profile.on.filter.has("TaintToleration"));
-    const name = this.#narrows && !own ? onlyNode(info) : undefined;
+    const name = this.#checksPinnedOnly && !pluginResults ? pinnedNode(info) : undefined;
     const only = name === undefined ? undefined : this.#cache.node(name);
     const fits = only?.node && matchesRequired(spec, only.node) && matchesAffinity(profile.addedAffinity, only.node);
-    const mask = name === undefined ? this.#mask(info, topology, own) : 0;
+    const mask = name === undefined ? this.#mask(info, topology, pluginResults) : 0;
     const preferred = this.#preferences(spec, profile);
-    const extra = this.#extra(info, own);
-    // The views may have been replaced up to here, and are not after it.
+    const extra = this.#extra(info, pluginResults);
+    // Read the views only now, because the allocations above may have replaced them.
     const { i32, f64 } = columns;
     const word = at / 4;
     i32[word + L.POD_RANDOM] = Math.floor(this.#random() * 2 ** 32);
@@ -170,21 +170,21 @@ export class Cycle {
       this.#preferred.clear();
       this.#generation = this.#cache.generation;
     }
-    for (const kept of [this.#affinity, this.#preferred, this.#taints]) if (kept.size > MAX_KEPT) kept.clear();
+    for (const kept of [this.#affinity, this.#preferred, this.#taints]) if (kept.size > MAX_CACHED) kept.clear();
   }
 
-  /** Puts a table into the kernel's memory once a batch. */
-  #place(key: string, bytes: Uint8Array): number {
+  /** Copies a table into the kernel's memory, once per batch. */
+  #writeTable(key: string, bytes: Uint8Array): number {
     let at = this.#offsets.get(key);
     if (at === undefined) {
-      at = this.#cache.columns.take(Math.max(4, Math.ceil(bytes.byteLength / 16) * 16));
+      at = this.#cache.columns.allocate(Math.max(4, Math.ceil(bytes.byteLength / 16) * 16));
       this.#cache.columns.u8.set(bytes, at);
       this.#offsets.set(key, at);
     }
     return at;
   }
 
-  /** `filters`: a taint that the pod does not tolerate keeps it away. */
+  /** `filters` is whether an untolerated taint rejects the node. */
   #taintTable(tolerations: readonly coreV1.Toleration[], filters: boolean): number {
     const sets = this.#cache.columns.taintSets;
     if (sets.length === 1) return 0;
@@ -194,7 +194,7 @@ export class Cycle {
       table = Int32Array.from(sets, (set) => (filters && untolerated(set, tolerations) ? L.TAINT_UNTOLERATED : disliked(set, tolerations)));
       this.#taints.set(key, table);
     }
-    return this.#place(`taints ${key}`, bytesOf(table));
+    return this.#writeTable(`taints ${key}`, bytesOf(table));
   }
 
   #perRow<A extends Uint8Array | Int32Array>(into: A, value: (at: NodeInfo) => number): A {
@@ -210,13 +210,13 @@ export class Cycle {
     const matches = ({ node }: NodeInfo) => (node && fits(node) ? 0 : MASK_AFFINITY);
     const named = spec && namedNodes(spec);
     if (named) {
-      // Each pod of a DaemonSet names its own: all others need not be looked at, nor the answer be kept.
-      const own = new Uint8Array(this.#cache.columns.rows).fill(MASK_AFFINITY);
+      // Each DaemonSet pod names a different node, so evaluate only that node, and do not cache the result.
+      const mask = new Uint8Array(this.#cache.columns.rows).fill(MASK_AFFINITY);
       for (const name of named) {
         const at = this.#cache.node(name);
-        if (at) own[at.row] = matches(at);
+        if (at) mask[at.row] = matches(at);
       }
-      return own;
+      return mask;
     }
     let bytes = this.#affinity.get(key);
     if (!bytes) {
@@ -236,19 +236,19 @@ export class Cycle {
     return { key, bytes: this.#affinityBytes(isOn ? spec : undefined, features, profile, key) };
   }
 
-  #mask(info: PodInfo, topology: TopologyRules | undefined, verdict: OwnVerdict | undefined): number {
+  #mask(info: PodInfo, topology: TopologyRules | undefined, pluginResults: PluginResults | undefined): number {
     const found = this.#affinityOf(info);
     const affinity = found?.bytes;
-    if (independent(info) && !topology?.mask && !verdict) return found ? this.#place(`mask ${found.key}`, found.bytes) : 0;
-    const own = affinity ? affinity.slice() : new Uint8Array(this.#cache.columns.rows);
-    if (!independent(info)) for (const at of this.#cache.nodes()) own[at.row]! |= crowded(info, at);
+    if (usesOnlyColumns(info) && !topology?.mask && !pluginResults) return found ? this.#writeTable(`mask ${found.key}`, found.bytes) : 0;
+    const mask = affinity ? affinity.slice() : new Uint8Array(this.#cache.columns.rows);
+    if (!usesOnlyColumns(info)) for (const at of this.#cache.nodes()) mask[at.row]! |= conflictMask(info, at);
     const needs = info.hasClaims ? this.#volumes?.needs(info.pod, info.profile.on.filter) : undefined;
-    if (needs) for (const at of this.#cache.nodes()) if (at.node && needs.refusal(at.node) !== undefined) own[at.row]! |= MASK_VOLUMES;
+    if (needs) for (const at of this.#cache.nodes()) if (at.node && needs.rejection(at.node) !== undefined) mask[at.row]! |= MASK_VOLUMES;
     const limits = info.hasClaims ? this.#volumes?.limits(info.pod, info.profile) : undefined;
-    if (limits) for (const at of this.#cache.nodes()) if (limits(at)) own[at.row]! |= MASK_LIMITS;
-    topology?.mask?.(own, MASK_TOPOLOGY);
-    if (verdict) for (let row = 0; row < own.length; row++) if (!verdict.left[row]) own[row]! |= MASK_OWN;
-    return this.#place(`mask of ${info.key}`, own);
+    if (limits) for (const at of this.#cache.nodes()) if (limits(at)) mask[at.row]! |= MASK_LIMITS;
+    topology?.mask?.(mask, MASK_TOPOLOGY);
+    if (pluginResults) for (let row = 0; row < mask.length; row++) if (!pluginResults.feasible[row]) mask[row]! |= MASK_PLUGINS;
+    return this.#writeTable(`mask of ${info.key}`, mask);
   }
 
   #preferences(spec: coreV1.PodSpec, { addedAffinity }: Profile): number {
@@ -262,20 +262,20 @@ export class Cycle {
       );
       this.#preferred.set(key, weights);
     }
-    return this.#place(`preferred ${key}`, bytesOf(weights));
+    return this.#writeTable(`preferred ${key}`, bytesOf(weights));
   }
 
-  #extra(info: PodInfo, own: OwnVerdict | undefined): number {
+  #extra(info: PodInfo, pluginResults: PluginResults | undefined): number {
     const { profile } = info;
     const weight = profile.weight("ImageLocality");
     const key = `images ${weight} ${imagesOf(info).join(" ")}`;
     const { storageShape } = profile;
     const needs = info.hasClaims && storageShape ? this.#volumes?.needs(info.pod, profile.on.filter) : undefined;
-    const alone = own !== undefined || needs !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
+    const alone = pluginResults !== undefined || needs !== undefined || profile.fit !== undefined || profile.balanced !== undefined;
     const placed = alone ? undefined : this.#offsets.get(key);
     if (placed !== undefined) return placed;
     const images = weight === 0 ? undefined : imageScores(info, this.#cache);
-    if (!alone) return images ? this.#place(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight))) : 0;
+    if (!alone) return images ? this.#writeTable(key, bytesOf(weight === 1 ? images : images.map((s) => s * weight))) : 0;
     const { columns } = this.#cache;
     const sums = new Int32Array(columns.rows);
     const add = (factor: number, score: (row: number) => number) => {
@@ -287,20 +287,20 @@ export class Cycle {
     if (needs)
       for (const { node, row } of this.#cache.nodes())
         if (node) sums[row]! += profile.weight("VolumeBinding") * capacityScore(needs.utilization(node), storageShape!);
-    if (own) add(1, (row) => own.scores[row] ?? 0);
-    return this.#place(`scores for ${info.key}`, bytesOf(sums));
+    if (pluginResults) add(1, (row) => pluginResults.scores[row] ?? 0);
+    return this.#writeTable(`scores for ${info.key}`, bytesOf(sums));
   }
 }
 
-/** Pods for whom the same terms hold, and who count for them alike. */
+/** Pods with the same key have the same terms, and match the same terms. */
 function templateOf({ metadata: { namespace, labels, ownerReferences }, spec }: coreV1.Pod): string {
   const owner = ownerReferences?.find((o) => o.controller)?.uid;
   const { affinity, topologySpreadConstraints, nodeSelector, tolerations } = spec;
   return JSON.stringify([namespace, labels, owner, affinity, topologySpreadConstraints, nodeSelector, tolerations, spec.schedulerName]);
 }
 
-/** The node that the pod names, if it is one. */
-function onlyNode({ pod: { spec }, profile }: PodInfo): string | undefined {
+/** The only node that the pod's affinity allows by name, if there is one. */
+function pinnedNode({ pod: { spec }, profile }: PodInfo): string | undefined {
   if (!spec.affinity?.nodeAffinity || !profile.on.filter.has("NodeAffinity")) return undefined;
   const named = namedNodes(spec);
   return named?.size === 1 ? [...named][0] : undefined;
@@ -308,18 +308,19 @@ function onlyNode({ pod: { spec }, profile }: PodInfo): string | undefined {
 
 const bytesOf = (table: Int32Array) => new Uint8Array(table.buffer, table.byteOffset, table.byteLength);
 
-/** Whether the kernel sees all that other pods may take from it. */
-const independent = (info: PodInfo) => info.ports.length === 0 && info.usage.others.length === 0 && !info.hasClaims;
+/** Whether the kernel's columns cover everything for which the pod competes with other pods. */
+const usesOnlyColumns = (info: PodInfo) => info.ports.length === 0 && info.usage.others.length === 0 && !info.hasClaims;
 
-/** Whether it scores nodes only by what the kernel keeps up to date. */
-const isUsual = ({ fit, balanced, plain }: Profile) => !fit && !balanced && plain;
+/** Whether all scores come from data that the kernel keeps up to date during a batch. */
+const usesKernelScoring = ({ fit, balanced, kernelOnly: plain }: Profile) => !fit && !balanced && plain;
 
-/** Mask bits for what other pods of the node have taken. */
-export function crowded(info: PodInfo, at: NodeInfo): number {
+/** The mask bits for host ports and slotless resources that the node's pods already use. */
+export function conflictMask(info: PodInfo, at: NodeInfo): number {
   let mask = 0;
   if (info.ports.length > 0) {
     for (const other of at.pods.values()) if (info.ports.some((a) => other.ports.some((b) => portsConflict(a, b)))) mask |= MASK_PORTS;
   }
-  for (const [name, wanted] of ownOthers(info)) if ((at.others.get(name) ?? 0) - usedOther(at, name) < wanted) mask |= MASK_RESOURCES;
+  for (const [name, wanted] of slotlessRequests(info))
+    if ((at.others.get(name) ?? 0) - slotlessUsage(at, name) < wanted) mask |= MASK_RESOURCES;
   return mask;
 }

@@ -69,9 +69,9 @@ test.each([
   ["not eligible due to preemptionPolicy=Never", 9, { preemptionPolicy: "Never" }],
 ] as const)("a resize waits for room: %s", async (why, priority, spec) => {
   await using c = await clusterOf("1.38", node("n"), running("low", "3", 1), deferred("p", "2", priority, spec));
-  const said = await warning(c);
-  expect(said).toContain("0/1 nodes are available: 1 Insufficient cpu.");
-  expect(said).toContain(why);
+  const message = await warning(c);
+  expect(message).toContain("0/1 nodes are available: 1 Insufficient cpu.");
+  expect(message).toContain(why);
   expect(await staying(c)).toEqual(["low", "p"]);
   await c.remove("low");
   await evaluation(c, "p");

@@ -1,11 +1,9 @@
-// Domains of a topology, such as zones: the values that nodes have for a label,
-// as small integers by row.
+// Numbers the domains of a topology, such as zones, and maps each row to its domain.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Cache } from "./cache.ts";
 import type { Scope } from "./pod-counts.ts";
 
-/** Scopes kept over cycles. */
-const MAX_KEPT = 256;
+const MAX_CACHED_SCOPES = 256;
 
 export class Domains {
   readonly #cache: Cache;
@@ -17,9 +15,9 @@ export class Domains {
     this.#cache = cache;
   }
 
-  /** To be called before a pod is looked at: what scopes and counts told of other nodes is void. */
+  /** Call this before evaluating a pod. It drops the cached scopes and counts if nodes have changed. */
   refresh(): void {
-    if (this.#generation === this.#cache.generation && this.#all.size + this.#some.size <= MAX_KEPT) return;
+    if (this.#generation === this.#cache.generation && this.#all.size + this.#some.size <= MAX_CACHED_SCOPES) return;
     this.#generation = this.#cache.generation;
     this.#all.clear();
     this.#some.clear();
@@ -45,8 +43,8 @@ export class Domains {
     return scope;
   }
 
-  /** Those of them that count. `key` tells apart what `counts` says. Domains have the numbers that all() gives them. */
-  some(topologyKey: string, key: string, counts: (node: coreV1.Node) => boolean): Scope {
+  /** The nodes of `all` that pass `includes`, with the same domain numbers. `key` identifies `includes` in the cache. */
+  some(topologyKey: string, key: string, includes: (node: coreV1.Node) => boolean): Scope {
     const name = JSON.stringify([topologyKey, key]);
     let scope = this.#some.get(name);
     if (!scope) {
@@ -55,7 +53,7 @@ export class Domains {
       const present = new Set<number>();
       for (const { row, node } of this.#cache.nodes()) {
         if (domainOf[row]! < 0) continue;
-        if (node && counts(node)) present.add(domainOf[row]!);
+        if (node && includes(node)) present.add(domainOf[row]!);
         else domainOf[row] = -1;
       }
       scope = { domainOf, size: all.size, present: [...present] };

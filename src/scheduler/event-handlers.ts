@@ -1,5 +1,5 @@
-// What the cluster tells the scheduler: nodes and bound pods go to the cache, others to
-// the queue, and what may give a waiting pod its place is told as an event.
+// The informers' event handlers. Nodes and bound pods go to the cache, pending pods to the queue, and changes that may
+// make a pod schedulable become cluster events.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { awaitsEvaluation } from "../api/rules/deferred-resize.ts";
 import { isTerminal } from "../api/rules/pods.ts";
@@ -9,14 +9,14 @@ import { evaluatesResizes, resizeInfo } from "./deferred-resize.ts";
 import type { Devices } from "./devices/mod.ts";
 import type { Profile } from "./framework/profile.ts";
 import { type ClusterEvent, nodeEvents, podEvents } from "./hints.ts";
+import type { SchedulerInformers } from "./informers.ts";
 import type { Namespaces } from "./namespaces.ts";
 import type { Nominator } from "./nominator.ts";
 import { podInfo, podKey } from "./pod-info.ts";
 import type { Preemptions } from "./preemption.ts";
 import type { SchedulingQueue } from "./queue.ts";
-import type { Sources } from "./sources.ts";
 
-export interface EventHandlersParts {
+export interface EventHandlersOptions {
   cache: Cache;
   queue: SchedulingQueue;
   nominator: Nominator;
@@ -26,81 +26,81 @@ export interface EventHandlersParts {
   devices: Devices;
   clock: Clock;
   event(event: ClusterEvent): void;
-  /** There is a pod to place. */
+  /** Wakes the scheduling loop. */
   wake(): void;
 }
 
 export class EventHandlers {
-  readonly #parts: EventHandlersParts;
+  readonly #options: EventHandlersOptions;
   readonly #evaluatesResizes: boolean;
 
-  constructor(parts: EventHandlersParts) {
-    this.#parts = parts;
-    this.#evaluatesResizes = [...parts.profiles.values()].some(evaluatesResizes);
+  constructor(options: EventHandlersOptions) {
+    this.#options = options;
+    this.#evaluatesResizes = [...options.profiles.values()].some(evaluatesResizes);
   }
 
-  /** Hears of all that is there and of each change. Returns what ends that. */
-  follow(sources: Sources): (() => void)[] {
-    const { event, devices } = this.#parts;
-    const known = this.#parts.namespaces;
+  /** Returns functions that remove the handlers. */
+  addAllEventHandlers(sources: SchedulerInformers): (() => void)[] {
+    const { event, devices } = this.#options;
+    const known = this.#options.namespaces;
     const { nodes, pods, namespaces, claims, volumes, classes, drivers, capacities, csiNodes, attachments } = sources;
-    const namespaceSeen = (namespace: coreV1.Namespace) => {
+    const onNamespace = (namespace: coreV1.Namespace) => {
       if (known.set(namespace)) event({ resource: "namespace" });
     };
-    const claimSeen = (claim: coreV1.PersistentVolumeClaim) => event({ resource: "claim", claim });
-    const volumeSeen = () => event({ resource: "volume" });
+    const onClaim = (claim: coreV1.PersistentVolumeClaim) => event({ resource: "claim", claim });
+    const onStorage = () => event({ resource: "volume" });
     // Which plugins a pending pod needs depends on the classes that provide its extended resources.
-    const deviceClassSeen = () => {
-      for (const pod of pods.lister.list()) if (!pod.spec.nodeName && !isTerminal(pod)) this.#podSeen(pod, pod);
+    const onDeviceClass = () => {
+      for (const pod of pods.lister.list()) if (!pod.spec.nodeName && !isTerminal(pod)) this.#podUpdated(pod, pod);
     };
     return [
       nodes.on({
         add: (node) => this.#nodeAdded(node),
         update: (before, node) => this.#nodeUpdated(before, node),
-        delete: (node) => this.#nodeGone(node),
+        delete: (node) => this.#nodeDeleted(node),
       }),
       pods.on({
-        add: (pod) => this.#podSeen(undefined, pod),
-        update: (before, pod) => this.#podSeen(before, pod),
-        delete: (pod) => this.#podGone(pod),
+        add: (pod) => this.#podUpdated(undefined, pod),
+        update: (before, pod) => this.#podUpdated(before, pod),
+        delete: (pod) => this.#podDeleted(pod),
       }),
       namespaces.on({
-        add: namespaceSeen,
-        update: (_, namespace) => namespaceSeen(namespace),
+        add: onNamespace,
+        update: (_, namespace) => onNamespace(namespace),
         delete: (namespace) => known.delete(namespace),
       }),
-      claims.on({ add: claimSeen, update: (_, claim) => claimSeen(claim) }),
-      volumes.on({ add: volumeSeen, update: volumeSeen }),
-      classes.on({ add: volumeSeen, update: volumeSeen }),
-      drivers.on({ update: volumeSeen, delete: volumeSeen }),
-      capacities.on({ add: volumeSeen, update: volumeSeen }),
-      csiNodes.on({ add: volumeSeen, update: volumeSeen }),
-      attachments.on({ delete: volumeSeen }),
-      sources.deviceClasses.on({ add: deviceClassSeen, update: deviceClassSeen, delete: deviceClassSeen }),
-      ...devices.follow(sources, event),
+      claims.on({ add: onClaim, update: (_, claim) => onClaim(claim) }),
+      volumes.on({ add: onStorage, update: onStorage }),
+      classes.on({ add: onStorage, update: onStorage }),
+      drivers.on({ update: onStorage, delete: onStorage }),
+      capacities.on({ add: onStorage, update: onStorage }),
+      csiNodes.on({ add: onStorage, update: onStorage }),
+      attachments.on({ delete: onStorage }),
+      sources.deviceClasses.on({ add: onDeviceClass, update: onDeviceClass, delete: onDeviceClass }),
+      ...devices.addEventHandlers(sources, event),
     ];
   }
 
   #nodeAdded(node: coreV1.Node): void {
-    const { cache, event } = this.#parts;
+    const { cache, event } = this.#options;
     cache.setNode(node);
     event({ resource: "node", change: "added", node });
   }
 
   #nodeUpdated(before: coreV1.Node, node: coreV1.Node): void {
-    const { cache, event } = this.#parts;
+    const { cache, event } = this.#options;
     cache.setNode(node);
     for (const change of nodeEvents(before, node)) event(change);
   }
 
-  #nodeGone(node: coreV1.Node): void {
-    const { cache, event } = this.#parts;
+  #nodeDeleted(node: coreV1.Node): void {
+    const { cache, event } = this.#options;
     cache.removeNode(node.metadata.name!);
     event({ resource: "node", change: "removed", node });
   }
 
-  #podSeen(before: coreV1.Pod | undefined, pod: coreV1.Pod): void {
-    const { cache, queue, nominator, profiles, devices, clock, event, wake } = this.#parts;
+  #podUpdated(before: coreV1.Pod | undefined, pod: coreV1.Pod): void {
+    const { cache, queue, nominator, profiles, devices, clock, event, wake } = this.#options;
     const key = podKey(pod);
     if (pod.spec.nodeName || isTerminal(pod)) {
       if (!this.#evaluatesResizes || !this.#queueResize(pod)) queue.remove(key);
@@ -115,7 +115,7 @@ export class EventHandlers {
       if (nominator.remove(key)) event({ resource: "pod", change: "removed", pod });
       return;
     }
-    // Its binding is on the way.
+    // The pod is being bound.
     if (cache.isAssumed(key)) return;
     const info = podInfo(pod, cache.columns, devices.profileFor(pod, profile));
     const freed = nominator.observe(before?.status?.nominatedNodeName, info);
@@ -127,7 +127,7 @@ export class EventHandlers {
   /** Returns whether the pod is in the queue for a deferred resize. */
   #queueResize(pod: coreV1.Pod): boolean {
     if (!awaitsEvaluation(pod) || isTerminal(pod) || pod.metadata.deletionTimestamp) return false;
-    const { cache, queue, profiles, clock, wake } = this.#parts;
+    const { cache, queue, profiles, clock, wake } = this.#options;
     const profile = profiles.get(pod.spec.schedulerName || "default-scheduler");
     if (!profile || !evaluatesResizes(profile)) return false;
     const info = resizeInfo(pod, cache.columns, profile);
@@ -138,8 +138,8 @@ export class EventHandlers {
     return true;
   }
 
-  #podGone(pod: coreV1.Pod): void {
-    const { cache, queue, nominator, preemptions, event } = this.#parts;
+  #podDeleted(pod: coreV1.Pod): void {
+    const { cache, queue, nominator, preemptions, event } = this.#options;
     const key = podKey(pod);
     queue.remove(key);
     const nominated = nominator.remove(key);

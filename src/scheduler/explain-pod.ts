@@ -1,4 +1,4 @@
-// Explains a pod by what a cluster has at the moment.
+// Explains a pod's scheduling against a snapshot of a live cluster.
 import { gatesOf } from "../api/features/gates.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import type { StatusError } from "../api/status.ts";
@@ -6,17 +6,20 @@ import { realClock } from "../client/clock.ts";
 import { InformerFactory } from "../client/informer.ts";
 import { Cache } from "./cache.ts";
 import { Devices } from "./devices/mod.ts";
-import { withOwnClaims } from "./devices/preview.ts";
+import { withGeneratedClaims } from "./devices/preview.ts";
 import { type Explanation, explain } from "./explain.ts";
 import { profilesOf } from "./framework/profile.ts";
+import { SchedulerInformers } from "./informers.ts";
 import { Namespaces } from "./namespaces.ts";
-import { stateOf } from "./own-plugins.ts";
+import { stateOf } from "./plugin-runner.ts";
 import type { SchedulerOptions } from "./scheduler.ts";
-import { Sources } from "./sources.ts";
 import { Topology } from "./topology.ts";
 import { Volumes } from "./volumes.ts";
 
-/** @throws {StatusError} where the user may not read what has a say, and Error for a configuration without a profile for the pod */
+/**
+ * @throws {StatusError} if the user may not list a resource that the scheduler reads
+ * @throws {Error} if the configuration has no profile for the pod
+ */
 export async function explainPod(
   pod: core.Pod,
   {
@@ -26,31 +29,31 @@ export async function explainPod(
     ...features
   }: Pick<SchedulerOptions, "configuration" | "plugins" | "transport" | "featureGates" | "kubernetesVersion">,
 ): Promise<Explanation> {
-  const wanted = pod.spec.schedulerName || "default-scheduler";
+  const schedulerName = pod.spec.schedulerName || "default-scheduler";
   const gates = gatesOf(features);
   const cache = new Cache();
   const nodes = () => Array.from(cache.nodes()).flatMap((at) => (at.node ? [stateOf(at)] : []));
   const profiles = profilesOf(configuration, { plugins, handle: { transport, nodes }, gates });
-  const profile = profiles.get(wanted);
+  const profile = profiles.get(schedulerName);
   if (!profile)
     throw new Error(
-      `no profile is known for schedulerName ${JSON.stringify(wanted)}: pass that scheduler's configuration file with --config`,
+      `no profile is known for schedulerName ${JSON.stringify(schedulerName)}: pass that scheduler's configuration file with --config`,
     );
-  const refused = Promise.withResolvers<never>();
-  await using informers = new InformerFactory(transport, { onForbidden: (error: StatusError) => refused.reject(error) });
-  const sources = new Sources(informers, gates);
+  const forbidden = Promise.withResolvers<never>();
+  await using informers = new InformerFactory(transport, { onForbidden: (error: StatusError) => forbidden.reject(error) });
+  const sources = new SchedulerInformers(informers, gates);
   informers.start();
-  await Promise.race([sources.synced(), refused.promise]);
+  await Promise.race([sources.synced(), forbidden.promise]);
   for (const node of sources.nodes.lister.list()) cache.setNode(node);
   for (const other of sources.pods.lister.list()) cache.setPod(other);
   const namespaces = new Namespaces();
   for (const namespace of sources.namespaces.lister.list()) namespaces.set(namespace);
-  const asked = await withOwnClaims(pod, sources.devices.claims, transport);
+  const simulated = await withGeneratedClaims(pod, sources.devices.claims, transport);
   const devices = new Devices(
-    { ...sources.devices, claims: asked.claims },
+    { ...sources.devices, claims: simulated.claims },
     { transport, gates, clock: realClock, explains: true, warn() {} },
   );
-  return explain(asked.pod, devices.profileFor(pod, profile), {
+  return explain(simulated.pod, devices.profileFor(pod, profile), {
     cache,
     topology: new Topology(cache, { groups: sources.groups, namespaces, claims: sources.claims.lister }),
     volumes: new Volumes(sources.storage),

@@ -11,7 +11,7 @@ import { Volumes } from "./volumes.ts";
 
 const seed = Number(process.env.KUBUN_SEED ?? 1);
 
-function around(nodes: readonly coreV1.Node[], pods: readonly coreV1.Pod[] = []) {
+function contextFor(nodes: readonly coreV1.Node[], pods: readonly coreV1.Pod[] = []) {
   const cache = new Cache();
   for (const n of nodes) cache.setNode(n);
   for (const p of pods) cache.setPod(p);
@@ -27,7 +27,7 @@ function around(nodes: readonly coreV1.Node[], pods: readonly coreV1.Pod[] = [])
   return { cache, volumes, topology: new Topology(cache) };
 }
 
-test("the scores by plugin add up to what the kernel chooses by", async () => {
+test("the plugins' scores add up to the kernel's total", async () => {
   const cores = fc.constantFrom("1", "2", "4", "7");
   const nodes = fc.array(
     fc.record({
@@ -71,7 +71,7 @@ test("the scores by plugin add up to what the kernel chooses by", async () => {
           ...(wish.spread ? { topologySpreadConstraints: [{ ...term, maxSkew: 1, whenUnsatisfiable: "ScheduleAnyway" as const }] } : {}),
         },
       });
-      const state = around(all, placed);
+      const state = contextFor(all, placed);
       for (const { name, total } of (await explain(incoming, defaultProfile, state)).nodes)
         expect([name, total ?? -1]).toEqual([name, state.cache.columns.score(state.cache.node(name)!.row)]);
     }),
@@ -79,8 +79,8 @@ test("the scores by plugin add up to what the kernel chooses by", async () => {
   );
 });
 
-test("every filter that refuses a node is named, also for a pod that is there", async () => {
-  const state = around(
+test("every filter that rejects a node is named, also for a pod that is already bound", async () => {
+  const state = contextFor(
     [node("full", { cpu: "1", unschedulable: true }), node("here", { cpu: "1" })],
     [pod("big", { requests: { cpu: "1" }, spec: { nodeName: "full" } })],
   );

@@ -1,15 +1,15 @@
-// What the scheduler thinks of every node for a pod, plugin by plugin.
+// Computes each plugin's filter result and score for a pod on every node.
 import type * as core from "../api/gen/core/v1.ts";
 import { preference } from "../api/rules/node-affinity.ts";
 import { disliked } from "../api/rules/taints.ts";
 import type { Cache } from "./cache.ts";
 import { Cycle } from "./cycle.ts";
-import { type Refusal, refusals } from "./diagnosis.ts";
+import { type Rejection, rejections } from "./diagnosis.ts";
 import type { Attempt } from "./framework/plugin.ts";
-import { type Profile, usualFit } from "./framework/profile.ts";
+import { defaultFit, type Profile } from "./framework/profile.ts";
 import { imageScores } from "./image-locality.ts";
 import type { NodeInfo } from "./node-info.ts";
-import { askedRefusal, newAttempt, ownScores, stateOf } from "./own-plugins.ts";
+import { newAttempt, prepareAndFilter, runScorePlugin, stateOf } from "./plugin-runner.ts";
 import { type PodInfo, podInfo, podKey } from "./pod-info.ts";
 import { balanceScore, capacityScore, fitScore } from "./resource-scores.ts";
 import type { Topology, TopologyRules } from "./topology.ts";
@@ -19,47 +19,47 @@ export interface ExplainedNode {
   name: string;
   /** The pod is on it. */
   current: boolean;
-  /** By plugin; empty when it would take the pod. */
+  /** Empty if the node is feasible. */
   refused: { plugin: string; reason: string }[];
-  /** From 0 to 100 by plugin, for nodes that would take the pod. */
+  /** Each plugin's score from 0 to 100, if the node is feasible. */
   scores: Record<string, number>;
-  /** The sum of the scores by their weights; undefined for a node that refuses. */
+  /** The weighted sum of the scores. Undefined if the node is infeasible. */
   total: number | undefined;
 }
 
 export interface Explanation {
   pod: string;
   schedulerName: string;
-  /** Why no node is even looked at. */
+  /** The reason, if PreFilter rejected the pod. */
   nowhere: string | undefined;
   /** Plugins that filter, in their order. */
   filters: string[];
   /** How much each plugin's score counts. */
   weights: Record<string, number>;
-  /** The best first, then those that refuse. */
+  /** Sorted by score, with infeasible nodes last. */
   nodes: ExplainedNode[];
 }
 
-export interface Around {
+export interface ExplainContext {
   cache: Cache;
   topology: Topology;
   volumes: Volumes;
 }
 
-interface Part {
+interface PluginScores {
   plugin: string;
   /** In the order of the nodes. */
   scores: ArrayLike<number>;
 }
 
-/** Each value as a part of the largest, from 0 to 100; all 0 without any. */
+/** Scales the values so that the largest is 100. */
 function normalized(values: readonly number[]): number[] {
-  const most = Math.max(0, ...values);
-  return values.map((v) => (most === 0 ? 0 : Math.trunc((100 * v) / most)));
+  const max = Math.max(0, ...values);
+  return values.map((v) => (max === 0 ? 0 : Math.trunc((100 * v) / max)));
 }
 
-/** `attempt`: undefined where the plugins of the profile's own were not asked about nodes. */
-function partsOf(
+/** `attempt` is undefined if a framework plugin's PreFilter rejected the pod. */
+function scoreByPlugin(
   info: PodInfo,
   nodes: readonly NodeInfo[],
   {
@@ -68,7 +68,7 @@ function partsOf(
     attempt,
     needs,
   }: { cache: Cache; needs: VolumeNeeds | undefined; topology: TopologyRules | undefined; attempt: Attempt | undefined },
-): Part[] {
+): PluginScores[] {
   const { profile, pod } = info;
   const { storageShape } = profile;
   const { columns } = cache;
@@ -77,23 +77,23 @@ function partsOf(
   const preferred = ({ node }: NodeInfo) => preference(pod.spec.affinity?.nodeAffinity, node!) + preference(profile.addedAffinity, node!);
   const balance = info.bestEffort && !profile.balanced ? () => 0 : balanceScore(profile.balanced ?? ["cpu", "memory"], info, columns);
   const taints = normalized(nodes.map(({ node }) => disliked(node!.spec?.taints ?? [], pod.spec.tolerations ?? [])));
-  if (attempt && nodes.length > 0) for (const { plugin } of profile.own.preScore) plugin.preScore!(attempt, nodes.map(stateOf));
+  if (attempt && nodes.length > 0) for (const { plugin } of profile.plugins.preScore) plugin.preScore!(attempt, nodes.map(stateOf));
   return [
     { plugin: "TaintToleration", scores: taints.map((part) => 100 - part) },
     { plugin: "NodeAffinity", scores: normalized(nodes.map(preferred)) },
-    { plugin: "NodeResourcesFit", scores: by(fitScore(profile.fit ?? usualFit, info, columns)) },
+    { plugin: "NodeResourcesFit", scores: by(fitScore(profile.fit ?? defaultFit, info, columns)) },
     ...(needs && storageShape
       ? [{ plugin: "VolumeBinding", scores: nodes.map(({ node }) => capacityScore(needs.utilization(node!), storageShape)) }]
       : []),
     ...(topology?.scoresOf(Int32Array.from(nodes, ({ row }) => row)) ?? []),
     { plugin: "NodeResourcesBalancedAllocation", scores: by(balance) },
     { plugin: "ImageLocality", scores: by((row) => images?.[row] ?? 0) },
-    ...(attempt ? profile.own.score.map((own) => ({ plugin: own.name, scores: ownScores(own, attempt, nodes) })) : []),
+    ...(attempt ? profile.plugins.score.map((custom) => ({ plugin: custom.name, scores: runScorePlugin(custom, attempt, nodes) })) : []),
   ].filter(({ plugin }) => profile.weight(plugin) > 0);
 }
 
-/** A pod that has a node already is looked at as if it had none, and were to come again. */
-export async function explain(pod: core.Pod, profile: Profile, { cache, topology, volumes }: Around): Promise<Explanation> {
+/** A bound pod is evaluated as if it were pending. */
+export async function explain(pod: core.Pod, profile: Profile, { cache, topology, volumes }: ExplainContext): Promise<Explanation> {
   const here = pod.spec.nodeName;
   cache.removePod(podKey(pod));
   const { nodeName: _, ...spec } = pod.spec;
@@ -102,35 +102,40 @@ export async function explain(pod: core.Pod, profile: Profile, { cache, topology
   const rules = topology.rules(info);
   const needs = info.hasClaims ? volumes.needs(info.pod, profile.on.filter) : undefined;
   const limits = info.hasClaims ? volumes.limits(info.pod, profile) : undefined;
-  const nodes = [...cache.nodes()].filter((at) => at.node);
+  const nodes = [...cache.nodes()].filter((nodeInfo) => nodeInfo.node);
   const attempt = newAttempt(info);
-  let never: string | undefined;
-  for (const { plugin } of profile.own.preFilter) never ??= await plugin.preFilter!(attempt);
-  const refused = new Map<NodeInfo, Refusal[]>();
-  for (const at of nodes) {
-    const own = never === undefined ? await askedRefusal(info, attempt, at) : undefined;
-    refused.set(at, [...refusals(info, at, cache, { volumes: needs, limits, topology: rules }), ...(own ? [own] : [])]);
+  let preFilterReason: string | undefined;
+  for (const { plugin } of profile.plugins.preFilter) preFilterReason ??= await plugin.preFilter!(attempt);
+  const refused = new Map<NodeInfo, Rejection[]>();
+  for (const nodeInfo of nodes) {
+    const custom = preFilterReason === undefined ? await prepareAndFilter(info, attempt, nodeInfo) : undefined;
+    refused.set(nodeInfo, [...rejections(info, nodeInfo, cache, { volumes: needs, limits, topology: rules }), ...(custom ? [custom] : [])]);
   }
-  const left = nodes.filter((at) => refused.get(at)!.length === 0).sort((a, b) => a.row - b.row);
-  const parts = partsOf(info, left, { cache, needs, topology: rules, attempt: never === undefined ? attempt : undefined });
-  const places = new Map(left.map((at, i) => [at, i]));
-  const explained = nodes.map((at): ExplainedNode => {
-    const place = places.get(at) ?? -1;
-    const scores = place < 0 ? [] : parts.map(({ plugin, scores: all }) => [plugin, all[place]!] as const);
+  const feasible = nodes.filter((nodeInfo) => refused.get(nodeInfo)!.length === 0).sort((a, b) => a.row - b.row);
+  const pluginScores = scoreByPlugin(info, feasible, {
+    cache,
+    needs,
+    topology: rules,
+    attempt: preFilterReason === undefined ? attempt : undefined,
+  });
+  const indexes = new Map(feasible.map((nodeInfo, i) => [nodeInfo, i]));
+  const explained = nodes.map((nodeInfo): ExplainedNode => {
+    const index = indexes.get(nodeInfo) ?? -1;
+    const scores = index < 0 ? [] : pluginScores.map(({ plugin, scores: all }) => [plugin, all[index]!] as const);
     return {
-      name: at.name,
-      current: at.name === here,
-      refused: refused.get(at)!.flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
+      name: nodeInfo.name,
+      current: nodeInfo.name === here,
+      refused: refused.get(nodeInfo)!.flatMap(({ plugin, reasons }) => reasons.map((reason) => ({ plugin, reason }))),
       scores: Object.fromEntries(scores),
-      total: place < 0 ? undefined : scores.reduce((sum, [plugin, score]) => sum + score * profile.weight(plugin), 0),
+      total: index < 0 ? undefined : scores.reduce((sum, [plugin, score]) => sum + score * profile.weight(plugin), 0),
     };
   });
   return {
     pod: podKey(pod),
     schedulerName: profile.schedulerName,
-    nowhere: needs?.everywhere ?? never,
+    nowhere: needs?.preFilterReason ?? preFilterReason,
     filters: [...profile.on.filter],
-    weights: Object.fromEntries(parts.map(({ plugin }) => [plugin, profile.weight(plugin)])),
+    weights: Object.fromEntries(pluginScores.map(({ plugin }) => [plugin, profile.weight(plugin)])),
     nodes: explained.sort((a, b) => (b.total ?? -1) - (a.total ?? -1) || a.name.localeCompare(b.name)),
   };
 }

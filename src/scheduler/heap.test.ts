@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { Heap } from "./heap.ts";
 
-test("whatever comes and goes, the first of those that are there comes out", () => {
+test("pop returns the smallest item after any pushes and deletes", () => {
   const step = fc.oneof(fc.record({ push: fc.nat(20) }), fc.record({ remove: fc.nat(50) }), fc.constant({ pop: true }));
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), (steps) => {

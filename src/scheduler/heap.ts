@@ -2,7 +2,7 @@
 export class Heap<T> {
   readonly #before: (a: T, b: T) => boolean;
   readonly #items: T[] = [];
-  readonly #at = new Map<T, number>();
+  readonly #indexes = new Map<T, number>();
 
   /** `before(a, b)`: a comes out earlier than b. */
   constructor(before: (a: T, b: T) => boolean) {
@@ -16,11 +16,11 @@ export class Heap<T> {
     return this.#items[0];
   }
   has(item: T): boolean {
-    return this.#at.has(item);
+    return this.#indexes.has(item);
   }
 
   push(item: T): void {
-    this.#up(this.#items.length, item);
+    this.#siftUp(this.#items.length, item);
   }
 
   pop(): T | undefined {
@@ -30,44 +30,42 @@ export class Heap<T> {
   }
 
   delete(item: T): boolean {
-    const at = this.#at.get(item);
-    if (at === undefined) return false;
-    this.#at.delete(item);
+    const index = this.#indexes.get(item);
+    if (index === undefined) return false;
+    this.#indexes.delete(item);
     const last = this.#items.pop()!;
     if (last === item) return true;
-    const parent = this.#items[(at - 1) >> 1];
-    if (at > 0 && this.#before(last, parent!)) this.#up(at, last);
-    else this.#down(at, last);
+    const parent = this.#items[(index - 1) >> 1];
+    if (index > 0 && this.#before(last, parent!)) this.#siftUp(index, last);
+    else this.#siftDown(index, last);
     return true;
   }
 
-  #set(at: number, item: T): void {
-    this.#items[at] = item;
-    this.#at.set(item, at);
+  #set(index: number, item: T): void {
+    this.#items[index] = item;
+    this.#indexes.set(item, index);
   }
 
-  /** Puts an item at a place that is free, or above it. */
-  #up(at: number, item: T): void {
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
+  #siftUp(index: number, item: T): void {
+    while (index > 0) {
+      const parent = (index - 1) >> 1;
       const above = this.#items[parent]!;
       if (!this.#before(item, above)) break;
-      this.#set(at, above);
-      at = parent;
+      this.#set(index, above);
+      index = parent;
     }
-    this.#set(at, item);
+    this.#set(index, item);
   }
 
-  /** Puts an item at a place that is free, or below it. */
-  #down(at: number, item: T): void {
+  #siftDown(index: number, item: T): void {
     const { length } = this.#items;
-    for (let next = 2 * at + 1; next < length; next = 2 * at + 1) {
+    for (let next = 2 * index + 1; next < length; next = 2 * index + 1) {
       if (next + 1 < length && this.#before(this.#items[next + 1]!, this.#items[next]!)) next++;
       const below = this.#items[next]!;
       if (!this.#before(below, item)) break;
-      this.#set(at, below);
-      at = next;
+      this.#set(index, below);
+      index = next;
     }
-    this.#set(at, item);
+    this.#set(index, item);
   }
 }

@@ -11,7 +11,7 @@ import { claimsOf } from "../api/rules/pod-references.ts";
 import { isTerminal } from "../api/rules/pods.ts";
 import { amount, effectiveRequests, podRequests } from "../api/rules/resources.ts";
 import { toleratesUnschedulable, untolerated } from "../api/rules/taints.ts";
-import { affinityTerms, mayMean } from "./affinity-terms.ts";
+import { affinityTerms, termMayMatch } from "./affinity-terms.ts";
 import type { DeviceEvent } from "./devices/model.ts";
 import { type PodInfo, podKey } from "./pod-info.ts";
 import { spreadConstraints } from "./spread-constraints.ts";
@@ -35,22 +35,22 @@ export type Plugin =
 export type ClusterEvent =
   | { resource: "node"; change: "added" | "removed" | "allows resize preemption"; node: coreV1.Node }
   | { resource: "node"; change: "allocatable" | "labels" | "taints" | "features"; node: coreV1.Node; before: coreV1.Node }
-  /** Of pods that have a node. Those that are "leaving" still use what they have. */
+  /** Events of bound pods. A "leaving" pod is terminating, and still holds its resources. */
   | { resource: "pod"; change: "added" | "leaving" | "removed" | "resized"; pod: coreV1.Pod }
   | { resource: "pod"; change: "labels"; pod: coreV1.Pod; before: coreV1.Pod }
   | { resource: "claim"; claim: coreV1.PersistentVolumeClaim }
-  /** A volume, a class of them, or how many a node can have. */
+  /** A change to a PV, a StorageClass or a CSI object. */
   | { resource: "volume" }
   | DeviceEvent
-  /** Other labels, or a new one. */
+  /** A namespace was added or relabeled. */
   | { resource: "namespace" }
   /** Anything may have changed. */
   | { resource: "*" };
 
-type Hint = (pod: coreV1.Pod, event: ClusterEvent) => boolean;
+type QueueingHint = (pod: coreV1.Pod, event: ClusterEvent) => boolean;
 
 const onNode =
-  (changes: readonly string[], helps: (pod: coreV1.Pod, node: coreV1.Node) => boolean): Hint =>
+  (changes: readonly string[], helps: (pod: coreV1.Pod, node: coreV1.Node) => boolean): QueueingHint =>
   (pod, event) =>
     event.resource === "node" && changes.includes(event.change) && helps(pod, event.node);
 
@@ -66,7 +66,7 @@ const any = () => true;
 /** The event changes how many pods, or which nodes, count for one of the pod's constraints. */
 function helpsSpread(pod: coreV1.Pod, event: ClusterEvent): boolean {
   const constraints = spreadConstraints(pod, "DoNotSchedule");
-  // Those of its profile keep it away.
+  // The profile's default constraints rejected the pod.
   if (constraints.length === 0) return event.resource === "node" || event.resource === "pod";
   if (event.resource === "node") {
     const counts = (node: coreV1.Node) => constraints.every((c) => node.metadata.labels?.[c.topologyKey] !== undefined);
@@ -79,25 +79,26 @@ function helpsSpread(pod: coreV1.Pod, event: ClusterEvent): boolean {
   });
 }
 
-/** The event brings a pod that is wanted near, takes away one that is not, or moves a node to other domains. */
+/** Whether the event adds an affinity match, removes an anti-affinity match, or changes a node's domains. */
 function helpsAffinity(pod: coreV1.Pod, event: ClusterEvent): boolean {
-  const { near = [], apart = [] } = affinityTerms(pod) ?? {};
-  if (event.resource === "namespace") return [...near, ...apart].some((t) => t.inNamespace);
+  const { requiredAffinity = [], requiredAntiAffinity = [] } = affinityTerms(pod) ?? {};
+  if (event.resource === "namespace") return [...requiredAffinity, ...requiredAntiAffinity].some((t) => t.inNamespace);
   if (event.resource === "node") {
     if (event.change === "added") return true;
-    // Also terms of pods that run may keep it away from a domain.
+    // Any label may matter, because the terms of existing pods apply too.
     return event.change === "labels";
   }
   if (event.resource !== "pod") return false;
-  const wants = (other: coreV1.Pod) => near.length > 0 && near.every((t) => mayMean(t, other));
+  const wants = (other: coreV1.Pod) => requiredAffinity.length > 0 && requiredAffinity.every((t) => termMayMatch(t, other));
   const avoids = (other: coreV1.Pod) =>
-    apart.some((t) => mayMean(t, other)) || (affinityTerms(other)?.apart.some((t) => mayMean(t, pod)) ?? false);
+    requiredAntiAffinity.some((t) => termMayMatch(t, other)) ||
+    (affinityTerms(other)?.requiredAntiAffinity.some((t) => termMayMatch(t, pod)) ?? false);
   if (event.change === "added") return wants(event.pod);
   if (event.change === "removed") return avoids(event.pod);
   return event.change === "labels" && ((wants(event.pod) && !wants(event.before)) || (avoids(event.before) && !avoids(event.pod)));
 }
 
-const hints: Record<Plugin, Hint> = {
+const queueingHints: Record<Plugin, QueueingHint> = {
   NodeUnschedulable: onNode(
     ["added", "taints"],
     (pod, node) => !node.spec?.unschedulable || toleratesUnschedulable(pod.spec.tolerations ?? []),
@@ -142,29 +143,29 @@ function isElsewhere(event: ClusterEvent, node: string): boolean {
 }
 
 /** Whether a pod that these plugins turned away is worth another try after the event. */
-export function helps({ key, pod, profile }: PodInfo, plugins: ReadonlySet<string>, event: ClusterEvent): boolean {
-  // The place that it has given up is one for others, who would never get it if this pod were tried again each time.
+export function isPodWorthRequeuing({ key, pod, profile }: PodInfo, plugins: ReadonlySet<string>, event: ClusterEvent): boolean {
+  // A pod that frees its own reservation must not be retried for that, or it would starve other pods.
   if (event.resource === "pod" && event.change === "removed" && podKey(event.pod) === key) return false;
   // Only its own node can make room for a resize.
   if (pod.spec.nodeName && isElsewhere(event, pod.spec.nodeName)) return false;
   if (event.resource === "*" || plugins.size === 0) return true;
   for (const name of plugins) {
-    if (Object.hasOwn(hints, name)) {
-      if (hints[name as Plugin](pod, event)) return true;
+    if (Object.hasOwn(queueingHints, name)) {
+      if (queueingHints[name as Plugin](pod, event)) return true;
       continue;
     }
-    // Of the user's plugins, those that can tell; an extender can't.
-    const own = Object.values(profile.own)
+    // Framework plugins may have a hint. Extenders have none.
+    const entry = Object.values(profile.plugins)
       .flat()
       .find((o) => o.name === name);
-    if (own?.plugin.helps?.(pod, event) ?? true) return true;
+    if (entry?.plugin.helps?.(pod, event) ?? true) return true;
   }
   return false;
 }
 
 const same = (a: unknown, b: unknown) => JSON.stringify(a ?? null) === JSON.stringify(b ?? null);
 
-/** What an update of a node may mean to pods that wait. */
+/** The cluster events that a node update causes. */
 export function nodeEvents(before: coreV1.Node, node: coreV1.Node): ClusterEvent[] {
   const events: ClusterEvent[] = [];
   const changed = (change: "allocatable" | "labels" | "taints" | "features") => events.push({ resource: "node", change, node, before });
@@ -185,7 +186,7 @@ function hasShrunk(before: coreV1.Pod, pod: coreV1.Pod): boolean {
   return [...effectiveRequests(before)].some(([name, amount]) => (now.get(name) ?? 0) < amount);
 }
 
-/** What news of a pod that has a node, or has ended, may mean to pods that wait. */
+/** The cluster events that an update of a bound or finished pod causes. */
 export function podEvents(before: coreV1.Pod | undefined, pod: coreV1.Pod): ClusterEvent[] {
   const event = (change: "added" | "leaving" | "removed" | "resized"): ClusterEvent => ({ resource: "pod", change, pod });
   if (isTerminal(pod)) return before && !isTerminal(before) ? [event("removed")] : [];

@@ -4,8 +4,8 @@ import type { Cache } from "./cache.ts";
 import type { PodInfo } from "./pod-info.ts";
 
 const MEBIBYTE = 1024 * 1024;
-const LEAST = 23 * MEBIBYTE;
-const MOST_PER_CONTAINER = 1000 * MEBIBYTE;
+const MIN_THRESHOLD = 23 * MEBIBYTE;
+const MAX_CONTAINER_THRESHOLD = 1000 * MEBIBYTE;
 
 /** Image volumes count since 1.36. */
 export function imagesOf({ pod: { spec }, profile }: PodInfo): (string | undefined)[] {
@@ -21,13 +21,16 @@ export function imageScores(info: PodInfo, cache: Cache): Int32Array | undefined
     const rows = image ? cache.image(withDefaultTag(image)) : undefined;
     if (!rows) continue;
     sums ??= new Float64Array(cache.columns.rows);
-    // An image that few nodes hold counts for less, lest they be swamped.
+    // Scale by the image's spread, so that pods do not pile up on the few nodes that have it.
     for (const [row, bytes] of rows) sums[row]! += Math.trunc(bytes * (rows.size / cache.size));
   }
   if (!sums) return undefined;
   const { containers, initContainers = [] } = info.pod.spec;
   // In 1.36 an image volume adds to the sum, but not to its limit.
-  const most = MOST_PER_CONTAINER * (info.profile.gates.atLeast("1.37") ? images.length : containers.length + initContainers.length);
-  const scores = Int32Array.from(sums, (sum) => Math.trunc((100 * (Math.min(Math.max(sum, LEAST), most) - LEAST)) / (most - LEAST)));
+  const maxThreshold =
+    MAX_CONTAINER_THRESHOLD * (info.profile.gates.atLeast("1.37") ? images.length : containers.length + initContainers.length);
+  const scores = Int32Array.from(sums, (sum) =>
+    Math.trunc((100 * (Math.min(Math.max(sum, MIN_THRESHOLD), maxThreshold) - MIN_THRESHOLD)) / (maxThreshold - MIN_THRESHOLD)),
+  );
   return scores.some((s) => s > 0) ? scores : undefined;
 }

@@ -4,12 +4,12 @@ import * as L from "../../wasm/scheduler/layout.ts";
 import type { Kernel } from "./kernel.ts";
 import { TopologyTwin } from "./topology-twin.ts";
 
-function leftover(capacity: number, requested: number): number {
+function leastRequestedScore(capacity: number, requested: number): number {
   return capacity !== 0 && requested <= capacity ? Math.floor(((capacity - requested) * 100) / capacity) : 0;
 }
 
 function leastAllocated(cpu: number, cpuUsed: number, memory: number, memoryUsed: number): number {
-  const sum = leftover(cpu, cpuUsed) + leftover(memory, memoryUsed);
+  const sum = leastRequestedScore(cpu, cpuUsed) + leastRequestedScore(memory, memoryUsed);
   return cpu !== 0 && memory !== 0 ? Math.floor(sum / 2) : sum;
 }
 
@@ -73,7 +73,7 @@ export function twin(memory: WebAssembly.Memory): Kernel {
       const topology = field(L.POD_TOPOLOGY) === 0 ? undefined : new TopologyTwin(memory, field(L.POD_TOPOLOGY));
       const feasible: number[] = [];
       const only = field(L.POD_ONLY) - 1;
-      // Rows are looked at four at a time.
+      // The kernel processes four rows at a time.
       const [from, to] = only < 0 ? [0, rows] : [only & ~3, (only & ~3) + 4];
       for (let row = from; row < to; row++) {
         i32[verdicts + row] = verdict(row);
@@ -81,13 +81,14 @@ export function twin(memory: WebAssembly.Memory): Kernel {
         if (only >= 0 && row !== only) continue;
         if (i32[verdicts + row] === 0 && (topology?.allows(row) ?? true)) feasible.push(row);
       }
-      const around = topology?.scores(feasible);
-      const mostTaints = Math.max(0, ...feasible.map(soft));
-      const mostPreferred = Math.max(0, ...feasible.map(preferred));
+      const topologyScores = topology?.scores(feasible);
+      const maxTaints = Math.max(0, ...feasible.map(soft));
+      const maxPreferred = Math.max(0, ...feasible.map(preferred));
       for (const [i, row] of feasible.entries()) {
-        const taint = mostTaints > 0 ? 100 - Math.trunc((100 * soft(row)) / mostTaints) : 100;
-        const affinity = mostPreferred > 0 ? Math.trunc((100 * preferred(row)) / mostPreferred) : 0;
-        i32[scores + row] = base(row) + (around?.[i] ?? 0) + taint * field(L.POD_WEIGHT_TAINTS) + affinity * field(L.POD_WEIGHT_AFFINITY);
+        const taint = maxTaints > 0 ? 100 - Math.trunc((100 * soft(row)) / maxTaints) : 100;
+        const affinity = maxPreferred > 0 ? Math.trunc((100 * preferred(row)) / maxPreferred) : 0;
+        i32[scores + row] =
+          base(row) + (topologyScores?.[i] ?? 0) + taint * field(L.POD_WEIGHT_TAINTS) + affinity * field(L.POD_WEIGHT_AFFINITY);
       }
       const best = Math.max(-1, ...feasible.map((row) => i32[scores + row]!));
       const tied = feasible.filter((row) => i32[scores + row] === best);

@@ -42,7 +42,7 @@ interface Topology {
 const RESOURCES = 5;
 const TAINT_SETS = 4;
 const DOMAINS = 3;
-/** Where the kernel adds up; what it leaves there is nobody's business. */
+/** The kernel's scratch memory, which the comparison ignores. */
 const SCRATCH = 5 * 65_536 - 2048;
 
 /** Enough for what the tests lay out. */
@@ -89,7 +89,7 @@ function lay(rows: Row[], pods: Pod[], memory = newMemory()): { memory: WebAssem
     i32[at.preferred / 4 + i] = row.preferred;
     i32[at.extra / 4 + i] = row.extra;
   });
-  /** Pods of one template share what is theirs. */
+  /** Pods of one template share their tables. */
   const shared = new Map<object, number>();
   const once = (of: object, place: () => number) => {
     const at = shared.get(of) ?? place();
@@ -193,7 +193,7 @@ const topology: fc.Arbitrary<Topology> = fc.record({
   needsAll: fc.boolean(),
   weights: fc.constantFrom([2, 2], [1, 5], [0, 1]),
 });
-/** Pods of one template come together. */
+/** Pods of one template are consecutive. */
 const batch = fc
   .array(fc.tuple(pod, fc.array(fc.integer(), { maxLength: 8 }), fc.option(topology, { nil: undefined })), { minLength: 1, maxLength: 4 })
   .map((groups) => groups.flatMap(([one, more, around]) => [one.random, ...more].map((random) => ({ ...one, random, topology: around }))));
@@ -205,7 +205,7 @@ describe.each([
   const module = firstSupported(candidates);
 
   test("leaves the same bytes as its twin in TypeScript, for any nodes and batch of pods", () => {
-    // Where much else is in the process, the engine collects for nearly every new memory.
+    // Reuse the memories, because almost every new one triggers a garbage collection.
     const [ours, theirs] = [newMemory(), newMemory()];
     const [kernel, reference] = [loadKernel(ours, module), twin(theirs)];
     fc.assert(
@@ -226,7 +226,7 @@ describe.each([
     );
   });
 
-  test("picks each of the nodes that tie when the random number moves on", () => {
+  test("picks each of the tied nodes as the random number changes", () => {
     const same: Row = {
       present: true,
       cordoned: false,

@@ -1,14 +1,14 @@
-// Where pods with a label are, and who asks about them. So a selector looks at its own
-// pods' nodes and a pod at its own selectors, however many others the cluster has.
+// Indexes nodes and selectors by pod label. A selector then visits only the nodes of its own pods, and a pod only its
+// own selectors, however large the cluster is.
 import type { Label } from "../api/rules/label-matcher.ts";
 import { labelOf } from "../api/rules/selectors.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
 
 interface Labelled<T> {
-  /** How many such pods each has. */
+  /** The number of pods with the label on each node. */
   readonly nodes: Map<NodeInfo, number>;
-  readonly askers: T[];
+  readonly subscribers: T[];
 }
 
 type ByValue<T> = Map<string, Labelled<T>>;
@@ -16,48 +16,48 @@ type ByValue<T> = Map<string, Labelled<T>>;
 function entryOf<T>(values: ByValue<T>, value: string): Labelled<T> {
   let found = values.get(value);
   if (!found) {
-    found = { nodes: new Map(), askers: [] };
+    found = { nodes: new Map(), subscribers: [] };
     values.set(value, found);
   }
   return found;
 }
 
-/** Returns who asks about the value. */
-function count<T>(values: ByValue<T>, value: string, at: NodeInfo, sign: 1 | -1): readonly T[] {
-  const { nodes, askers } = entryOf(values, value);
-  const pods = (nodes.get(at) ?? 0) + sign;
-  if (pods > 0) nodes.set(at, pods);
-  else nodes.delete(at);
-  if (nodes.size === 0 && askers.length === 0) values.delete(value);
-  return askers;
+/** Updates the node's count, and returns the label's subscribers. */
+function count<T>(values: ByValue<T>, value: string, nodeInfo: NodeInfo, sign: 1 | -1): readonly T[] {
+  const { nodes, subscribers } = entryOf(values, value);
+  const pods = (nodes.get(nodeInfo) ?? 0) + sign;
+  if (pods > 0) nodes.set(nodeInfo, pods);
+  else nodes.delete(nodeInfo);
+  if (nodes.size === 0 && subscribers.length === 0) values.delete(value);
+  return subscribers;
 }
 
 export class LabelIndex<T> {
   readonly #nodes: () => Iterable<NodeInfo>;
-  /** Only keys that somebody has asked about. */
+  /** A label key is indexed when a selector first uses it. */
   readonly #keys = new Map<string, ByValue<T>>();
 
   constructor(nodes: () => Iterable<NodeInfo>) {
     this.#nodes = nodes;
   }
 
-  /** A pod came to a node, or with -1 left it. Tells those who may mean it. */
-  add({ pod }: PodInfo, at: NodeInfo, sign: 1 | -1, tell: (asker: T) => void): void {
+  /** Records that a pod was added to a node (1) or removed (-1), and notifies the subscribers that may match it. */
+  add({ pod }: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, notify: (subscriber: T) => void): void {
     for (const [key, values] of this.#keys) {
       const value = labelOf(pod.metadata.labels, key);
-      if (value !== undefined) count(values, value, at, sign).forEach(tell);
+      if (value !== undefined) count(values, value, nodeInfo, sign).forEach(notify);
     }
   }
 
-  /** From now on tells of pods that may have all these labels, at least one. Returns the nodes that may have such pods now. */
-  ask(labels: readonly Label[], asker: T): Iterable<NodeInfo> {
+  /** Subscribes to the rarest of `labels`, which must not be empty. Returns the nodes that may already have matching pods. */
+  subscribe(labels: readonly Label[], subscriber: T): Iterable<NodeInfo> {
     const cost = ([key, value]: Label) => {
       const found = this.#valuesOf(key).get(value);
-      return found ? found.nodes.size + found.askers.length : 0;
+      return found ? found.nodes.size + found.subscribers.length : 0;
     };
     const [key, value] = labels.reduce((rarest, label) => (cost(label) < cost(rarest) ? label : rarest));
-    const { nodes, askers } = entryOf(this.#valuesOf(key), value);
-    askers.push(asker);
+    const { nodes, subscribers } = entryOf(this.#valuesOf(key), value);
+    subscribers.push(subscriber);
     return nodes.keys();
   }
 
@@ -70,10 +70,10 @@ export class LabelIndex<T> {
     if (known) return known;
     const values: ByValue<T> = new Map();
     this.#keys.set(key, values);
-    for (const at of this.#nodes())
-      for (const { pod } of at.pods.values()) {
+    for (const nodeInfo of this.#nodes())
+      for (const { pod } of nodeInfo.pods.values()) {
         const value = labelOf(pod.metadata.labels, key);
-        if (value !== undefined) count(values, value, at, 1);
+        if (value !== undefined) count(values, value, nodeInfo, 1);
       }
     return values;
   }

@@ -62,7 +62,7 @@ export class Metrics {
     this.#attempts.inc(1, labels);
     this.#attemptDuration.observe(ms / 1000, labels);
   }
-  /** Milliseconds for each of so many pods. */
+  /** Records `ms` once for each of `pods`. */
   algorithm(ms: number, pods: number): void {
     this.#algorithm.observe(ms / 1000, {}, pods);
   }

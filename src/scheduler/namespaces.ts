@@ -1,8 +1,8 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type { Labels } from "../api/rules/selectors.ts";
-import type { NamespaceLabels } from "./pod-affinity.ts";
+import type { NamespaceLabels } from "./inter-pod-affinity.ts";
 
-/** Labels of namespaces, and whether they are what they were. */
+/** Caches the labels of namespaces. */
 export class Namespaces implements NamespaceLabels {
   readonly #labels = new Map<string, Labels>();
   generation = 0;
@@ -11,7 +11,7 @@ export class Namespaces implements NamespaceLabels {
     return this.#labels.get(namespace);
   }
 
-  /** Returns whether its labels are news. */
+  /** Returns whether the labels changed. */
   set({ metadata }: Pick<coreV1.Namespace, "metadata">): boolean {
     const name = metadata.name!;
     const before = this.#labels.get(name);

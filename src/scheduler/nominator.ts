@@ -1,4 +1,4 @@
-// Pods that preemption made room for on a node, until they are there.
+// Tracks the nominated nodes of pods that have preempted others, until those pods are bound.
 import type { Cache } from "./cache.ts";
 import type { PodInfo } from "./pod-info.ts";
 
@@ -19,8 +19,8 @@ export class Nominator {
   }
 
   /**
-   * Takes over what the pod's status says, such as after a restart. One that says nothing may be older than
-   * the nomination; one that says nothing any more gives it up. Returns whether a place came free by that.
+   * Syncs with `status.nominatedNodeName`, for example after a restart. An empty field may predate the nomination, so
+   * it counts only if it was set `before`. Returns whether a nomination was removed.
    */
   observe(before: string | undefined, info: PodInfo): boolean {
     const node = info.pod.status?.nominatedNodeName;
@@ -30,32 +30,29 @@ export class Nominator {
     return false;
   }
 
-  /** Returns whether a place came free, which it does not where the pod now is on that `node`. */
+  /** Returns whether this frees capacity, which it does not if `node` is the nominated node. */
   remove(key: string, node?: string): boolean {
     const known = this.#pods.get(key);
     this.#pods.delete(key);
     return known !== undefined && known.node !== node;
   }
 
-  /** Those of lower priority that wait for the same node, where they may fit no more. */
-  behind(info: PodInfo, node: string): PodInfo[] {
+  /** Pods of lower priority that are nominated to the same node, and may no longer fit. */
+  lowerPriorityNominatedPods(info: PodInfo, node: string): PodInfo[] {
     return [...this.#pods.values()].filter((n) => n.node === node && n.info.priority < info.priority).map((n) => n.info);
   }
 
-  /**
-   * Does something while those that have a right to their place before this pod, being of its priority
-   * or a higher one, count on their nodes as if they were there.
-   */
-  counting<R>(info: PodInfo, cache: Cache, work: () => R): R {
+  /** Runs `work` with the nominated pods of equal or higher priority added to their nodes. */
+  withNominatedPods<R>(info: PodInfo, cache: Cache, work: () => R): R {
     const counted = [...this.#pods.values()].flatMap((n) => {
       const at = cache.node(n.node);
       return at && n.info.key !== info.key && n.info.priority >= info.priority ? [{ at, info: n.info }] : [];
     });
-    for (const { at, info } of counted) cache.suppose(info, at, 1, true);
+    for (const { at, info } of counted) cache.simulate(info, at, 1, true);
     try {
       return work();
     } finally {
-      for (const { at, info } of counted) cache.suppose(info, at, -1, true);
+      for (const { at, info } of counted) cache.simulate(info, at, -1, true);
     }
   }
 }

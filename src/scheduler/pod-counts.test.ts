@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Cache } from "./cache.ts";
-import { spreadKind } from "./spread-constraints.ts";
+import { spreadMatcher } from "./spread-constraints.ts";
 import { node, pod } from "./testing.ts";
 
 const labelsOf = (app: number) => ({ team: "all", app: `app-${app}` });
@@ -9,27 +9,29 @@ function place(cache: Cache, name: string, app: number, namespace = "default"): 
   cache.setPod({ ...pod(name, { spec: { nodeName: `n${app}` } }), metadata: { name, namespace, labels: labelsOf(app) } });
 }
 
-test("a selector is asked about its own pods, however many other applications there are", () => {
+test("a selector is evaluated only on its own pods, however many other applications there are", () => {
   const cache = new Cache();
   const apps = Array.from({ length: 200 }, (_, app) => app);
   for (const app of apps) {
     cache.setNode(node(`n${app}`));
     place(cache, `first-${app}`, app);
   }
-  let asked = 0;
+  let evaluations = 0;
   const counts = apps.map((app) => {
-    const kind = spreadKind("default", { matchLabels: labelsOf(app) });
-    return cache.counts.of({ ...kind, matches: (one) => ++asked > 0 && kind.matches(one) });
+    const kind = spreadMatcher("default", { matchLabels: labelsOf(app) });
+    return cache.counts.of({ ...kind, matches: (one) => ++evaluations > 0 && kind.matches(one) });
   });
   for (const app of apps) place(cache, `second-${app}`, app);
   expect(counts.map((count) => count.total)).toEqual(apps.map(() => 2));
-  expect(asked).toBe(2 * apps.length);
+  expect(evaluations).toBe(2 * apps.length);
 });
 
-test("counts follow pods that change their labels, go and come again, and leave out other namespaces", () => {
+test("counts follow relabeled, removed and re-added pods, and exclude other namespaces", () => {
   const cache = new Cache();
-  const one = cache.counts.of(spreadKind("default", { matchLabels: labelsOf(1) }));
-  const either = cache.counts.of(spreadKind("default", { matchExpressions: [{ key: "app", operator: "In", values: ["app-1", "app-2"] }] }));
+  const one = cache.counts.of(spreadMatcher("default", { matchLabels: labelsOf(1) }));
+  const either = cache.counts.of(
+    spreadMatcher("default", { matchExpressions: [{ key: "app", operator: "In", values: ["app-1", "app-2"] }] }),
+  );
   const totals = () => [one.total, either.total];
   place(cache, "a", 1);
   place(cache, "a", 1, "other");

@@ -1,19 +1,18 @@
-// How many pods of a kind are on each node and in each domain of a topology:
-// kept as pods come and go, not counted anew for each pod that looks for a node.
+// Counts matching pods per node and per topology domain. The counts are updated as pods are added and removed, not
+// recomputed in each cycle.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as metaV1 from "../api/gen/meta/v1.ts";
 import { requiredLabels } from "../api/rules/label-matcher.ts";
-import type { HeldTerm } from "./affinity-terms.ts";
+import type { ExistingPodTerm } from "./affinity-terms.ts";
 import { LabelIndex } from "./label-index.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { PodInfo } from "./pod-info.ts";
 
-/** Kinds of pods that are counted at the same time. */
-const MAX_KINDS = 1024;
+const MAX_MATCHERS = 1024;
 
-/** Some nodes, by the domain that each is in. */
+/** A set of nodes, with each node's topology domain. */
 export interface Scope {
-  /** By row; -1 for a node without the label, and for one that does not count. */
+  /** Indexed by row. -1 for a node that lacks the label or is outside the scope. */
   readonly domainOf: Int32Array;
   readonly size: number;
   /** Domains that a node of the scope is in. */
@@ -21,7 +20,7 @@ export interface Scope {
 }
 
 export class PodCount {
-  /** By row; shorter than the columns where no pod is. */
+  /** Indexed by row. Rows beyond its length have no pods. */
   perNode = new Int32Array(64);
   total = 0;
   /** Grows with each change. */
@@ -40,7 +39,7 @@ export class PodCount {
     for (const [{ domainOf }, counts] of this.#perDomain) if (domainOf[row]! >= 0) counts[domainOf[row]!]! += pods;
   }
 
-  /** Pods in each domain, on the nodes that the scope has. Follows what is added until forgetDomains(). */
+  /** The count per domain on the scope's nodes. The array stays up to date until `forgetDomains`. */
   in(scope: Scope): Int32Array {
     let counts = this.#perDomain.get(scope);
     if (!counts) {
@@ -52,112 +51,112 @@ export class PodCount {
     return counts;
   }
 
-  /** The nodes are others now, or have other labels. */
+  /** Call this when nodes or their labels change. */
   forgetDomains(): void {
     this.#perDomain.clear();
   }
 }
 
-/** Which pods are counted together. The answer for a pod must not change while it is asked for by this key. */
-export interface PodKind {
+/** Selects the pods to count. Matchers with the same key must always give the same results. */
+export interface PodMatcher {
   readonly key: string;
-  /** Undefined where pods of any namespace may be meant. */
+  /** Undefined if pods of any namespace can match. */
   readonly namespace: string | undefined;
-  /** Matches at least the pods that are meant. */
+  /** Selects a superset of the matching pods, for the label index. */
   readonly selector?: metaV1.LabelSelector;
   matches(pod: coreV1.Pod): boolean;
-  /** Leaves out pods that are only promised a place. */
-  readonly settled?: boolean;
+  readonly excludesNominated?: boolean;
 }
 
-const isOf = (kind: PodKind, pod: coreV1.Pod) =>
-  (kind.namespace === undefined || pod.metadata.namespace === kind.namespace) && kind.matches(pod);
+const isMatch = (matcher: PodMatcher, pod: coreV1.Pod) =>
+  (matcher.namespace === undefined || pod.metadata.namespace === matcher.namespace) && matcher.matches(pod);
 
 interface Counted {
-  readonly kind: PodKind;
+  readonly matcher: PodMatcher;
   readonly count: PodCount;
 }
 
 export class PodCounts {
-  /** Grows with each pod that comes or goes. */
+  /** Increases whenever a pod is added or removed. */
   version = 0;
   readonly #nodes: () => Iterable<NodeInfo>;
-  readonly #kinds = new Map<string, Counted>();
+  readonly #matchers = new Map<string, Counted>();
   readonly #byLabel: LabelIndex<Counted>;
-  /** Kinds whose pods have no label in common. */
+  /** Matchers that require no label, and so cannot use the label index. */
   readonly #byNamespace = new Map<string | undefined, Counted[]>();
-  readonly #held = new Map<string, { held: HeldTerm; count: PodCount }>();
-  /** Pods that are only promised a place, while they count. */
-  readonly #promised = new Set<PodInfo>();
-  /** Keys of terms that no pod had at some moment. */
-  readonly #unheld = new Set<string>();
+  readonly #existingTerms = new Map<string, { existing: ExistingPodTerm; count: PodCount }>();
+  /** Nominated pods that are currently counted. */
+  readonly #nominated = new Set<PodInfo>();
+  /** Keys of terms whose count has dropped to zero. `trim` removes them. */
+  readonly #unusedTerms = new Set<string>();
 
   constructor(nodes: () => Iterable<NodeInfo>) {
     this.#nodes = nodes;
     this.#byLabel = new LabelIndex(nodes);
   }
 
-  /** Terms of pods that are on nodes, with how many have each. */
-  get held(): Iterable<{ readonly held: HeldTerm; readonly count: PodCount }> {
-    return this.#held.values();
+  /** The affinity terms of existing pods, with the counts of the pods that have them. */
+  get existing(): Iterable<{ readonly existing: ExistingPodTerm; readonly count: PodCount }> {
+    return this.#existingTerms.values();
   }
 
-  /** A pod came to a node, or with -1 left it; `promised`: it may come there. */
-  add(info: PodInfo, at: NodeInfo, sign: 1 | -1, promised = false): void {
+  /** Records that a pod was added to a node (1) or removed (-1). */
+  add(info: PodInfo, nodeInfo: NodeInfo, sign: 1 | -1, nominated = false): void {
     this.version++;
-    if (promised && sign === 1) this.#promised.add(info);
-    else if (promised) this.#promised.delete(info);
-    const tell = ({ kind, count }: Counted) => {
-      if (!(promised && kind.settled) && isOf(kind, info.pod)) count.add(at.row, sign);
+    if (nominated && sign === 1) this.#nominated.add(info);
+    else if (nominated) this.#nominated.delete(info);
+    const update = ({ matcher, count }: Counted) => {
+      if (!(nominated && matcher.excludesNominated) && isMatch(matcher, info.pod)) count.add(nodeInfo.row, sign);
     };
-    this.#byLabel.add(info, at, sign, tell);
-    this.#byNamespace.get(info.pod.metadata.namespace)?.forEach(tell);
-    this.#byNamespace.get(undefined)?.forEach(tell);
-    for (const held of info.terms?.held ?? []) {
-      const known = this.#held.get(held.key) ?? { held, count: new PodCount() };
-      this.#held.set(held.key, known);
-      known.count.add(at.row, sign);
-      if (known.count.total === 0) this.#unheld.add(held.key);
+    this.#byLabel.add(info, nodeInfo, sign, update);
+    this.#byNamespace.get(info.pod.metadata.namespace)?.forEach(update);
+    this.#byNamespace.get(undefined)?.forEach(update);
+    for (const existing of info.terms?.asExistingPod ?? []) {
+      const known = this.#existingTerms.get(existing.key) ?? { existing, count: new PodCount() };
+      this.#existingTerms.set(existing.key, known);
+      known.count.add(nodeInfo.row, sign);
+      if (known.count.total === 0) this.#unusedTerms.add(existing.key);
     }
   }
 
-  /** Pods of a kind, counted from the first time that somebody asks. */
-  of(kind: PodKind): PodCount {
-    const known = this.#kinds.get(kind.key);
+  /** Returns the matcher's count, which is maintained from the first call on. */
+  of(matcher: PodMatcher): PodCount {
+    const known = this.#matchers.get(matcher.key);
     if (known) return known.count;
-    const made = { kind, count: new PodCount() };
-    this.#kinds.set(kind.key, made);
-    for (const at of this.#follow(made)) {
+    const counted = { matcher, count: new PodCount() };
+    this.#matchers.set(matcher.key, counted);
+    for (const nodeInfo of this.#register(counted)) {
       let pods = 0;
-      for (const info of at.pods.values()) if (!(kind.settled && this.#promised.has(info)) && isOf(kind, info.pod)) pods++;
-      if (pods > 0) made.count.add(at.row, pods);
+      for (const info of nodeInfo.pods.values())
+        if (!(matcher.excludesNominated && this.#nominated.has(info)) && isMatch(matcher, info.pod)) pods++;
+      if (pods > 0) counted.count.add(nodeInfo.row, pods);
     }
-    return made.count;
+    return counted.count;
   }
 
-  /** Has add() count for the kind. Returns the nodes that may have such pods already. */
-  #follow(counted: Counted): Iterable<NodeInfo> {
-    const { selector, namespace } = counted.kind;
+  /** Makes `add` update the count. Returns the nodes that may already have matching pods. */
+  #register(counted: Counted): Iterable<NodeInfo> {
+    const { selector, namespace } = counted.matcher;
     const labels = requiredLabels(selector);
-    if (labels.length > 0) return this.#byLabel.ask(labels, counted);
+    if (labels.length > 0) return this.#byLabel.subscribe(labels, counted);
     const beside = this.#byNamespace.get(namespace);
     if (beside) beside.push(counted);
     else this.#byNamespace.set(namespace, [counted]);
     return this.#nodes();
   }
 
-  /** Forgets kinds when there are too many. To be called while nobody holds a count. */
+  /** Drops all matchers if there are too many. Call this only while no count is in use. */
   trim(): void {
-    for (const key of this.#unheld) if (this.#held.get(key)?.count.total === 0) this.#held.delete(key);
-    this.#unheld.clear();
-    if (this.#kinds.size < MAX_KINDS) return;
-    this.#kinds.clear();
+    for (const key of this.#unusedTerms) if (this.#existingTerms.get(key)?.count.total === 0) this.#existingTerms.delete(key);
+    this.#unusedTerms.clear();
+    if (this.#matchers.size < MAX_MATCHERS) return;
+    this.#matchers.clear();
     this.#byLabel.clear();
     this.#byNamespace.clear();
   }
 
   forgetDomains(): void {
-    for (const { count } of this.#kinds.values()) count.forgetDomains();
-    for (const { count } of this.#held.values()) count.forgetDomains();
+    for (const { count } of this.#matchers.values()) count.forgetDomains();
+    for (const { count } of this.#existingTerms.values()) count.forgetDomains();
   }
 }

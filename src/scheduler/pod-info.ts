@@ -18,16 +18,14 @@ export interface PodInfo {
   readonly bestEffort: boolean;
   readonly ports: readonly HostPort[];
   readonly hasClaims: boolean;
-  /** What it says about other pods near it. */
   readonly terms: AffinityTerms | undefined;
-  /** How it gets its node. */
   readonly profile: Profile;
-  /** Bits of the kernel's verdict that don't count for it. */
+  /** The kernel's verdict bits that the profile ignores. */
   readonly ignored: number;
 }
 
-/** What a container without a request counts as when nodes are scored. */
-const scored = { cpu: "100m", memory: "200Mi" };
+/** The requests that scoring assumes for a container that has none. */
+const defaultRequests = { cpu: "100m", memory: "200Mi" };
 
 export const podKey = (pod: coreV1.Pod) => `${pod.metadata.namespace}/${pod.metadata.name}`;
 
@@ -45,12 +43,12 @@ export function podInfo(pod: coreV1.Pod, columns: Columns, profile = defaultProf
     if (slot === undefined) others.push([name, amount]);
     else slots.push([slot, amount]);
   }
-  const floors = effectiveRequests(pod, scored);
+  const nonzero = effectiveRequests(pod, defaultRequests);
   return {
     pod,
     key: podKey(pod),
     priority: pod.spec.priority ?? 0,
-    usage: { slots, others, nonzeroCpu: floors.get("cpu") ?? 0, nonzeroMemory: floors.get("memory") ?? 0 },
+    usage: { slots, others, nonzeroCpu: nonzero.get("cpu") ?? 0, nonzeroMemory: nonzero.get("memory") ?? 0 },
     bestEffort: !requests.get("cpu") && !requests.get("memory"),
     ports: hostPorts(pod.spec),
     hasClaims: claimsOf(pod).size > 0,

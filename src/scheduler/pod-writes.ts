@@ -17,11 +17,11 @@ export interface PodWritesOptions {
   transport: ApiTransport;
   clock: Clock;
   log: Logger;
-  /** Events of a pod come from its own scheduler. */
+  /** The recorder of the pod's profile. */
   recorder(info: PodInfo): EventSink;
 }
 
-/** No method throws: a write whose failure the pod's next attempt makes good is only logged. */
+/** No method throws. Failures are logged, and the pod's next attempt repeats the write. */
 export class PodWrites {
   readonly #options: PodWritesOptions;
 
@@ -29,8 +29,8 @@ export class PodWrites {
     this.#options = options;
   }
 
-  /** Says why the pod has no node. `nominated` is the node that will have room for it; null when there is none any more. */
-  async refused(info: PodInfo, reason: string, message: string, nominated?: string | null): Promise<void> {
+  /** Sets PodScheduled to False. `nominated` sets the nominated node, and null clears it. */
+  async markUnscheduled(info: PodInfo, reason: string, message: string, nominated?: string | null): Promise<void> {
     const { pod } = info;
     const before = pod.status?.conditions?.find((c) => c.type === "PodScheduled");
     const same = before?.status === "False" && before.reason === reason && before.message === message;
@@ -43,7 +43,7 @@ export class PodWrites {
       ...(pod.metadata.generation ? { observedGeneration: pod.metadata.generation } : {}),
       ...(before?.status === "False" ? {} : { lastTransitionTime: timestamp(this.#options.clock.now()) }),
     };
-    await this.#status("update the status of a pod", info, {
+    await this.#patchStatus("update the status of a pod", info, {
       conditions: [condition],
       ...(nominated === undefined ? {} : { nominatedNodeName: nominated }),
     });
@@ -51,28 +51,28 @@ export class PodWrites {
 
   /** Shows others, such as autoscalers, where a pod is about to go while its binding is prepared. */
   async nominate(info: PodInfo, node: string): Promise<void> {
-    await this.#status("set the nominated node of a pod", info, { nominatedNodeName: node });
+    await this.#patchStatus("set the nominated node of a pod", info, { nominatedNodeName: node });
   }
 
-  async forgetNomination(info: PodInfo): Promise<void> {
-    await this.#status("clear the nominated node of a pod", info, { nominatedNodeName: null });
+  async clearNomination(info: PodInfo): Promise<void> {
+    await this.#patchStatus("clear the nominated node of a pod", info, { nominatedNodeName: null });
   }
 
   /** Says that the pod's deferred resize fits. Returns whether that is written, or the pod is gone. */
   evaluated(info: PodInfo): Promise<boolean> {
     const lastTransitionTime = evaluationOf(info.pod)?.lastTransitionTime ?? timestamp(this.#options.clock.now());
     const condition = { ...evaluated, observedGeneration: info.pod.metadata.generation, lastTransitionTime };
-    return this.#status("mark the resize of a pod as evaluated", info, { conditions: [condition] });
+    return this.#patchStatus("mark the resize of a pod as evaluated", info, { conditions: [condition] });
   }
 
-  /** Returns whether the victim goes, or is gone. */
+  /** Returns whether the victim is terminating or deleted. */
   async evict(victim: PodInfo, preemptor: PodInfo, node: string): Promise<boolean> {
     const { metadata } = victim.pod;
     if (metadata.deletionTimestamp) return true;
     const { transport, clock, recorder } = this.#options;
     const why = `${preemptor.profile.schedulerName}: preempting to accommodate a higher priority pod`;
     const condition = disruptionTarget(victim.pod, "PreemptionByScheduler", why, clock.now());
-    await this.#status("mark a pod for preemption", victim, { conditions: [condition] });
+    await this.#patchStatus("mark a pod for preemption", victim, { conditions: [condition] });
     const done = await this.#try("preempt a pod", victim, () =>
       transport.delete(targetOf(victim), { preconditions: { uid: metadata.uid } }),
     );
@@ -87,8 +87,8 @@ export class PodWrites {
     return true;
   }
 
-  /** Of this very pod: another may have its name by now. */
-  #status(what: string, info: PodInfo, status: object): Promise<boolean> {
+  /** The patch includes the UID, because the pod may have been recreated. */
+  #patchStatus(what: string, info: PodInfo, status: object): Promise<boolean> {
     const { uid } = info.pod.metadata;
     const body = { ...(uid ? { metadata: { uid } } : {}), status };
     return this.#try(what, info, () => this.#options.transport.patch({ ...targetOf(info), subresource: "status" }, "strategic", body));

@@ -3,129 +3,147 @@
 import { VERDICT_MASK_SHIFT } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as policyV1 from "../api/gen/policy/v1.ts";
-import { protectedOf } from "./budgets.ts";
+import { labelMatcher } from "../api/rules/label-matcher.ts";
 import type { Cache } from "./cache.ts";
-import { crowded } from "./cycle.ts";
-import { lacking, PORTS_TAKEN, unavailable } from "./diagnosis.ts";
+import { conflictMask } from "./cycle.ts";
+import { fitErrorMessage, insufficientResources, REASON_NODE_PORTS } from "./diagnosis.ts";
 import type { NodeInfo } from "./node-info.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
 import { MASK_PORTS } from "./verdicts.ts";
 
+/** Returns the pods that would exceed a PodDisruptionBudget if all were preempted in this order. */
+function filterPodsWithPdbViolation(pods: readonly PodInfo[], budgets: readonly policyV1.PodDisruptionBudget[]): Set<PodInfo> {
+  const found = new Set<PodInfo>();
+  const left = new Map(budgets.map((b) => [b, b.status?.disruptionsAllowed ?? 0]));
+  for (const info of pods) {
+    const { namespace, name = "", labels } = info.pod.metadata;
+    for (const [budget, allowed] of left) {
+      if (budget.metadata.namespace !== namespace || !labelMatcher(budget.spec.selector)(labels)) continue;
+      // Its eviction is counted already.
+      if (budget.status?.disruptedPods?.[name]) continue;
+      left.set(budget, allowed - 1);
+      if (allowed <= 0) found.add(info);
+    }
+  }
+  return found;
+}
+
 export interface Candidate {
-  at: NodeInfo;
+  nodeInfo: NodeInfo;
   /** The most important first. */
   victims: PodInfo[];
   /** How many of them a PodDisruptionBudget protects. */
   violations: number;
 }
 
-/** Why a node won't do because of who else is there, as it is at the moment. */
-export type Others = (at: NodeInfo) => string | undefined;
+/** Runs the filters other than resources and ports on the node's current pods. Returns a reason if one rejects it. */
+export type OtherFilters = (nodeInfo: NodeInfo) => string | undefined;
 
 /** More important first: higher priority, then longer running. */
-function importance(a: PodInfo, b: PodInfo): number {
+function byImportance(a: PodInfo, b: PodInfo): number {
   if (a.priority !== b.priority) return b.priority - a.priority;
   return startOf(a).localeCompare(startOf(b));
 }
 const startOf = (info: PodInfo) => info.pod.status?.startTime ?? info.pod.metadata.creationTimestamp ?? "9999";
 
 /** Whether the pod fits on the node as it is. */
-function fits(info: PodInfo, at: NodeInfo, cache: Cache, others: Others): boolean {
+function fits(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: OtherFilters): boolean {
   const { columns } = cache;
   return (
     info.usage.slots.every(
-      ([slot, wanted]) => info.ignored & (1 << slot) || columns.allocatable(at.row, slot) - columns.used(at.row, slot) >= wanted,
+      ([slot, wanted]) =>
+        info.ignored & (1 << slot) || columns.allocatable(nodeInfo.row, slot) - columns.used(nodeInfo.row, slot) >= wanted,
     ) &&
-    (crowded(info, at) & ~(info.ignored >>> VERDICT_MASK_SHIFT)) === 0 &&
-    !others(at)
+    (conflictMask(info, nodeInfo) & ~(info.ignored >>> VERDICT_MASK_SHIFT)) === 0 &&
+    !otherFilters(nodeInfo)
   );
 }
 
-/** Why it does not fit even now, as its filters say it. */
-function obstacles(info: PodInfo, at: NodeInfo, cache: Cache, others: Others): string[] {
-  if (crowded(info, at) & MASK_PORTS) return [PORTS_TAKEN];
-  const short = lacking(info, at, cache).map((s) => s.reason);
-  const refused = short.length > 0 ? undefined : others(at);
-  return refused ? [refused] : short;
+/** The filters' reasons why the pod does not fit. */
+function filterReasons(info: PodInfo, nodeInfo: NodeInfo, cache: Cache, otherFilters: OtherFilters): string[] {
+  if (conflictMask(info, nodeInfo) & MASK_PORTS) return [REASON_NODE_PORTS];
+  const insufficient = insufficientResources(info, nodeInfo, cache).map((s) => s.reason);
+  const refused = insufficient.length > 0 ? undefined : otherFilters(nodeInfo);
+  return refused ? [refused] : insufficient;
 }
 
-/** The fewest and least important pods that have to leave, or why it does not help that all of lower priority do. */
-function victimsOn(
+/** Returns the fewest and least important victims, or the reasons why preempting all lower-priority pods would not help. */
+function selectVictimsOnNode(
   info: PodInfo,
-  at: NodeInfo,
+  nodeInfo: NodeInfo,
   cache: Cache,
   budgets: readonly policyV1.PodDisruptionBudget[],
-  others: Others,
+  otherFilters: OtherFilters,
 ): Candidate | string[] {
-  const lower = [...at.pods.values()].filter((p) => p.priority < info.priority).sort(importance);
+  const lower = [...nodeInfo.pods.values()].filter((p) => p.priority < info.priority).sort(byImportance);
   if (lower.length === 0) return [`No preemption victims found for ${isResize(info) ? "pod resize" : "incoming pod"}`];
-  const gone = new Set<PodInfo>();
-  const leave = (pod: PodInfo) => {
-    cache.suppose(pod, at, -1);
-    gone.add(pod);
+  const removed = new Set<PodInfo>();
+  const removePod = (pod: PodInfo) => {
+    cache.simulate(pod, nodeInfo, -1);
+    removed.add(pod);
   };
-  const stay = (pod: PodInfo) => {
-    cache.suppose(pod, at, 1);
-    gone.delete(pod);
+  const addPod = (pod: PodInfo) => {
+    cache.simulate(pod, nodeInfo, 1);
+    removed.delete(pod);
   };
   try {
-    for (const pod of lower) leave(pod);
-    if (!fits(info, at, cache, others)) return obstacles(info, at, cache, others);
-    const spared = protectedOf(lower, budgets);
-    // Who is asked first has the best chance to stay.
-    for (const pod of [...spared, ...lower.filter((p) => !spared.has(p))]) {
-      stay(pod);
-      if (!fits(info, at, cache, others)) leave(pod);
+    for (const pod of lower) removePod(pod);
+    if (!fits(info, nodeInfo, cache, otherFilters)) return filterReasons(info, nodeInfo, cache, otherFilters);
+    const violating = filterPodsWithPdbViolation(lower, budgets);
+    // Reprieve as many pods as possible, starting with those that a PDB protects.
+    for (const pod of [...violating, ...lower.filter((p) => !violating.has(p))]) {
+      addPod(pod);
+      if (!fits(info, nodeInfo, cache, otherFilters)) removePod(pod);
     }
-    const victims = lower.filter((p) => gone.has(p));
-    return { at, victims, violations: victims.filter((p) => spared.has(p)).length };
+    const victims = lower.filter((p) => removed.has(p));
+    return { nodeInfo, victims, violations: victims.filter((p) => violating.has(p)).length };
   } finally {
-    for (const pod of [...gone]) stay(pod);
+    for (const pod of [...removed]) addPod(pod);
   }
 }
 
-const highest = (c: Candidate) => c.victims[0]?.priority ?? Number.NEGATIVE_INFINITY;
-const total = (c: Candidate) => c.victims.reduce((sum, v) => sum + v.priority + 2 ** 31, 0);
-/** The latest start among the most important victims' earliest: later is better. */
+const highestPriority = (c: Candidate) => c.victims[0]?.priority ?? Number.NEGATIVE_INFINITY;
+const sumPriorities = (c: Candidate) => c.victims.reduce((sum, v) => sum + v.priority + 2 ** 31, 0);
+/** The earliest start time among the victims of highest priority. Later is better. */
 const earliestStart = (c: Candidate) =>
   c.victims
-    .filter((v) => v.priority === highest(c))
+    .filter((v) => v.priority === highestPriority(c))
     .map(startOf)
     .sort()[0] ?? "";
 
 function better(a: Candidate, b: Candidate): boolean {
   if (a.violations !== b.violations) return a.violations < b.violations;
-  if (highest(a) !== highest(b)) return highest(a) < highest(b);
-  if (total(a) !== total(b)) return total(a) < total(b);
+  if (highestPriority(a) !== highestPriority(b)) return highestPriority(a) < highestPriority(b);
+  if (sumPriorities(a) !== sumPriorities(b)) return sumPriorities(a) < sumPriorities(b);
   if (a.victims.length !== b.victims.length) return a.victims.length < b.victims.length;
   return earliestStart(a) > earliestStart(b);
 }
 
-/** Preempted by a scheduler, and on its way out. */
-const leaves = ({ metadata, status }: coreV1.Pod) =>
+const isTerminatingByPreemption = ({ metadata, status }: coreV1.Pod) =>
   !!metadata.deletionTimestamp &&
   !!status?.conditions?.some((c) => c.type === "DisruptionTarget" && c.status === "True" && c.reason === "PreemptionByScheduler");
 
-/** Why the pod may not preempt others now, in upstream's words. What it is nominated to stays its place. */
-export function ineligible(info: PodInfo, candidates: readonly NodeInfo[]): string | undefined {
+/** Returns upstream's reason if the pod may not preempt now. It then keeps its nomination. */
+export function ineligibleToPreempt(info: PodInfo, candidates: readonly NodeInfo[]): string | undefined {
   const { spec, status } = info.pod;
   if (spec.preemptionPolicy === "Never") return `preemption: not eligible due to preemptionPolicy=Never.`;
   const [name, which] = isResize(info) ? [spec.nodeName, "assigned"] : [status?.nominatedNodeName, "nominated"];
-  for (const pod of candidates.find((at) => at.name === name)?.pods.values() ?? [])
-    if (pod.priority < info.priority && leaves(pod.pod)) return `preemption: not eligible due to a terminating pod on the ${which} node.`;
+  for (const pod of candidates.find((nodeInfo) => nodeInfo.name === name)?.pods.values() ?? [])
+    if (pod.priority < info.priority && isTerminatingByPreemption(pod.pod))
+      return `preemption: not eligible due to a terminating pod on the ${which} node.`;
   return undefined;
 }
 
 /**
- * Nodes where preemption would make room, or why there is none, in upstream's words. Of many nodes only as many are
- * looked for as the profile says, from a random one on.
+ * Returns the nodes on which preemption helps, or upstream's reason if there are none. The search starts at a random
+ * node, and stops at the profile's number of candidates.
  */
-export function preemptions(
+export function findCandidates(
   info: PodInfo,
   nodes: readonly NodeInfo[],
   cache: Cache,
   budgets: readonly policyV1.PodDisruptionBudget[],
-  others: Others,
+  otherFilters: OtherFilters,
   random: () => number,
 ): Candidate[] | string {
   const reasons = new Map<string, number>();
@@ -134,20 +152,20 @@ export function preemptions(
   const enough = Math.max(absolute, Math.floor((nodes.length * percentage) / 100));
   const from = nodes.length > enough ? Math.floor(random() * nodes.length) : 0;
   for (let i = 0; i < nodes.length && found.length < enough; i++) {
-    const candidate = victimsOn(info, nodes[(from + i) % nodes.length]!, cache, budgets, others);
+    const candidate = selectVictimsOnNode(info, nodes[(from + i) % nodes.length]!, cache, budgets, otherFilters);
     if (Array.isArray(candidate)) for (const reason of candidate) reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
     else found.push(candidate);
   }
   if (found.length > 0) return found;
   const [all, purpose] = isResize(info) ? [1, "pod resize"] : [cache.size, "scheduling"];
   if (nodes.length < all) reasons.set(`Preemption is not helpful for ${purpose}`, all - nodes.length);
-  return `preemption: ${unavailable(all, reasons)}`;
+  return `preemption: ${fitErrorMessage(all, reasons)}`;
 }
 
-/** Where it costs least. */
-export const cheapest = (candidates: readonly Candidate[]): Candidate => candidates.reduce((best, c) => (better(c, best) ? c : best));
+export const pickOneNodeForPreemption = (candidates: readonly Candidate[]): Candidate =>
+  candidates.reduce((best, c) => (better(c, best) ? c : best));
 
-/** Preemptions that have begun, until the cache shows every victim on its way out. */
+/** Tracks preemptions until the cache shows all their victims as terminating. */
 export class Preemptions {
   readonly #byPod = new Map<string, Candidate>();
 
@@ -159,11 +177,11 @@ export class Preemptions {
     this.#byPod.delete(key);
   }
 
-  /** Until then the pod would choose among victims that are as good as gone, and might take others as well. */
+  /** Until then, another attempt could choose additional victims. */
   isUnderWay(key: string): boolean {
     const candidate = this.#byPod.get(key);
     const stays = candidate?.victims.some((v) => {
-      const present = candidate.at.pods.get(v.key)?.pod.metadata;
+      const present = candidate.nodeInfo.pods.get(v.key)?.pod.metadata;
       return present && present.uid === v.pod.metadata.uid && !present.deletionTimestamp;
     });
     if (!stays) this.end(key);

@@ -8,7 +8,7 @@ import { profilesOf } from "./framework/profile.ts";
 import { clusterWith, node, pod } from "./testing.ts";
 
 const parts = { plugins: [], handle: { transport: undefined as never, nodes: () => [] } };
-const refusal = (config: object, plugins: readonly PluginFactory[] = []): string => {
+const errorOf = (config: object, plugins: readonly PluginFactory[] = []): string => {
   try {
     profilesOf(config as SchedulerConfiguration, { ...parts, plugins });
     return "";
@@ -18,16 +18,16 @@ const refusal = (config: object, plugins: readonly PluginFactory[] = []): string
 };
 const args = (name: string, given: object): ProfileConfig => ({ pluginConfig: [{ name, args: given }] });
 const with1 = (profile: ProfileConfig) => ({ configuration: { profiles: [profile] } });
-const own = (name: string, plugin: SchedulerPlugin): PluginFactory => ({ name, create: () => plugin });
+const custom = (name: string, plugin: SchedulerPlugin): PluginFactory => ({ name, create: () => plugin });
 
 describe("a configuration", () => {
-  test("is refused in upstream's words, all faults at once", () => {
-    const profile = (more: ProfileConfig) => refusal({ profiles: [more] });
-    expect(refusal({ profiles: [{}, { schedulerName: "a" }, { schedulerName: "a" }], podInitialBackoffSeconds: 20 })).toBe(
+  test("is rejected with all errors at once, in upstream's words", () => {
+    const profile = (more: ProfileConfig) => errorOf({ profiles: [more] });
+    expect(errorOf({ profiles: [{}, { schedulerName: "a" }, { schedulerName: "a" }], podInitialBackoffSeconds: 20 })).toBe(
       'profiles[0].schedulerName: Required value, profiles[2].schedulerName: Duplicate value: "profiles[1].schedulerName", ' +
         "podMaxBackoffSeconds: Invalid value: 10: must be greater than or equal to PodInitialBackoffSeconds",
     );
-    expect(refusal({ profiles: [{ plugin: {} }], percentageOfNodesToScore: "5" })).toBe(
+    expect(errorOf({ profiles: [{ plugin: {} }], percentageOfNodesToScore: "5" })).toBe(
       'unknown field "profiles[0].plugin", percentageOfNodesToScore: must be a whole number, not "5"',
     );
     expect(profile({ percentageOfNodesToScore: 101 })).toBe(
@@ -58,25 +58,25 @@ describe("a configuration", () => {
     );
     expect(profile({ plugins: { bind: { disabled: [{ name: "*" }] } } })).toContain("at least one bind plugin is needed");
     const extender = { urlPrefix: "http://127.0.0.1:1/", prioritizeVerb: "prioritize", managedResources: [{ name: "cpu" }] };
-    expect(refusal({ extenders: [extender, { urlPrefix: "x", httpTimeout: "soon" }] })).toBe(
+    expect(errorOf({ extenders: [extender, { urlPrefix: "x", httpTimeout: "soon" }] })).toBe(
       'extenders[1].httpTimeout: must be a duration such as 10s, not "soon"',
     );
-    expect(refusal({ extenders: [extender] })).toBe(
+    expect(errorOf({ extenders: [extender] })).toBe(
       "extenders[0].weight: Invalid value: 0: must have a positive weight applied to it, " +
         'extenders[0].managedResources[0].name: Invalid value: "cpu": is an invalid extended resource name',
     );
   });
 
-  test("that says nothing is upstream's default profile", () => {
+  test("that is empty gives upstream's default profile", () => {
     const profile = profilesOf({}, parts).get("default-scheduler")!;
     const scorers = ["TaintToleration", "NodeAffinity", "NodeResourcesFit", "PodTopologySpread", "InterPodAffinity", "ImageLocality"];
     expect(scorers.map((name) => profile.weight(name))).toEqual([3, 2, 1, 2, 2, 1]);
-    expect([profile.weight("NodePorts"), profile.plain, profile.on.filter.has("NodePorts")]).toEqual([0, true, true]);
+    expect([profile.weight("NodePorts"), profile.kernelOnly, profile.on.filter.has("NodePorts")]).toEqual([0, true, true]);
   });
 });
 
 describe("a profile", () => {
-  test("gives pods of its name their nodes, beside others", async () => {
+  test("schedules only the pods with its schedulerName", async () => {
     const packs = args("NodeResourcesFit", {
       scoringStrategy: { type: "MostAllocated", resources: [{ name: "cpu", weight: 1 }] },
     });
@@ -136,7 +136,7 @@ describe("a profile", () => {
     expect((await c.refused("full")).message).toContain("1 Insufficient cpu");
   });
 
-  test("adds its affinity to what pods want, and says whose it was", async () => {
+  test("enforces addedAffinity, and names it in the reason", async () => {
     const nodeSelectorTerms = [{ matchExpressions: [{ key: "team", operator: "In", values: ["a"] }] }];
     const preference = { matchExpressions: [{ key: "disk", operator: "Exists" }] };
     const addedAffinity = {
@@ -181,37 +181,37 @@ describe("a profile", () => {
   });
 });
 
-describe("a plugin of one's own", () => {
-  test("has its say at every extension point", async () => {
-    const said: string[] = [];
-    const say =
+describe("a custom plugin", () => {
+  test("is called at every extension point", async () => {
+    const calls: string[] = [];
+    const record =
       (what: string) =>
       (...about: unknown[]): undefined => {
         const at = about.find((a) => typeof a === "string");
-        said.push(at === undefined ? what : `${what} ${at}`);
+        calls.push(at === undefined ? what : `${what} ${at}`);
       };
     const plugin: SchedulerPlugin = {
       preEnqueue: (p) => (p.metadata.labels?.hold ? "held" : undefined),
-      preFilter: (attempt) => say("preFilter")(attempt.state.set("seen", true)),
+      preFilter: (attempt) => record("preFilter")(attempt.state.set("seen", true)),
       filter: (attempt, { node }) => (attempt.state.get("seen") && node.metadata.name === "a" ? "node(s) were a" : undefined),
-      preScore: (_, left) => say(`preScore of ${left.length}`)(),
+      preScore: (_, left) => record(`preScore of ${left.length}`)(),
       score: (_, { node }) => (node.metadata.name === "c" ? 9 : 1),
       normalize: (_, scores) => scores.map((s) => (100 * s) / Math.max(...scores)),
-      reserve: (_, at) => say("reserve")(at),
-      permit: async (_, at) => say("permit")(at),
-      preBind: async (_, at) => say("preBind")(at),
+      reserve: (_, at) => record("reserve")(at),
+      permit: async (_, at) => record("permit")(at),
+      preBind: async (_, at) => record("preBind")(at),
       bind: async (_, at) => {
-        say("bind")(at);
+        record("bind")(at);
         return false;
       },
-      postBind: (_, at) => say("postBind")(at),
+      postBind: (_, at) => record("postBind")(at),
     };
-    await using c = await clusterWith({ plugins: [own("Mine", plugin)] }, node("a"), node("b"), node("c"));
+    await using c = await clusterWith({ plugins: [custom("Mine", plugin)] }, node("a"), node("b"), node("c"));
     const held = pod("web");
     await c.create({ ...held, metadata: { ...held.metadata, labels: { hold: "yes" } } });
     await c.create(pod("other"));
     expect(await c.bound("other")).toBe("c");
-    expect(said).toEqual(["preFilter", "preScore of 2", "reserve c", "permit c", "preBind c", "bind c", "postBind c"]);
+    expect(calls).toEqual(["preFilter", "preScore of 2", "reserve c", "permit c", "preBind c", "bind c", "postBind c"]);
     expect((await c.get("web")).spec.nodeName).toBeUndefined();
     const waiting = await c.get("web");
     await c.api.update(
@@ -221,10 +221,10 @@ describe("a plugin of one's own", () => {
     expect(await c.bound("web")).toBe("c");
   });
 
-  test("that refuses every node is quoted, and asked again when something changes", async () => {
+  test("that rejects every node has its reason reported, and is retried after a change", async () => {
     let open = false;
     const plugin: SchedulerPlugin = { filter: () => (open ? undefined : "node(s) were closed") };
-    await using c = await clusterWith({ plugins: [own("Doors", plugin)] }, node("a"), node("b", { unschedulable: true }));
+    await using c = await clusterWith({ plugins: [custom("Doors", plugin)] }, node("a"), node("b", { unschedulable: true }));
     await c.create(pod("web"));
     expect((await c.refused("web")).message).toStartWith("0/2 nodes are available: 1 node(s) were closed, 1 node(s) were unschedulable.");
     open = true;
@@ -232,26 +232,26 @@ describe("a plugin of one's own", () => {
     expect(await c.bound("web")).toBe("a");
   });
 
-  test("that takes its permission back leaves the place to others", async () => {
+  test("that denies Permit frees the node for other pods", async () => {
     const freed: string[] = [];
     const plugin: SchedulerPlugin = {
       permit: async ({ pod: p }) => (p.metadata.name === "no" ? "not today" : undefined),
       reserve: () => undefined,
       unreserve: ({ pod: p }, at) => void freed.push(`${p.metadata.name} ${at}`),
     };
-    await using c = await clusterWith({ plugins: [own("Gate", plugin)] }, node("a", { cpu: "1" }));
+    await using c = await clusterWith({ plugins: [custom("Gate", plugin)] }, node("a", { cpu: "1" }));
     await c.create(pod("no", { requests: { cpu: "1" } }));
     expect((await c.refused("no")).message).toBe("not today");
     await c.create(pod("yes", { requests: { cpu: "1" } }));
     expect([await c.bound("yes"), freed[0]]).toEqual(["a", "no a"]);
   });
 
-  test("that fails a deleted pod late does not take the place of a new pod with its name", async () => {
+  test("that fails late for a deleted pod does not affect a recreated one", async () => {
     const permits: PromiseWithResolvers<string | undefined>[] = [];
     const plugin: SchedulerPlugin = {
       permit: ({ pod: p }) => (p.metadata.name === "db" ? permits[permits.push(Promise.withResolvers()) - 1]!.promise : undefined),
     };
-    await using c = await clusterWith({ plugins: [own("Gate", plugin)] }, node("a", { cpu: "1" }));
+    await using c = await clusterWith({ plugins: [custom("Gate", plugin)] }, node("a", { cpu: "1" }));
     for (const count of [1, 2]) {
       if (count === 2) await c.remove("db");
       await c.create(pod("db", { requests: { cpu: "1" } }));
@@ -264,11 +264,11 @@ describe("a plugin of one's own", () => {
     expect(await c.bound("db")).toBe("a");
   });
 
-  test("sorts the queue where a profile says so, and is refused beside another", () => {
-    const sorts = own("ByName", { queueSort: (a, b) => a.pod.metadata.name! < b.pod.metadata.name! });
-    expect(refusal({}, [sorts])).toContain("only one queue sort plugin can be enabled");
+  test("sorts the queue if the profile enables it, but not together with another sort plugin", () => {
+    const sorts = custom("ByName", { queueSort: (a, b) => a.pod.metadata.name! < b.pod.metadata.name! });
+    expect(errorOf({}, [sorts])).toContain("only one queue sort plugin can be enabled");
     const queueSort = { enabled: [{ name: "ByName" }], disabled: [{ name: "*" }] };
-    expect(refusal({ profiles: [{ plugins: { queueSort } }] }, [sorts])).toBe("");
+    expect(errorOf({ profiles: [{ plugins: { queueSort } }] }, [sorts])).toBe("");
     const broken: PluginFactory = {
       name: "Broken",
       create() {
@@ -276,7 +276,7 @@ describe("a plugin of one's own", () => {
       },
     };
     const enabled = [{ name: "Broken" }];
-    expect(refusal({ profiles: [{ plugins: { score: { enabled } }, pluginConfig: [{ name: "Broken", args: {} }] }] }, [broken])).toBe(
+    expect(errorOf({ profiles: [{ plugins: { score: { enabled } }, pluginConfig: [{ name: "Broken", args: {} }] }] }, [broken])).toBe(
       "profiles[0].pluginConfig[0].args: Broken: needs a color",
     );
   });

@@ -1,21 +1,20 @@
-// The scheduling queue: pods ready to be tried, by priority; pods that wait out
-// a backoff; pods that wait for the cluster to change. A core without clock:
-// every method that needs the time is told it, in milliseconds.
+// The scheduling queue: activeQ has the pods that are ready, backoffQ those that wait out a backoff, and
+// unschedulablePods those that wait for a cluster event. It has no clock: callers pass the time in milliseconds.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { Heap } from "./heap.ts";
-import { type ClusterEvent, helps } from "./hints.ts";
+import { type ClusterEvent, isPodWorthRequeuing } from "./hints.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
 
-export interface Queued {
+export interface QueuedPodInfo {
   info: PodInfo;
   readonly key: string;
   /** When it came into its queue. */
   since: number;
   readonly firstSeen: number;
   attempts: number;
-  /** Plugins that turned it away the last time. */
-  plugins: ReadonlySet<string>;
-  /** The last attempt ended in an error rather than an answer: its backoff is always waited out. */
+  /** The plugins that rejected the pod in its last attempt. */
+  unschedulablePlugins: ReadonlySet<string>;
+  /** Whether the last attempt ended in an error. Such a pod always waits out its backoff. */
   failed: boolean;
   backoffUntil: number;
   where: "active" | "backoff" | "unschedulable" | "gated" | "in flight";
@@ -23,7 +22,7 @@ export interface Queued {
   popped: number;
 }
 
-/** Milliseconds that a pod waits after its first attempt, and at most; 1 s and 10 s. */
+/** In milliseconds. The defaults are 1 s and 10 s. */
 export interface Backoff {
   initialBackoff?: number;
   maxBackoff?: number;
@@ -33,66 +32,67 @@ interface QueueOptions extends Backoff {
   /** Milliseconds after which an unschedulable pod is tried again in any case. */
   maxUnschedulable: number;
   /** Whether the first is tried before the second. Without it: by priority, then by age. */
-  before?: ((a: Queued, b: Queued) => boolean) | undefined;
+  before?: ((a: QueuedPodInfo, b: QueuedPodInfo) => boolean) | undefined;
 }
 
-/** Gates of the pod, and plugins of the user's that don't want it tried yet. */
+/** Whether a scheduling gate or a PreEnqueue plugin holds the pod back. */
 const isGated = ({ pod, profile }: PodInfo) =>
   ((pod.spec.schedulingGates?.length ?? 0) > 0 && profile.on.preEnqueue.has("SchedulingGates")) ||
-  profile.own.preEnqueue.some(({ plugin }) => plugin.preEnqueue!(pod) !== undefined);
+  profile.plugins.preEnqueue.some(({ plugin }) => plugin.preEnqueue!(pod) !== undefined);
 
-const byPriority = (a: Queued, b: Queued) => (a.info.priority !== b.info.priority ? a.info.priority > b.info.priority : a.since < b.since);
+const byPriority = (a: QueuedPodInfo, b: QueuedPodInfo) =>
+  a.info.priority !== b.info.priority ? a.info.priority > b.info.priority : a.since < b.since;
 
 export class SchedulingQueue {
   readonly #initialBackoff: number;
   readonly #maxBackoff: number;
   readonly #maxUnschedulable: number;
-  readonly #pods = new Map<string, Queued>();
-  readonly #active: Heap<Queued>;
-  readonly #backoff = new Heap<Queued>((a, b) => a.backoffUntil < b.backoffUntil);
-  readonly #unschedulable = new Set<Queued>();
-  readonly #gated = new Set<Queued>();
-  readonly #inFlight = new Set<Queued>();
-  readonly #resizes = new Set<Queued>();
+  readonly #pods = new Map<string, QueuedPodInfo>();
+  readonly #activeQ: Heap<QueuedPodInfo>;
+  readonly #backoffQ = new Heap<QueuedPodInfo>((a, b) => a.backoffUntil < b.backoffUntil);
+  readonly #unschedulablePods = new Set<QueuedPodInfo>();
+  readonly #gated = new Set<QueuedPodInfo>();
+  readonly #inFlight = new Set<QueuedPodInfo>();
+  readonly #resizes = new Set<QueuedPodInfo>();
   /** Events since the oldest pod in flight was popped. */
-  #events: ClusterEvent[] = [];
+  #inFlightEvents: ClusterEvent[] = [];
   #firstEvent = 0;
 
   constructor(options: QueueOptions) {
     this.#initialBackoff = options.initialBackoff ?? 1000;
     this.#maxBackoff = options.maxBackoff ?? 10_000;
     this.#maxUnschedulable = options.maxUnschedulable;
-    this.#active = new Heap<Queued>(options.before ?? byPriority);
+    this.#activeQ = new Heap<QueuedPodInfo>(options.before ?? byPriority);
   }
 
-  /** How many pods without a node are where. */
+  /** The number of pending pods in each queue. */
   get counts(): Record<"active" | "backoff" | "unschedulable" | "gated", number> {
     const counts = {
-      active: this.#active.size,
-      backoff: this.#backoff.size,
-      unschedulable: this.#unschedulable.size,
+      active: this.#activeQ.size,
+      backoff: this.#backoffQ.size,
+      unschedulable: this.#unschedulablePods.size,
       gated: this.#gated.size,
     };
     for (const { where } of this.#resizes) if (where !== "in flight") counts[where]--;
     return counts;
   }
 
-  get(key: string): Readonly<Queued> | undefined {
+  get(key: string): Readonly<QueuedPodInfo> | undefined {
     return this.#pods.get(key);
   }
-  pods(): Iterable<Readonly<Queued>> {
+  pods(): Iterable<Readonly<QueuedPodInfo>> {
     return this.#pods.values();
   }
 
   add(info: PodInfo, now: number): void {
     if (this.#pods.has(info.key)) return this.update(info, now);
-    const queued: Queued = {
+    const queued: QueuedPodInfo = {
       info,
       key: info.key,
       since: now,
       firstSeen: now,
       attempts: 0,
-      plugins: new Set(),
+      unschedulablePlugins: new Set(),
       failed: false,
       backoffUntil: 0,
       where: "active",
@@ -103,15 +103,15 @@ export class SchedulingQueue {
     this.#move(queued, !isResize(info) && isGated(info) ? "gated" : "active", now);
   }
 
-  /** A pod that waits has changed: what was changed in its spec or labels may let it run. */
+  /** Updates a queued pod. A change of its spec or labels may make it schedulable. */
   update(info: PodInfo, now: number): void {
     const queued = this.#pods.get(info.key);
     if (!queued) return this.add(info, now);
     const before = queued.info;
     const { where } = queued;
-    if (where === "active") this.#active.delete(queued);
+    if (where === "active") this.#activeQ.delete(queued);
     queued.info = info;
-    if (where === "active") this.#active.push(queued);
+    if (where === "active") this.#activeQ.push(queued);
     else if (where === "gated") {
       if (!isGated(info)) this.#move(queued, "active", now);
     } else if (where === "unschedulable" && changed(before.pod, info.pod)) this.#retry(queued, now);
@@ -129,34 +129,34 @@ export class SchedulingQueue {
    * The next pod to try. When none is ready, one whose backoff runs is taken
    * early (KEP-5142), unless it waits because of an error.
    */
-  pop(now: number): Queued | undefined {
+  pop(now: number): QueuedPodInfo | undefined {
     this.flush(now);
-    let queued = this.#active.peek();
+    let queued = this.#activeQ.peek();
     if (!queued) {
-      const early = this.#backoff.peek();
+      const early = this.#backoffQ.peek();
       if (early && !early.failed) queued = early;
     }
     if (!queued) return undefined;
     this.#move(queued, "in flight", now);
-    queued.popped = this.#firstEvent + this.#events.length;
+    queued.popped = this.#firstEvent + this.#inFlightEvents.length;
     queued.attempts++;
     return queued;
   }
 
-  /** The pod popped has a node. */
+  /** Call this when a popped pod is bound. */
   done(key: string): void {
     this.remove(key);
   }
 
-  /** The pod popped fits nowhere, for what these plugins said; events that came meanwhile count. */
+  /** Requeues a popped pod that `unschedulablePlugins` rejected. Events that arrived while it was in flight count. */
   reject(key: string, plugins: ReadonlySet<string>, now: number): void {
     const queued = this.#pods.get(key);
     if (queued?.where !== "in flight") return;
-    queued.plugins = plugins;
+    queued.unschedulablePlugins = plugins;
     queued.failed = false;
     queued.backoffUntil = now + this.#backoffOf(queued);
-    const missed = this.#events.slice(queued.popped - this.#firstEvent);
-    if (missed.some((event) => helps(queued.info, plugins, event))) this.#move(queued, "backoff", now);
+    const missed = this.#inFlightEvents.slice(queued.popped - this.#firstEvent);
+    if (missed.some((event) => isPodWorthRequeuing(queued.info, plugins, event))) this.#move(queued, "backoff", now);
     else this.#move(queued, "unschedulable", now);
   }
 
@@ -164,88 +164,88 @@ export class SchedulingQueue {
   fail(key: string, now: number): void {
     const queued = this.#pods.get(key);
     if (queued?.where !== "in flight") return;
-    queued.plugins = new Set();
+    queued.unschedulablePlugins = new Set();
     queued.failed = true;
     queued.backoffUntil = now + this.#backoffOf(queued);
     this.#move(queued, "backoff", now);
   }
 
-  /** Lets pods that the event may help try again; returns whether there are any. */
+  /** Requeues the pods that the event may help, and returns whether there were any. */
   event(event: ClusterEvent, now: number): boolean {
-    if (this.#inFlight.size > 0) this.#events.push(event);
+    if (this.#inFlight.size > 0) this.#inFlightEvents.push(event);
     let moved = false;
-    for (const queued of [...this.#unschedulable]) {
-      if (!helps(queued.info, queued.plugins, event)) continue;
+    for (const queued of [...this.#unschedulablePods]) {
+      if (!isPodWorthRequeuing(queued.info, queued.unschedulablePlugins, event)) continue;
       this.#retry(queued, now);
       moved = true;
     }
     for (const queued of this.#gated) {
-      // Gates of the pod itself go with a change of the pod.
-      if (queued.info.profile.own.preEnqueue.length === 0 || isGated(queued.info)) continue;
+      // Only a pod update can remove scheduling gates.
+      if (queued.info.profile.plugins.preEnqueue.length === 0 || isGated(queued.info)) continue;
       this.#move(queued, "active", now);
       moved = true;
     }
     return moved;
   }
 
-  /** Moves what is due. */
+  /** Requeues the pods whose backoff or maximum wait is over. */
   flush(now: number): void {
-    for (let first = this.#backoff.peek(); first && first.backoffUntil <= now; first = this.#backoff.peek())
+    for (let first = this.#backoffQ.peek(); first && first.backoffUntil <= now; first = this.#backoffQ.peek())
       this.#move(first, "active", now);
-    for (const queued of this.#unschedulable) {
-      // Oldest first: the set keeps the order of coming.
+    for (const queued of this.#unschedulablePods) {
+      // The set is in insertion order, so the remaining pods are newer.
       if (queued.since + this.#maxUnschedulable > now) break;
       this.#retry(queued, now);
     }
   }
 
-  /** When pop() or flush() has something to do: 0 for now, undefined without any pod to wait for. */
+  /** When `pop` or `flush` next has work: 0 for now, or undefined if no pod is waiting. */
   due(): number | undefined {
-    if (this.#active.size > 0) return 0;
-    const backoff = this.#backoff.peek();
+    if (this.#activeQ.size > 0) return 0;
+    const backoff = this.#backoffQ.peek();
     if (backoff && !backoff.failed) return 0;
     let due = backoff?.backoffUntil;
-    for (const queued of this.#unschedulable) {
+    for (const queued of this.#unschedulablePods) {
       due = Math.min(due ?? Number.POSITIVE_INFINITY, queued.since + this.#maxUnschedulable);
       break;
     }
     return due;
   }
 
-  #backoffOf(queued: Queued): number {
+  #backoffOf(queued: QueuedPodInfo): number {
     return Math.min(this.#maxBackoff, this.#initialBackoff * 2 ** Math.max(0, queued.attempts - 1));
   }
 
-  #retry(queued: Queued, now: number): void {
+  #retry(queued: QueuedPodInfo, now: number): void {
     this.#move(queued, queued.backoffUntil > now ? "backoff" : "active", now);
   }
 
-  #leave(queued: Queued): void {
+  #leave(queued: QueuedPodInfo): void {
     const { where } = queued;
-    if (where === "active") this.#active.delete(queued);
-    else if (where === "backoff") this.#backoff.delete(queued);
-    else if (where === "unschedulable") this.#unschedulable.delete(queued);
+    if (where === "active") this.#activeQ.delete(queued);
+    else if (where === "backoff") this.#backoffQ.delete(queued);
+    else if (where === "unschedulable") this.#unschedulablePods.delete(queued);
     else if (where === "gated") this.#gated.delete(queued);
     else {
       this.#inFlight.delete(queued);
       // In the order in which they were popped.
       const [oldest] = this.#inFlight;
-      const first = oldest?.popped ?? this.#firstEvent + this.#events.length;
+      const first = oldest?.popped ?? this.#firstEvent + this.#inFlightEvents.length;
       if (first === this.#firstEvent) return;
-      this.#events.splice(0, first - this.#firstEvent);
+      this.#inFlightEvents.splice(0, first - this.#firstEvent);
       this.#firstEvent = first;
     }
   }
 
-  #move(queued: Queued, where: Queued["where"], now: number): void {
+  #move(queued: QueuedPodInfo, where: QueuedPodInfo["where"], now: number): void {
     this.#leave(queued);
     queued.where = where;
     if (where !== "in flight") queued.since = now;
-    if (where === "active") this.#active.push(queued);
-    else if (where === "backoff") this.#backoff.push(queued);
+    if (where === "active") this.#activeQ.push(queued);
+    else if (where === "backoff") this.#backoffQ.push(queued);
     else if (where === "in flight") this.#inFlight.add(queued);
     else if (where === "gated") this.#gated.add(queued);
-    else this.#unschedulable.add(queued);
+    else this.#unschedulablePods.add(queued);
   }
 }
 

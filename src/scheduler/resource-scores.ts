@@ -1,19 +1,19 @@
-// Scores by what is in use on a node, where a profile asks for other than what the
-// kernel works out (NodeResourcesFit's scoringStrategy, NodeResourcesBalancedAllocation's resources).
+// Resource scores for profiles that the kernel's defaults do not cover (NodeResourcesFit's scoringStrategy,
+// NodeResourcesBalancedAllocation's resources).
 import type { Columns } from "./columns.ts";
 import type { FitScoring } from "./framework/profile.ts";
 import type { PodInfo } from "./pod-info.ts";
 
-/** How full a node would be, or undefined for a resource that does not count there. */
+/** A resource's amounts on a node, including the pod's `own` request. Undefined if the resource is not scored there. */
 type Amounts = (row: number) => { requested: number; own: number; capacity: number } | undefined;
 
-/** `scored`: containers without requests of cpu and memory count as if they had some. */
-function amountsOf(name: string, info: PodInfo, columns: Columns, scored: boolean): Amounts {
+/** With `useNonzero`, containers without CPU or memory requests count with default requests. */
+function amountsOf(name: string, info: PodInfo, columns: Columns, useNonzero: boolean): Amounts {
   const slot = columns.slot(name);
   if (slot === undefined) return () => undefined;
-  const floor = scored && slot < 2;
+  const floor = useNonzero && slot < 2;
   const own = floor ? [info.usage.nonzeroCpu, info.usage.nonzeroMemory][slot]! : (info.usage.slots.find(([s]) => s === slot)?.[1] ?? 0);
-  // What not every pod asks for says nothing about one that does not.
+  // Skip extended resources that the pod does not request.
   if (own === 0 && !["cpu", "memory", "ephemeral-storage"].includes(name)) return () => undefined;
   return (row) => {
     const capacity = columns.allocatable(row, slot);
@@ -23,8 +23,8 @@ function amountsOf(name: string, info: PodInfo, columns: Columns, scored: boolea
 
 type Curve = FitScoring["shape"];
 
-/** The value of a line through these points; before the first and after the last it is level. */
-function along(curve: Curve, x: number): number {
+/** Interpolates between the points, and is constant outside them. */
+function brokenLinear(curve: Curve, x: number): number {
   const next = curve.findIndex(([utilization]) => x <= utilization);
   if (next <= 0) return curve.at(next)![1];
   const [[x0, y0], [x1, y1]] = [curve[next - 1]!, curve[next]!];
@@ -35,7 +35,7 @@ const scorers: Readonly<Record<FitScoring["type"], (requested: number, capacity:
   LeastAllocated: (requested, capacity) => (requested > capacity ? 0 : Math.floor(((capacity - requested) * 100) / capacity)),
   MostAllocated: (requested, capacity) => Math.floor((Math.min(requested, capacity) * 100) / capacity),
   RequestedToCapacityRatio: (requested, capacity, curve) =>
-    along(curve, requested > capacity ? 100 : Math.floor((requested * 100) / capacity)),
+    brokenLinear(curve, requested > capacity ? 100 : Math.floor((requested * 100) / capacity)),
 };
 
 export function fitScore({ type, resources, shape }: FitScoring, info: PodInfo, columns: Columns): (row: number) => number {
@@ -48,7 +48,7 @@ export function fitScore({ type, resources, shape }: FitScoring, info: PodInfo, 
       const amounts = of(row);
       if (!amounts) continue;
       const score = scorers[type](amounts.requested, amounts.capacity, shape);
-      // A resource that a curve gives nothing does not take part.
+      // A resource that scores 0 is left out of the average.
       if (byRatio && score <= 0) continue;
       sum += score * weight;
       weights += weight;
@@ -58,7 +58,7 @@ export function fitScore({ type, resources, shape }: FitScoring, info: PodInfo, 
   };
 }
 
-/** 100 where the same part of each resource is in use. */
+/** Returns 100 if the same fraction of each resource is in use. */
 function balance(parts: readonly number[]): number {
   if (parts.length < 2) return 100;
   const used = parts.map((part) => Math.min(1, part));
@@ -84,7 +84,7 @@ export function balanceScore(resources: readonly string[], info: PodInfo, column
 export function capacityScore(classes: readonly { requested: number; capacity: number }[], curve: Curve): number {
   const sum = classes.reduce(
     (total, { requested, capacity }) =>
-      total + (capacity === 0 ? along(curve, 100) : scorers.RequestedToCapacityRatio(requested, capacity, curve)),
+      total + (capacity === 0 ? brokenLinear(curve, 100) : scorers.RequestedToCapacityRatio(requested, capacity, curve)),
     0,
   );
   return classes.length === 0 ? 0 : Math.round(sum / classes.length);

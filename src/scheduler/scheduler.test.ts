@@ -39,7 +39,7 @@ describe("Scheduler", () => {
     await until("the event", async () => (await c.events()).includes(`Warning FailedScheduling ${condition.message}`));
   });
 
-  test("asks only the nodes that a pod names, as pods of DaemonSets do", async () => {
+  test("evaluates only the nodes that a pod names, as DaemonSet pods do", async () => {
     await using c = await cluster(node("a", { cpu: "1" }), node("b", { unschedulable: true }), node("c"));
     const named = (...terms: string[][]): Partial<coreV1.PodSpec> => {
       const matchFields = terms.map((values) => ({ key: "metadata.name", operator: "In" as const, values }));
@@ -55,7 +55,7 @@ describe("Scheduler", () => {
     expect((await c.refused("torn")).message).toBe("0/3 nodes are available: pod affinity terms conflict. not found");
   });
 
-  test("gives pods that name their nodes those and no others, also when they come together", async () => {
+  test("schedules pinned pods only to their nodes, also in a batch", async () => {
     await using c = await cluster(
       node("a"),
       node("b", { cpu: "1" }),
@@ -74,7 +74,7 @@ describe("Scheduler", () => {
     expect(await why("on-gone")).toContain("4 node(s) didn't satisfy");
   });
 
-  test("says what is still missing when nobody who may stay is left to go", async () => {
+  test("reports what is still insufficient after all possible victims are removed", async () => {
     await using c = await cluster(node("a", { cpu: "2" }));
     await c.create(pod("equal", { requests: { cpu: "1" }, spec: { priority: 5 } }));
     await c.create(pod("lesser", { requests: { cpu: "500m" } }));
@@ -188,7 +188,7 @@ describe("Scheduler", () => {
     expect(refused).toBeUndefined();
   });
 
-  test("keeps a nominated place from pods of lower priority", async () => {
+  test("keeps pods of lower priority from using a nominated pod's capacity", async () => {
     await using c = await cluster(node("a", { cpu: "2" }));
     await c.create(pod("old", { requests: { cpu: "2" }, spec: { nodeName: "a" } }));
     await until("it to be seen", () => c.api.drained);
@@ -203,7 +203,7 @@ describe("Scheduler", () => {
     expect((await c.get("meek")).spec.nodeName).toBeUndefined();
   });
 
-  test("gives a nominated place to others when its pod goes elsewhere", async () => {
+  test("frees a nomination when its pod is bound elsewhere", async () => {
     await using c = await cluster(node("a", { cpu: "3" }));
     await c.create(pod("old", { requests: { cpu: "2" }, spec: { nodeName: "a" } }));
     await until("it to be seen", () => c.api.drained);
@@ -253,7 +253,7 @@ describe("Scheduler", () => {
       expect(await leaving(c)).toEqual(["cheap"]);
     });
 
-    test("on one node those that no budget protects, as far as budgets have something left", async () => {
+    test("the pods of a node whose PDBs still allow a disruption", async () => {
       await using c = await cluster(node("a", { cpu: "3" }));
       await budget(c, "db", 1);
       await c.create(on("db-0", "a", "1", 5, { app: "db" }));
@@ -265,7 +265,7 @@ describe("Scheduler", () => {
       expect((await leaving(c)).sort()).toEqual(["db-0", "web"]);
     });
 
-    test("nobody for a place that is promised to another, and leaves what is free to those that fit", async () => {
+    test("no pod for capacity that is nominated to another, and leaves free capacity to pods that fit", async () => {
       await using c = await cluster(node("a", { cpu: "2" }));
       await c.create(on("old1", "a", "1", 0));
       await c.create(on("old2", "a", "500m", 0));
@@ -283,7 +283,7 @@ describe("Scheduler", () => {
       expect(await c.bound("tiny")).toBe("a");
     });
 
-    test("and gives a place up that it can't have any more", async () => {
+    test("and clears a nomination that can no longer succeed", async () => {
       await using c = await cluster(node("a", { cpu: "2" }));
       await c.create(on("old", "a", "2", 0));
       await until("it to be seen", () => c.api.drained);
@@ -297,7 +297,7 @@ describe("Scheduler", () => {
       expect(await c.bound("small")).toBe("a");
     });
 
-    test("those who wait for less important reasons out of their promise", async () => {
+    test("and clears the nominations of lower-priority pods", async () => {
       await using c = await cluster(node("a", { cpu: "2" }));
       await c.create(on("old", "a", "2", 0));
       await until("it to be seen", () => c.api.drained);
@@ -311,7 +311,7 @@ describe("Scheduler", () => {
     });
   });
 
-  test("tries again after a binding that failed, and tells", async () => {
+  test("reports a failed binding, and retries it", async () => {
     await using c = await cluster(node("a"));
     let failures = 2;
     c.api.refuse = (_verb, target) => {

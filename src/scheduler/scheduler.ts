@@ -1,3 +1,4 @@
+// The scheduling loop: pops pods from the queue in batches, runs the scheduling cycle, and starts their bindings.
 import { type Described, describe } from "../api/features/z-pages.ts";
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { type Clock, realClock, type Timer } from "../client/clock.ts";
@@ -18,44 +19,44 @@ import { Extender } from "./extenders/extender.ts";
 import type { PluginFactory } from "./framework/plugin.ts";
 import { type Profile, profilesOf } from "./framework/profile.ts";
 import type { ClusterEvent } from "./hints.ts";
+import { SchedulerInformers } from "./informers.ts";
 import { Metrics } from "./metrics.ts";
 import { Namespaces } from "./namespaces.ts";
 import { Nominator } from "./nominator.ts";
-import { Outcomes } from "./outcomes.ts";
-import { newAttempt, OwnPlugins, stateOf } from "./own-plugins.ts";
+import { newAttempt, PluginRunner, stateOf } from "./plugin-runner.ts";
 import { isResize, type PodInfo } from "./pod-info.ts";
 import { PodWrites, podKind } from "./pod-writes.ts";
 import { Preemptions } from "./preemption.ts";
-import { type Backoff, type Queued, SchedulingQueue } from "./queue.ts";
-import { Search } from "./search.ts";
+import { type Backoff, type QueuedPodInfo, SchedulingQueue } from "./queue.ts";
+import { ResultHandler } from "./result-handler.ts";
+import { SchedulingAlgorithm } from "./schedule-one.ts";
 import { schedulerOptions } from "./settings.ts";
-import { Sources } from "./sources.ts";
 import { Topology } from "./topology.ts";
 import { VolumeBinding } from "./volume-binding.ts";
 import { Volumes } from "./volumes.ts";
 
 export interface SchedulerOptions extends Partial<Settings<typeof schedulerOptions>> {
   transport: ApiTransport;
-  /** Shared with other systems of the process; its owner starts and stops it. */
+  /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;
-  /** What a KubeSchedulerConfiguration says of profiles and extenders. Default: upstream's default profile. */
+  /** The profiles and extenders of a KubeSchedulerConfiguration. Default: upstream's default profile. */
   configuration?: SchedulerConfiguration;
-  /** Plugins of one's own, which profiles name. Without profiles, all of them take part. */
+  /** Custom plugins, which profiles enable by name. Without profiles, all are enabled. */
   plugins?: readonly PluginFactory[];
   backoff?: Backoff;
-  /** Milliseconds that a bound pod counts without news of it. Default 30 s. */
+  /** Milliseconds for which a bound pod stays assumed without confirmation. Default: 30 s. */
   assumedTtl?: number;
-  /** From 0 to less than 1; breaks ties between nodes. */
+  /** Returns numbers in [0, 1), to break ties between nodes. */
   random?: () => number;
   clock?: Clock;
   log?: Logger;
   recorder?: EventSink;
 }
 
-/** Bindings under way at the same time; more pods wait in the queue. */
+/** The maximum number of concurrent bindings. Further pods wait in the queue. */
 const MAX_BINDINGS = 128;
-/** Milliseconds that cycles run before other work of the process has its turn. */
-const SLICE = 5;
+/** Milliseconds that the loop runs before it yields to the event loop. */
+const TIME_SLICE = 5;
 
 export class Scheduler implements Component {
   readonly name = "kube-scheduler";
@@ -70,25 +71,25 @@ export class Scheduler implements Component {
   readonly #cache = new Cache();
   readonly #queue: SchedulingQueue;
   readonly #cycle: Cycle;
-  readonly #own: OwnPlugins;
-  readonly #search: Search;
+  readonly #pluginRunner: PluginRunner;
+  readonly #algorithm: SchedulingAlgorithm;
   readonly #nominator = new Nominator();
   readonly #preemptions = new Preemptions();
-  readonly #outcomes: Outcomes;
+  readonly #results: ResultHandler;
   readonly #end = new AbortController();
-  readonly #sources: Sources;
+  readonly #sources: SchedulerInformers;
   readonly #volumes: Volumes;
   readonly #namespaces = new Namespaces();
   readonly #devices: Devices;
-  readonly #undo: (() => void)[] = [];
-  /** Others are being asked about a pod, and the next one waits for its place. */
-  #asking = false;
+  readonly #removeHandlers: (() => void)[] = [];
+  /** Whether the loop is waiting for a pod's plugins or extenders. */
+  #awaitingPlugins = false;
   #ready = false;
   #stopped = false;
   #scheduled = false;
   #timer: Timer | undefined;
 
-  /** @throws {Error} for a configuration that can't be followed */
+  /** @throws {Error} if the configuration is invalid */
   constructor(options: SchedulerOptions) {
     const { configuration = {}, plugins = [] } = options;
     this.described = describe("kube-scheduler", schedulerOptions, options, [...healthPaths, "/metrics"]);
@@ -102,23 +103,23 @@ export class Scheduler implements Component {
     const handle = {
       transport,
       *nodes() {
-        for (const at of nodesOf()) if (at.node) yield stateOf(at);
+        for (const nodeInfo of nodesOf()) if (nodeInfo.node) yield stateOf(nodeInfo);
       },
     };
     this.#profiles = profilesOf(configuration, { plugins, handle, gates });
     const extenders = (configuration.extenders ?? []).map((e) => new Extender(e));
     this.#ownsInformers = options.informers === undefined;
     this.#informers = options.informers ?? new InformerFactory(transport, { clock: this.#clock, log: this.#log });
-    this.#sources = new Sources(this.#informers, gates);
-    const { podInitialBackoffSeconds: first = 1, podMaxBackoffSeconds: most = 10 } = configuration;
-    const sort = [...this.#profiles.values()][0]!.own.queueSort[0]?.plugin;
-    const seen = ({ info, since }: Queued) => ({ pod: info.pod, since });
+    this.#sources = new SchedulerInformers(this.#informers, gates);
+    const { podInitialBackoffSeconds: initialBackoff = 1, podMaxBackoffSeconds: maxBackoff = 10 } = configuration;
+    const sort = [...this.#profiles.values()][0]!.plugins.queueSort[0]?.plugin;
+    const toSortable = ({ info, since }: QueuedPodInfo) => ({ pod: info.pod, since });
     this.#queue = new SchedulingQueue({
-      initialBackoff: 1000 * first,
-      maxBackoff: 1000 * most,
+      initialBackoff: 1000 * initialBackoff,
+      maxBackoff: 1000 * maxBackoff,
       ...options.backoff,
       maxUnschedulable: withDefaults(schedulerOptions, options).podMaxInUnschedulablePodsDuration,
-      before: sort && ((a, b) => sort.queueSort!(seen(a), seen(b))),
+      before: sort && ((a, b) => sort.queueSort!(toSortable(a), toSortable(b))),
     });
     const { claims, groups, storage } = this.#sources;
     this.#volumes = new Volumes(storage);
@@ -136,33 +137,33 @@ export class Scheduler implements Component {
     });
     const topology = new Topology(this.#cache, { groups, namespaces: this.#namespaces, claims: claims.lister });
     this.#cycle = new Cycle(this.#cache, random, this.#volumes, topology);
-    this.#own = new OwnPlugins(this.#cache, extenders);
-    this.#search = new Search({
+    this.#pluginRunner = new PluginRunner(this.#cache, extenders);
+    this.#algorithm = new SchedulingAlgorithm({
       cache: this.#cache,
       cycle: this.#cycle,
       topology,
       volumes: this.#volumes,
-      own: this.#own,
+      pluginRunner: this.#pluginRunner,
       nominator: this.#nominator,
       preemptions: this.#preemptions,
       budgets: this.#sources.budgets.lister,
       random,
     });
     const { recorder } = options;
-    const made = [...this.#profiles.keys()].map(
+    const recorderEntries = [...this.#profiles.keys()].map(
       (component) => [component, recorder ?? new SeriesRecorder(transport, { component, clock: this.#clock, log: this.#log })] as const,
     );
-    const recorders: ReadonlyMap<string, EventSink> = new Map(made);
+    const recorders: ReadonlyMap<string, EventSink> = new Map(recorderEntries);
     const recorderOf = ({ profile }: PodInfo) => recorders.get(profile.schedulerName)!;
-    this.#ownRecorders = made.flatMap(([, r]) => (r instanceof SeriesRecorder && r !== recorder ? [r] : []));
+    this.#ownRecorders = recorderEntries.flatMap(([, r]) => (r instanceof SeriesRecorder && r !== recorder ? [r] : []));
     const common = { clock: this.#clock, log: this.#log };
-    this.#outcomes = new Outcomes({
+    this.#results = new ResultHandler({
       ...common,
       cache: this.#cache,
       queue: this.#queue,
       nominator: this.#nominator,
       preemptions: this.#preemptions,
-      own: this.#own,
+      pluginRunner: this.#pluginRunner,
       binder: new Binder({ transport, volumes: this.#volumes, volumeBinding }),
       podWrites: new PodWrites({ transport, ...common, recorder: recorderOf }),
       metrics: this.metrics,
@@ -187,7 +188,7 @@ export class Scheduler implements Component {
       event: (event) => this.#event(event),
       wake: () => this.#wake(),
     });
-    this.#undo.push(...handlers.follow(this.#sources));
+    this.#removeHandlers.push(...handlers.addAllEventHandlers(this.#sources));
     if (this.#ownsInformers) this.#informers.start();
     await this.#sources.synced();
     this.#ready = true;
@@ -205,24 +206,22 @@ export class Scheduler implements Component {
     this.#stopped = true;
     this.#timer?.cancel();
     this.#end.abort();
-    for (const undo of this.#undo) undo();
+    for (const remove of this.#removeHandlers) remove();
     if (this.#ownsInformers) await this.#informers.stop();
-    await this.#outcomes.settled();
+    await this.#results.settled();
     await Promise.all(this.#ownRecorders.map((recorder) => recorder.stop()));
   }
 
-  /** What has changed may give pods a place that had none. */
+  /** Requeues the pods that the event may make schedulable. */
   #event(event: ClusterEvent): void {
     this.#queue.event(event, this.#clock.elapsed());
     this.#wake();
   }
 
-  // Cycles.
-
   #wake(): void {
-    if (!this.#ready || this.#stopped || this.#scheduled || this.#asking) return;
+    if (!this.#ready || this.#stopped || this.#scheduled || this.#awaitingPlugins) return;
     this.#scheduled = true;
-    // After what else this event brought, so that pods which come together are one batch.
+    // Wait for the other handlers, so that pods that arrive together form one batch.
     queueMicrotask(() => this.#run());
   }
 
@@ -230,12 +229,13 @@ export class Scheduler implements Component {
     this.#scheduled = false;
     if (this.#stopped) return;
     const now = this.#clock.elapsed();
-    for (const key of this.#cache.expire(now)) this.#log.warn("Assumed pod expired before its binding was confirmed", { pod: key });
-    const end = performance.now() + SLICE;
-    while (this.#outcomes.bindings < MAX_BINDINGS && !this.#asking) {
+    for (const key of this.#cache.cleanupAssumedPods(now))
+      this.#log.warn("Assumed pod expired before its binding was confirmed", { pod: key });
+    const end = performance.now() + TIME_SLICE;
+    while (this.#results.bindings < MAX_BINDINGS && !this.#awaitingPlugins) {
       const batches = this.#nextBatches(now);
       if (batches.length === 0) break;
-      for (const batch of batches) this.#decide(batch);
+      for (const batch of batches) this.#scheduleBatch(batch);
       if (performance.now() < end) continue;
       this.#scheduled = true;
       setImmediate(() => this.#run());
@@ -245,38 +245,38 @@ export class Scheduler implements Component {
     this.#sleep();
   }
 
-  /** Pods that can be placed together, and the one after them, which can't. */
-  #nextBatches(now: number): Queued[][] {
-    const room = Math.min(MAX_BATCH, MAX_BINDINGS - this.#outcomes.bindings);
-    const batch: Queued[] = [];
-    let group: string | undefined;
-    while (batch.length < room) {
+  /** Pops one batch. A popped pod that does not fit into it becomes a second batch. */
+  #nextBatches(now: number): QueuedPodInfo[][] {
+    const limit = Math.min(MAX_BATCH, MAX_BINDINGS - this.#results.bindings);
+    const batch: QueuedPodInfo[] = [];
+    let batchKey: string | undefined;
+    while (batch.length < limit) {
       const queued = this.#queue.pop(now);
       if (!queued) break;
-      // Nominated pods, host ports and the like are looked at anew for each pod.
-      const alone = this.#nominator.size > 0 || isResize(queued.info) || this.#own.concerns(queued.info);
-      const its = alone ? undefined : this.#cycle.group(queued.info, group);
-      if (batch.length > 0 && (its === undefined || its !== group)) return [batch, [queued]];
+      // Nominations, resizes and framework plugins must be evaluated for each pod separately.
+      const alone = this.#nominator.size > 0 || isResize(queued.info) || this.#pluginRunner.appliesTo(queued.info);
+      const key = alone ? undefined : this.#cycle.batchKey(queued.info, batchKey);
+      if (batch.length > 0 && (key === undefined || key !== batchKey)) return [batch, [queued]];
       batch.push(queued);
-      if (its === undefined) break;
-      group = its;
+      if (key === undefined) break;
+      batchKey = key;
     }
     return batch.length > 0 ? [batch] : [];
   }
 
-  /** Sets the timer for what the queue and the cache wait for. */
+  /** Sets the timer for the next deadline of the queue or the cache. */
   #sleep(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    // The next binding that ends wakes it, or the answer.
-    if (this.#outcomes.bindings >= MAX_BINDINGS || this.#asking) return;
+    // The end of a binding or of the plugins' run will wake the loop.
+    if (this.#results.bindings >= MAX_BINDINGS || this.#awaitingPlugins) return;
     const due = [this.#queue.due(), this.#cache.nextExpiry].filter((t) => t !== undefined);
     if (due.length > 0) this.#timer = this.#clock.after(Math.max(0, Math.min(...due) - this.#clock.elapsed()), () => this.#wake());
   }
 
-  #decide(batch: Queued[]): void {
-    if (isResize(batch[0]!.info)) return this.#decideResize(batch[0]!);
-    if (this.#own.concerns(batch[0]!.info)) return this.#outcomes.spawn(this.#ask(batch[0]!));
+  #scheduleBatch(batch: QueuedPodInfo[]): void {
+    if (isResize(batch[0]!.info)) return this.#scheduleResize(batch[0]!);
+    if (this.#pluginRunner.appliesTo(batch[0]!.info)) return this.#results.spawn(this.#scheduleOne(batch[0]!));
     const began = performance.now();
     const found =
       batch.length > 1
@@ -284,54 +284,54 @@ export class Scheduler implements Component {
             batch.map((q) => q.info),
             true,
           )
-        : [this.#search.find(batch[0]!.info)];
+        : [this.#algorithm.find(batch[0]!.info)];
     this.metrics.algorithm((performance.now() - began) / batch.length, batch.length);
-    // Places first: a pod that is diagnosed below has to see them.
+    // Assume all placed pods first, because the diagnoses below must see them.
     batch.forEach((queued, i) => {
-      const at = found[i];
-      if (at) this.#cache.assume(queued.info, at.name, batch.length > 1);
+      const nodeInfo = found[i];
+      if (nodeInfo) this.#cache.assumePod(queued.info, nodeInfo.name, batch.length > 1);
     });
     batch.forEach((queued, i) => {
-      const at = found[i];
-      if (at) return this.#outcomes.spawn(this.#outcomes.bind(queued, at.name, began));
-      // The kernel's verdicts are of the last pod of a batch; a place may also have come free.
-      const outcome = this.#search.look(queued.info);
-      if ("row" in outcome) this.#outcomes.place(queued, outcome, began);
-      else this.#outcomes.refuse(queued, outcome, began);
+      const nodeInfo = found[i];
+      if (nodeInfo) return this.#results.spawn(this.#results.bindingCycle(queued, nodeInfo.name, began));
+      // Evaluate the pod again: the kernel keeps only the last pod's verdicts, and capacity may have been freed.
+      const outcome = this.#algorithm.schedulePod(queued.info);
+      if ("row" in outcome) this.#results.assumeAndBind(queued, outcome, began);
+      else this.#results.handleSchedulingFailure(queued, outcome, began);
     });
   }
 
-  #decideResize(queued: Queued): void {
+  #scheduleResize(queued: QueuedPodInfo): void {
     const began = performance.now();
-    const outcome = this.#search.lookAtResize(queued.info);
+    const outcome = this.#algorithm.evaluateResize(queued.info);
     this.metrics.resizeAlgorithm(performance.now() - began);
-    if (outcome) this.#outcomes.refuseResize(queued, outcome);
-    else this.#outcomes.spawn(this.#outcomes.acceptResize(queued));
+    if (outcome) this.#results.handleResizeFailure(queued, outcome);
+    else this.#results.spawn(this.#results.acceptResize(queued));
   }
 
-  /** As #decide, for a pod whose nodes others are asked about, which may take them a while. */
-  async #ask(queued: Queued): Promise<void> {
+  /** The asynchronous scheduling cycle, for a pod with framework plugins or extenders. */
+  async #scheduleOne(queued: QueuedPodInfo): Promise<void> {
     const { info } = queued;
     const began = performance.now();
     const attempt = newAttempt(info);
-    // While others are asked, it may be deleted, replaced under its name, or bound by somebody else.
+    // While the plugins run, the pod may be deleted, recreated or bound by another scheduler.
     const isObsolete = () => this.#queue.get(info.key) !== queued || this.#stopped;
-    this.#asking = true;
+    this.#awaitingPlugins = true;
     try {
-      const opinion = await this.#search.ask(info, attempt);
+      const evaluation = await this.#algorithm.runPlugins(info, attempt);
       if (isObsolete()) return;
-      const outcome = this.#search.look(info, { attempt, opinion });
-      if ("row" in outcome) return this.#outcomes.place(queued, outcome, began, attempt);
-      await this.#search.postFilter(info, { attempt, opinion }, outcome);
-      if (outcome.found) outcome.found = await this.#search.agreed(info, outcome.found);
-      if (!isObsolete()) this.#outcomes.refuse(queued, outcome, began);
+      const outcome = this.#algorithm.schedulePod(info, { attempt, evaluation });
+      if ("row" in outcome) return this.#results.assumeAndBind(queued, outcome, began, attempt);
+      await this.#algorithm.postFilter(info, { attempt, evaluation }, outcome);
+      if (outcome.found) outcome.found = await this.#algorithm.callExtenders(info, outcome.found);
+      if (!isObsolete()) this.#results.handleSchedulingFailure(queued, outcome, began);
     } catch (error) {
       if (isObsolete()) return;
-      if (error instanceof Rejected) this.#outcomes.reject(queued, began, error);
-      else this.#outcomes.failed(queued, began, error instanceof Error ? error.message : String(error));
+      if (error instanceof Rejected) this.#results.reject(queued, began, error);
+      else this.#results.failed(queued, began, error instanceof Error ? error.message : String(error));
     } finally {
-      this.#asking = false;
-      // Plugins that answer at once would leave the rest of the process no turn until the queue is empty.
+      this.#awaitingPlugins = false;
+      // Plugins that resolve immediately would otherwise starve the event loop until the queue is empty.
       setImmediate(() => this.#wake());
     }
   }

@@ -1,4 +1,4 @@
-// What kube-scheduler can be told, by upstream's names and with its defaults.
+// The options of kube-scheduler, with upstream's names and defaults.
 import { kubernetesVersion, planeGates } from "../api/features/option.ts";
 import { duration } from "../api/options/option.ts";
 

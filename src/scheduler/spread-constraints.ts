@@ -1,5 +1,4 @@
-// What a pod asks of how it and those like it are spread over a topology
-// (spec.topologySpreadConstraints), or what holds for one that asks nothing.
+// Parses a pod's topologySpreadConstraints, or derives the default constraints for a pod that has none.
 import type * as appsV1 from "../api/gen/apps/v1.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as metaV1 from "../api/gen/meta/v1.ts";
@@ -27,10 +26,14 @@ const systemDefaults: readonly coreV1.TopologySpreadConstraint[] = [
 ];
 
 type Expressions = metaV1.LabelSelectorRequirement[];
-const demands = (labels: Readonly<Record<string, string>> | undefined): Expressions =>
+const toRequirements = (labels: Readonly<Record<string, string>> | undefined): Expressions =>
   Object.entries(labels ?? {}).map(([key, value]) => ({ key, operator: "In", values: [value] }));
 
-function withKeys(selector: metaV1.LabelSelector | undefined, keys: readonly string[], pod: coreV1.Pod): metaV1.LabelSelector | undefined {
+function withMatchLabelKeys(
+  selector: metaV1.LabelSelector | undefined,
+  keys: readonly string[],
+  pod: coreV1.Pod,
+): metaV1.LabelSelector | undefined {
   const more = keys.flatMap((key) => {
     const value = labelOf(pod.metadata.labels, key);
     return value === undefined ? [] : [{ key, operator: "In", values: [value] }];
@@ -52,13 +55,13 @@ function constraint(c: coreV1.TopologySpreadConstraint, selector: metaV1.LabelSe
   };
 }
 
-/** What the pod itself asks. */
+/** The pod's own constraints. */
 export const spreadConstraints = (pod: coreV1.Pod, when: WhenUnsatisfiable): SpreadConstraint[] =>
   (pod.spec.topologySpreadConstraints ?? [])
     .filter((c) => c.whenUnsatisfiable === when)
-    .map((c) => constraint(c, withKeys(c.labelSelector, c.matchLabelKeys ?? [], pod)));
+    .map((c) => constraint(c, withMatchLabelKeys(c.labelSelector, c.matchLabelKeys ?? [], pod)));
 
-/** Who may speak for pods that go together. */
+/** The objects from which the default constraints' selector is derived. */
 export interface GroupListers {
   services: Lister<coreV1.Service>;
   replicationControllers: Lister<coreV1.ReplicationController>;
@@ -66,8 +69,8 @@ export interface GroupListers {
   statefulSets: Lister<appsV1.StatefulSet>;
 }
 
-/** Selects the pods of the same services and the same controller; undefined where there are neither. */
-export function groupSelector(pod: coreV1.Pod, listers: GroupListers): metaV1.LabelSelector | undefined {
+/** Selects the pods of the same Services and controller. Returns undefined if the pod has neither. */
+export function defaultSelector(pod: coreV1.Pod, listers: GroupListers): metaV1.LabelSelector | undefined {
   const { namespace, labels, ownerReferences } = pod.metadata;
   const wanted: Record<string, string> = {};
   for (const { spec } of listers.services.list(namespace)) if (matchesLabels(spec?.selector, labels)) Object.assign(wanted, spec!.selector);
@@ -78,7 +81,7 @@ export function groupSelector(pod: coreV1.Pod, listers: GroupListers): metaV1.La
   if (of === "v1 ReplicationController") Object.assign(wanted, listers.replicationControllers.get(key)?.spec.selector);
   else if (of === "apps/v1 ReplicaSet") selector = listers.replicaSets.get(key)?.spec.selector;
   else if (of === "apps/v1 StatefulSet") selector = listers.statefulSets.get(key)?.spec.selector;
-  const matchExpressions = [...demands(wanted), ...demands(selector?.matchLabels), ...(selector?.matchExpressions ?? [])];
+  const matchExpressions = [...toRequirements(wanted), ...toRequirements(selector?.matchLabels), ...(selector?.matchExpressions ?? [])];
   return matchExpressions.length > 0 ? { matchExpressions } : undefined;
 }
 
@@ -90,12 +93,12 @@ export function defaultConstraints(
   ofProfile: readonly coreV1.TopologySpreadConstraint[] = systemDefaults,
 ): SpreadConstraint[] {
   const wanted = ofProfile.filter((c) => c.whenUnsatisfiable === when);
-  const selector = wanted.length > 0 ? groupSelector(pod, listers) : undefined;
+  const selector = wanted.length > 0 ? defaultSelector(pod, listers) : undefined;
   return selector ? wanted.map((c) => constraint(c, selector)) : [];
 }
 
-/** Whether a pod counts for the constraint; those on their way out do not, and a selector of everything counts nobody. */
-export function spreadKind(namespace: string, selector: metaV1.LabelSelector | undefined) {
+/** Matches the pods that count for a constraint. Terminating pods do not count, and an empty selector counts none. */
+export function spreadMatcher(namespace: string, selector: metaV1.LabelSelector | undefined) {
   const selects = labelMatcher(selector);
   const none = selectsAll(selector);
   return {

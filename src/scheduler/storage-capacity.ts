@@ -1,5 +1,4 @@
-// Whether a storage driver has room for a new volume near a node, by the
-// CSIStorageCapacity objects that it publishes (KEP-1472).
+// Checks by its CSIStorageCapacity objects whether a driver can provision a volume for a node (KEP-1472).
 import type * as core from "../api/gen/core/v1.ts";
 import type * as storage from "../api/gen/storage/v1.ts";
 import { compareQuantity } from "../api/quantity.ts";
@@ -13,17 +12,17 @@ export interface CapacityListers {
   capacities: Lister<storage.CSIStorageCapacity>;
 }
 
-/** The storage near a node in which the claim's volume fits; `true` if the driver publishes no capacities. */
-export type Room = (node: core.Node) => storage.CSIStorageCapacity | true | undefined;
+/** Returns a sufficient capacity that the node can access, or `true` if the driver publishes none. */
+export type CapacityCheck = (node: core.Node) => storage.CSIStorageCapacity | true | undefined;
 
-export function roomFor(claim: core.PersistentVolumeClaim, listers: CapacityListers): Room {
+export function capacityCheckFor(claim: core.PersistentVolumeClaim, listers: CapacityListers): CapacityCheck {
   const className = storageClassOf(claim);
   const size = claim.spec.resources?.requests?.storage;
   const driver = listers.drivers.get(listers.classes.get(className)?.provisioner ?? "");
   if (size === undefined || !driver?.spec.storageCapacity) return () => true;
-  const places = listers.capacities
+  const sufficient = listers.capacities
     .list()
     .filter((c) => c.storageClassName === className && compareQuantity(c.maximumVolumeSize ?? c.capacity ?? "0", size) >= 0)
     .map((capacity) => ({ capacity, reaches: labelMatcher(capacity.nodeTopology) }));
-  return (node) => places.find(({ reaches }) => reaches(node.metadata.labels))?.capacity;
+  return (node) => sufficient.find(({ reaches }) => reaches(node.metadata.labels))?.capacity;
 }

@@ -9,14 +9,14 @@ import { until } from "../testing/until.ts";
 import { Cache } from "./cache.ts";
 import { podInfo } from "./pod-info.ts";
 import { cluster, node, pod } from "./testing.ts";
-import { Topology, topologyRefusal } from "./topology.ts";
+import { Topology, topologyRejection } from "./topology.ts";
 
 const [HOST, ZONE] = ["kubernetes.io/hostname", "zone"];
 const SKEWED = "node(s) didn't match pod topology spread constraints";
 
 type Constraint = coreV1.TopologySpreadConstraint;
 
-/** Everything counted anew, from the definition of each field. */
+/** A reference implementation that recounts all pods. */
 class Oracle {
   readonly #nodes: readonly coreV1.Node[];
   readonly #pods: readonly coreV1.Pod[];
@@ -38,7 +38,7 @@ class Oracle {
     return labelMatcher(c.labelSelector)(labels) && this.#keys(c).every((k) => labels?.[k] === this.#pod.metadata.labels![k]);
   }
   #on(c: Constraint, at: coreV1.Node): number {
-    // Upstream counts nobody where everybody is meant.
+    // Upstream counts no pods for an empty selector.
     if (c.labelSelector && !c.labelSelector.matchLabels && this.#keys(c).length === 0) return 0;
     return this.#pods.filter(
       ({ metadata, spec }) =>
@@ -113,7 +113,7 @@ const somePod = fc.record({
   namespace: fc.constantFrom("default", "default", "other"),
   at: fc.integer({ min: 0, max: 7 }),
   leaves: fc.integer({ min: 0, max: 5 }).map((n) => n === 0),
-  /** Comes, and goes before anything is asked. */
+  /** The pod is added and removed again before the comparison. */
   gone: fc.boolean(),
 });
 const constraint: fc.Arbitrary<Constraint> = fc.record(
@@ -131,7 +131,7 @@ const constraint: fc.Arbitrary<Constraint> = fc.record(
 );
 
 describe("PodTopologySpread", () => {
-  test("rules out and scores nodes as counting everything anew does, whatever came and went before", () => {
+  test("filters and scores like the reference, after any additions and removals", () => {
     fc.assert(
       fc.property(
         fc.array(someNode, { minLength: 1, maxLength: 8 }),
@@ -156,7 +156,7 @@ describe("PodTopologySpread", () => {
           });
           incoming.metadata.labels = own;
           const info = podInfo(incoming, cache.columns);
-          // From here on its counts are kept.
+          // This starts the incremental counting.
           topology.rules(info);
           const there = pods.flatMap((p, i) => {
             const made = pod(`p${i}`, { spec: { nodeName: `n${p.at % rows.length}` } });
@@ -169,7 +169,7 @@ describe("PodTopologySpread", () => {
           const rules = topology.rules(info)!;
           const oracle = new Oracle(all, there, incoming);
           const at = all.map((n) => cache.node(n.metadata.name!)!);
-          expect(at.map((a) => topologyRefusal(rules, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
+          expect(at.map((a) => topologyRejection(rules, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
           if (topologySpreadConstraints.some((c) => c.whenUnsatisfiable === "ScheduleAnyway"))
             expect([...rules.scores!(Int32Array.from(at, (a) => a.row))]).toEqual(oracle.scores(all).map((score) => 2 * score));
         },
@@ -194,7 +194,7 @@ describe("PodTopologySpread", () => {
     node("without"),
   ];
 
-  test("keeps pods that come together within the skew, and says why the next one waits", async () => {
+  test("keeps a batch within maxSkew, and reports why the next pod is pending", async () => {
     await using c = await cluster(...zones());
     for (let i = 0; i < 5; i++) await c.create(web(`p${i}`, spread(), { cpu: "1" }));
     const at = await Promise.all([0, 1, 2, 3, 4].map((i) => c.bound(`p${i}`)));
@@ -230,7 +230,7 @@ describe("PodTopologySpread", () => {
     expect((await c.get("bystander")).metadata.deletionTimestamp).toBeUndefined();
   });
 
-  test("spreads pods of a service, or of one controller, that ask for nothing", async () => {
+  test("spreads the pods of a Service or controller by default", async () => {
     await using c = await cluster(node("a", { cpu: "64", memory: "64Gi" }), node("b"));
     const placed = async (name: string, metadata: object) => {
       const made = pod(name, { requests: { cpu: "10m", memory: "10Mi" } });

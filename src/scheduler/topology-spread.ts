@@ -1,5 +1,4 @@
-// PodTopologySpread: how evenly pods that go together are spread over zones,
-// hosts and the like.
+// The PodTopologySpread plugin: filters and scores nodes by how evenly matching pods are spread over domains.
 
 import { TERM_EVEN, TERM_EVEN_ROWS, TERM_SPREAD } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -9,12 +8,12 @@ import { untolerated } from "../api/rules/taints.ts";
 import { type BatchTerm, termOf } from "./batch-terms.ts";
 import type { Domains } from "./domains.ts";
 import type { PodCount, PodCounts, Scope } from "./pod-counts.ts";
-import { type SpreadConstraint, spreadKind } from "./spread-constraints.ts";
+import { type SpreadConstraint, spreadMatcher } from "./spread-constraints.ts";
 
 const HOST = "kubernetes.io/hostname";
 
-export const SKEWED = "node(s) didn't match pod topology spread constraints";
-export const WITHOUT_LABEL = `${SKEWED} (missing required label)`;
+export const REASON_CONSTRAINTS = "node(s) didn't match pod topology spread constraints";
+export const REASON_NODE_LABEL = `${REASON_CONSTRAINTS} (missing required label)`;
 
 /** The nodes whose pods count for a constraint; with `keys` only those that have all these labels. */
 function scopeOf(c: SpreadConstraint, pod: coreV1.Pod, keys: readonly string[], domains: Domains): Scope {
@@ -32,22 +31,22 @@ function scopeOf(c: SpreadConstraint, pod: coreV1.Pod, keys: readonly string[], 
 
 const keysOf = (constraints: readonly SpreadConstraint[]) => constraints.map((c) => c.topologyKey);
 
-/** The fewest pods of a domain, kept until the counts change. */
-function leastIn(count: PodCount, scope: Scope, minDomains: number): () => number {
+/** The minimum count over the domains, cached until the counts change. */
+function minMatchNum(count: PodCount, scope: Scope, minDomains: number): () => number {
   const counts = count.in(scope);
   if (scope.present.length < minDomains) return () => 0;
   let version = -1;
-  let least = 0;
+  let min = 0;
   return () => {
-    if (version === count.version) return least;
+    if (version === count.version) return min;
     version = count.version;
-    least = Number.POSITIVE_INFINITY;
-    for (const domain of scope.present) if (counts[domain]! < least) least = counts[domain]!;
-    return least;
+    min = Number.POSITIVE_INFINITY;
+    for (const domain of scope.present) if (counts[domain]! < min) min = counts[domain]!;
+    return min;
   };
 }
 
-/** Says of a row why constraints of DoNotSchedule rule it out. Follows the counts. */
+/** Returns a filter for the DoNotSchedule constraints, which gives the reason for rejecting a row. It reads live counts. */
 export function spreadFilter(
   pod: coreV1.Pod,
   constraints: readonly SpreadConstraint[],
@@ -57,20 +56,20 @@ export function spreadFilter(
   const keys = keysOf(constraints);
   const checks = constraints.map((c) => {
     const scope = scopeOf(c, pod, keys, domains);
-    const count = pods.of(spreadKind(pod.metadata.namespace!, c.selector));
-    const itself = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
+    const count = pods.of(spreadMatcher(pod.metadata.namespace!, c.selector));
+    const selfMatch = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
     return {
       domainOf: domains.all(c.topologyKey).domainOf,
       counts: count.in(scope),
-      least: leastIn(count, scope, c.minDomains),
-      room: c.maxSkew - itself,
+      min: minMatchNum(count, scope, c.minDomains),
+      allowedSkew: c.maxSkew - selfMatch,
     };
   });
   return (row) => {
-    for (const { domainOf, counts, least, room } of checks) {
+    for (const { domainOf, counts, min, allowedSkew } of checks) {
       const domain = domainOf[row]!;
-      if (domain < 0) return WITHOUT_LABEL;
-      if (counts[domain]! - least() > room) return SKEWED;
+      if (domain < 0) return REASON_NODE_LABEL;
+      if (counts[domain]! - min() > allowedSkew) return REASON_CONSTRAINTS;
     }
     return undefined;
   };
@@ -91,29 +90,29 @@ function domainsOf(rows: Int32Array, { domainOf, size }: Scope): number {
 }
 
 /**
- * Scores feasible rows from 0 to 100 by constraints of ScheduleAnyway; the result has a value for each of `rows`.
- * `own`: the constraints are the pod's, and a node without one of their labels has the lowest score.
+ * Scores each of `rows` from 0 to 100 by the ScheduleAnyway constraints. With `requireAllTopologies`, a node that lacks
+ * a topology key scores 0.
  */
 export function spreadScores(
   pod: coreV1.Pod,
   constraints: readonly SpreadConstraint[],
-  own: boolean,
+  requireAllTopologies: boolean,
   domains: Domains,
   pods: PodCounts,
   rows: Int32Array,
 ): Int32Array {
-  const keys = own ? keysOf(constraints) : [];
+  const keys = requireAllTopologies ? keysOf(constraints) : [];
   const all = constraints.map((c) => domains.all(c.topologyKey));
   const complete = (row: number) => all.every(({ domainOf }) => domainOf[row]! >= 0);
-  const counted = own ? rows.filter(complete) : rows;
+  const counted = requireAllTopologies ? rows.filter(complete) : rows;
   const raw = new Float64Array(counted.length);
   for (const [i, c] of constraints.entries()) {
     const scope = all[i]!;
     const { domainOf } = scope;
-    const count = pods.of(spreadKind(pod.metadata.namespace!, c.selector));
+    const count = pods.of(spreadMatcher(pod.metadata.namespace!, c.selector));
     const perHost = c.topologyKey === HOST;
     const counts = perHost ? count.perNode : count.in(scopeOf(c, pod, keys, domains));
-    // A large topology has few pods in each domain, which would else count little beside a small one's.
+    // A topology with many domains has few pods in each, so it gets a larger weight.
     const weight = Math.log((perHost ? counted.length : domainsOf(counted, scope)) + 2);
     const floor = c.maxSkew - 1;
     for (let at = 0; at < counted.length; at++) {
@@ -122,55 +121,55 @@ export function spreadScores(
       if (domain >= 0) raw[at]! += (counts[perHost ? row : domain] ?? 0) * weight + floor;
     }
   }
-  let least = Number.POSITIVE_INFINITY;
-  let most = 0;
+  let min = Number.POSITIVE_INFINITY;
+  let max = 0;
   for (let at = 0; at < raw.length; at++) {
     const score = Math.round(raw[at]!);
     raw[at] = score;
-    if (score < least) least = score;
-    if (score > most) most = score;
+    if (score < min) min = score;
+    if (score > max) max = score;
   }
   const scores = new Int32Array(rows.length);
   for (let i = 0, at = 0; i < rows.length; i++) {
     if (counted[at] !== rows[i]) continue;
-    scores[i] = most === 0 ? 100 : Math.floor((100 * (most + least - raw[at]!)) / most);
+    scores[i] = max === 0 ? 100 : Math.floor((100 * (max + min - raw[at]!)) / max);
     at++;
   }
   return scores;
 }
 
-/** The same constraints for a batch of pods like this one. */
+/** Encodes the constraints for a batch of pods like this one. */
 export function spreadTerms(
   pod: coreV1.Pod,
   hard: readonly SpreadConstraint[],
   soft: readonly SpreadConstraint[],
-  own: boolean,
+  requireAllTopologies: boolean,
   domains: Domains,
   pods: PodCounts,
 ): BatchTerm[] {
   const counted = (c: SpreadConstraint, keys: readonly string[]) => {
-    const kind = spreadKind(pod.metadata.namespace!, c.selector);
-    return { count: pods.of(kind), scope: scopeOf(c, pod, keys, domains), isOne: kind.matches(pod), all: domains.all(c.topologyKey) };
+    const matcher = spreadMatcher(pod.metadata.namespace!, c.selector);
+    return { count: pods.of(matcher), scope: scopeOf(c, pod, keys, domains), isOne: matcher.matches(pod), all: domains.all(c.topologyKey) };
   };
   const hardKeys = keysOf(hard);
-  const softKeys = own ? keysOf(soft) : [];
+  const softKeys = requireAllTopologies ? keysOf(soft) : [];
   return [
     ...hard.map((c): BatchTerm => {
-      const { count, scope, isOne, all } = counted(c, hardKeys);
-      const itself = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
+      const { count, scope, isOne: matchesSelf, all } = counted(c, hardKeys);
+      const selfMatch = labelMatcher(c.selector)(pod.metadata.labels) ? 1 : 0;
       const list = scope.present.length < c.minDomains ? [] : scope.present;
-      const term = termOf(TERM_SPREAD, all, count.in(scope), isOne, c.maxSkew - itself);
-      return { ...term, adds: isOne ? scope.domainOf : undefined, list };
+      const term = termOf(TERM_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - selfMatch);
+      return { ...term, adds: matchesSelf ? scope.domainOf : undefined, list };
     }),
     ...soft.map((c): BatchTerm => {
-      const { count, scope, isOne, all } = counted(c, softKeys);
-      const term = termOf(TERM_EVEN, all, count.in(scope), isOne, c.maxSkew - 1);
-      if (c.topologyKey !== HOST) return { ...term, adds: isOne ? scope.domainOf : undefined };
+      const { count, scope, isOne: matchesSelf, all } = counted(c, softKeys);
+      const term = termOf(TERM_EVEN, all, count.in(scope), matchesSelf, c.maxSkew - 1);
+      if (c.topologyKey !== HOST) return { ...term, adds: matchesSelf ? scope.domainOf : undefined };
       const rows = all.domainOf.length;
       const counts = new Int32Array(rows);
       counts.set(count.perNode.subarray(0, rows));
       const domainOf = all.domainOf.map((domain, row) => (domain < 0 ? -1 : row));
-      return { ...term, kind: TERM_EVEN_ROWS, domains: domainOf, counts, adds: isOne ? domainOf : undefined, size: rows };
+      return { ...term, kind: TERM_EVEN_ROWS, domains: domainOf, counts, adds: matchesSelf ? domainOf : undefined, size: rows };
     }),
   ];
 }

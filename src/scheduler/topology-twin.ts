@@ -7,7 +7,7 @@ interface Term {
   value: number;
   domainOf(row: number): number;
   count(domain: number): number;
-  /** Domains among which the fewest pods are looked for. */
+  /** The domains over which the minimum count is taken. */
   list: number[];
   size: number;
   add(row: number): void;
@@ -51,35 +51,35 @@ export class TopologyTwin {
     return this.#terms.filter((t) => kinds.includes(t.kind));
   }
 
-  /** Whether other pods let the next one go to the row. */
+  /** Whether the row passes the affinity and spread filters. */
   allows(row: number): boolean {
-    const near = this.#of(L.TERM_NEAR);
-    const alone = near.every((t) => Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0));
+    const required = this.#of(L.TERM_NEAR);
+    const alone = required.every((t) => Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0));
     const first = this.word(L.TOPOLOGY_MAY_BE_FIRST) !== 0 && alone;
     return (
-      near.every((t) => t.domainOf(row) >= 0 && (first || t.count(t.domainOf(row)) > 0)) &&
+      required.every((t) => t.domainOf(row) >= 0 && (first || t.count(t.domainOf(row)) > 0)) &&
       this.#of(L.TERM_APART).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&
       this.#of(L.TERM_SPREAD).every((t) => {
-        const least = t.list.length === 0 ? 0 : Math.min(...t.list.map(t.count));
-        return t.domainOf(row) >= 0 && t.count(t.domainOf(row)) - least <= t.value;
+        const min = t.list.length === 0 ? 0 : Math.min(...t.list.map(t.count));
+        return t.domainOf(row) >= 0 && t.count(t.domainOf(row)) - min <= t.value;
       })
     );
   }
 
-  /** What the rows that are left score by it, in their order. */
+  /** The weighted affinity and spread scores of the feasible rows. */
   scores(rows: readonly number[]): number[] {
-    const [evenness, likes] = [this.#evenness(rows), this.#likes(rows)];
-    return rows.map((_, i) => this.word(L.TOPOLOGY_WEIGHT_SPREAD) * evenness[i]! + this.word(L.TOPOLOGY_WEIGHT_AFFINITY) * likes[i]!);
+    const [spread, affinity] = [this.#spreadScores(rows), this.#affinityScores(rows)];
+    return rows.map((_, i) => this.word(L.TOPOLOGY_WEIGHT_SPREAD) * spread[i]! + this.word(L.TOPOLOGY_WEIGHT_AFFINITY) * affinity[i]!);
   }
 
-  #likes(rows: readonly number[]): number[] {
+  #affinityScores(rows: readonly number[]): number[] {
     const terms = this.#of(L.TERM_LIKES);
     const sums = rows.map((row) => terms.reduce((sum, t) => sum + (t.domainOf(row) < 0 ? 0 : t.value * t.count(t.domainOf(row))), 0));
-    const [least, most] = [Math.min(...sums), Math.max(...sums)];
-    return sums.map((sum) => (most > least ? Math.floor(100 * ((sum - least) / (most - least))) : 0));
+    const [min, max] = [Math.min(...sums), Math.max(...sums)];
+    return sums.map((sum) => (max > min ? Math.floor(100 * ((sum - min) / (max - min))) : 0));
   }
 
-  #evenness(rows: readonly number[]): number[] {
+  #spreadScores(rows: readonly number[]): number[] {
     const terms = this.#of(L.TERM_EVEN, L.TERM_EVEN_ROWS);
     const isComplete = (row: number) => this.word(L.TOPOLOGY_NEEDS_ALL) === 0 || terms.every((t) => t.domainOf(row) >= 0);
     const complete = rows.filter(isComplete);
@@ -89,10 +89,10 @@ export class TopologyTwin {
     const sumOf = (row: number) =>
       Math.round(terms.reduce((sum, t, i) => sum + (t.domainOf(row) < 0 ? 0 : t.count(t.domainOf(row)) * weights[i]! + t.value), 0));
     const sums = complete.map(sumOf);
-    const [least, most] = [Math.min(...sums), Math.max(0, ...sums)];
+    const [min, max] = [Math.min(...sums), Math.max(0, ...sums)];
     return rows.map((row) => {
       if (terms.length === 0 || !isComplete(row)) return 0;
-      return most === 0 ? 100 : Math.floor((100 * (most + least - sumOf(row))) / most);
+      return max === 0 ? 100 : Math.floor((100 * (max + min - sumOf(row))) / max);
     });
   }
 

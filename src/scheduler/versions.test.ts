@@ -9,7 +9,7 @@ test.each([
   const profiles = [{ plugins: { score: { disabled: [{ name: "NodeResourcesFit" }] } } }];
   await using c = await clusterWith({ kubernetesVersion, configuration: { profiles } }, node("even"), node("lopsided"));
   await c.create(pod("hungry", { requests: { memory: "6Gi" }, spec: { nodeName: "lopsided" } }));
-  // With it, "even" has a balance of 87 after 100, and "lopsided" 75 after 62.
+  // The pod changes the balance of "even" from 100 to 87, and that of "lopsided" from 62 to 75.
   await c.create(pod("busy", { requests: { cpu: "1" } }));
   expect(await c.bound("busy")).toBe(wanted);
 });

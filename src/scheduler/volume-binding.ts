@@ -1,11 +1,11 @@
-// Binds what a pod's claims get with its node, before the pod itself.
+// VolumeBinding's PreBind: binds or provisions a pod's WaitForFirstConsumer PVCs.
 import type * as core from "../api/gen/core/v1.ts";
 import { volumeAnnotations } from "../api/rules/volumes.ts";
 import type { Clock } from "../client/clock.ts";
 import type { Informer } from "../client/informer.ts";
 import { keyOf, persistentVolumeClaims, persistentVolumes } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
-import type { Late } from "./volumes.ts";
+import type { BindingInfo } from "./volumes.ts";
 
 export class VolumeBinding {
   readonly #transport: ApiTransport;
@@ -20,18 +20,17 @@ export class VolumeBinding {
     this.#stop = stop;
   }
 
-  /**
-   * Resolves when all are bound. Throws why one is not; a provisioner that can't serve the node takes it back.
-   * `patience`: milliseconds that it may take.
-   */
-  async bind(late: readonly Late[], node: string, patience: number): Promise<void> {
-    const made: core.PersistentVolumeClaim[] = [];
-    for (const { claim, volume } of late) {
+  /** Resolves when all PVCs are bound. Throws if a provisioner rejects the node, or after `timeout` milliseconds. */
+  async bind(bindings: readonly BindingInfo[], node: string, timeout: number): Promise<void> {
+    const toProvision: core.PersistentVolumeClaim[] = [];
+    for (const { claim, volume } of bindings) {
       if (volume) await this.#reserve(volume, claim);
-      else made.push(await this.#ask(claim, node));
+      else toProvision.push(await this.#selectNode(claim, node));
     }
-    const asked = new Set(made.map((claim) => claim.metadata.uid));
-    await Promise.all(late.map(({ claim }) => this.#bound(claim, asked.has(claim.metadata.uid) ? node : undefined, patience)));
+    const requested = new Set(toProvision.map((claim) => claim.metadata.uid));
+    await Promise.all(
+      bindings.map(({ claim }) => this.#waitUntilBound(claim, requested.has(claim.metadata.uid) ? node : undefined, timeout)),
+    );
   }
 
   /** The controller sees the reference and completes the binding. */
@@ -45,7 +44,7 @@ export class VolumeBinding {
     });
   }
 
-  async #ask(claim: core.PersistentVolumeClaim, node: string): Promise<core.PersistentVolumeClaim> {
+  async #selectNode(claim: core.PersistentVolumeClaim, node: string): Promise<core.PersistentVolumeClaim> {
     const { namespace, name, resourceVersion, annotations } = claim.metadata;
     if (annotations?.[volumeAnnotations.selectedNode] === node) return claim;
     return this.#transport.patch({ ...persistentVolumeClaims, namespace, name: name! }, "merge", {
@@ -53,30 +52,30 @@ export class VolumeBinding {
     });
   }
 
-  #bound(claim: core.PersistentVolumeClaim, asked: string | undefined, patience: number): Promise<void> {
+  #waitUntilBound(claim: core.PersistentVolumeClaim, requested: string | undefined, timeout: number): Promise<void> {
     const key = keyOf(claim);
     const done = Promise.withResolvers<void>();
     let begun = false;
-    const look = (now: core.PersistentVolumeClaim) => {
+    const check = (now: core.PersistentVolumeClaim) => {
       if (keyOf(now) !== key) return;
       if (now.metadata.uid !== claim.metadata.uid || now.metadata.deletionTimestamp)
         return done.reject(new Error(`claim ${key} was deleted`));
       if (now.status?.phase === "Bound" && now.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) return done.resolve();
       const selected = now.metadata.annotations?.[volumeAnnotations.selectedNode];
-      // The cache may show the claim from before it was asked for.
-      if (selected === asked) begun = true;
+      // The cache may still show the PVC without the annotation.
+      if (selected === requested) begun = true;
       else if (begun) done.reject(new Error(`selectedNode annotation reset for PVC ${JSON.stringify(claim.metadata.name)}`));
     };
-    const ignore = this.#claims.on({
-      add: look,
-      update: (_, now) => look(now),
+    const unsubscribe = this.#claims.on({
+      add: check,
+      update: (_, now) => check(now),
       delete: (last) => keyOf(last) === key && done.reject(new Error(`claim ${key} was deleted`)),
     });
-    const timer = this.#clock.after(patience, () => done.reject(new Error("binding volumes: timed out waiting for the condition")));
+    const timer = this.#clock.after(timeout, () => done.reject(new Error("binding volumes: timed out waiting for the condition")));
     const stopped = () => done.reject(new Error("the scheduler is shutting down"));
     this.#stop.addEventListener("abort", stopped, { once: true });
     return done.promise.finally(() => {
-      ignore();
+      unsubscribe();
       timer.cancel();
       this.#stop.removeEventListener("abort", stopped);
     });

@@ -11,20 +11,19 @@ export interface LimitListers {
   volumes: Lister<core.PersistentVolume>;
   classes: Lister<storage.StorageClass>;
   drivers: Lister<storage.CSIDriver>;
-  /** What nodes say of their drivers. */
   csiNodes: Lister<storage.CSINode>;
-  /** Volumes that are on nodes, also after their pods. */
+  /** A volume can stay attached after its pod is deleted. */
   attachments: Lister<storage.VolumeAttachment>;
 }
 
 /** Why a node cannot attach a pod's volumes; undefined if it can. */
-export type Limits = (at: NodeInfo) => string | undefined;
+export type Limits = (nodeInfo: NodeInfo) => string | undefined;
 
-const FULL = "node(s) exceed max volume count";
+const REASON_MAX_VOLUME_COUNT = "node(s) exceed max volume count";
 
-const ownName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource) => `${driver}^${volumeHandle}`;
+const uniqueVolumeName = ({ driver, volumeHandle }: core.CSIPersistentVolumeSource) => `${driver}^${volumeHandle}`;
 
-/** Volumes of drivers that a pod uses, by their own name; one that isn't made yet has its claim's. */
+/** Maps the unique names of the pod's CSI volumes to their drivers. An unprovisioned volume is named after its PVC. */
 function volumesOf(pod: core.Pod, { claims, volumes, classes }: LimitListers): Map<string, string> {
   const found = new Map<string, string>();
   for (const volume of pod.spec.volumes ?? []) {
@@ -32,7 +31,7 @@ function volumesOf(pod: core.Pod, { claims, volumes, classes }: LimitListers): M
     const claim = name === undefined ? undefined : claims.get(`${pod.metadata.namespace}/${name}`);
     if (!claim) continue;
     const bound = claim.spec.volumeName ? volumes.get(claim.spec.volumeName) : undefined;
-    if (bound?.spec.csi) found.set(ownName(bound.spec.csi), bound.spec.csi.driver);
+    if (bound?.spec.csi) found.set(uniqueVolumeName(bound.spec.csi), bound.spec.csi.driver);
     if (bound) continue;
     const provisioner = classes.get(storageClassOf(claim))?.provisioner;
     if (provisioner) found.set(`${provisioner}^claim ${pod.metadata.namespace}/${name}`, provisioner);
@@ -44,13 +43,13 @@ function volumesOf(pod: core.Pod, { claims, volumes, classes }: LimitListers): M
 export function missingDrivers(pod: core.Pod, listers: LimitListers): Limits | undefined {
   const required = [...volumesOf(pod, listers).values()].filter((name) => listers.drivers.get(name)?.spec.preventPodSchedulingIfMissing);
   if (required.length === 0) return undefined;
-  return (at) => {
-    const missing = required.find((name) => !listers.csiNodes.get(at.name)?.spec.drivers?.some((driver) => driver.name === name));
+  return (nodeInfo) => {
+    const missing = required.find((name) => !listers.csiNodes.get(nodeInfo.name)?.spec.drivers?.some((driver) => driver.name === name));
     return missing && `${missing} CSI driver is not installed on the node`;
   };
 }
 
-/** Says of a node whether the pod's volumes are too many there; undefined where no node has a limit for them. */
+/** Returns a filter for the attach limits, or undefined if no node limits the pod's drivers. */
 export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | undefined {
   if (listers.csiNodes.size === 0) return undefined;
   const wanted = volumesOf(pod, listers);
@@ -63,20 +62,21 @@ export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | und
         limits.set(metadata.name!, of.set(name, allocatable.count));
       }
   if (limits.size === 0) return undefined;
-  return (at) => {
-    const most = limits.get(at.name);
-    if (!most) return undefined;
-    const there = new Map<string, string>();
-    for (const { hasClaims, pod: other } of at.pods.values())
-      if (hasClaims) for (const [name, driver] of volumesOf(other, listers)) there.set(name, driver);
+  return (nodeInfo) => {
+    const nodeLimits = limits.get(nodeInfo.name);
+    if (!nodeLimits) return undefined;
+    const attached = new Map<string, string>();
+    for (const { hasClaims, pod: other } of nodeInfo.pods.values())
+      if (hasClaims) for (const [name, driver] of volumesOf(other, listers)) attached.set(name, driver);
     for (const { spec } of listers.attachments.list()) {
-      const csi = spec.nodeName === at.name ? listers.volumes.get(spec.source.persistentVolumeName ?? "")?.spec.csi : undefined;
-      if (csi) there.set(ownName(csi), csi.driver);
+      const csi = spec.nodeName === nodeInfo.name ? listers.volumes.get(spec.source.persistentVolumeName ?? "")?.spec.csi : undefined;
+      if (csi) attached.set(uniqueVolumeName(csi), csi.driver);
     }
     const of = (volumes: Iterable<string>, driver: string) => [...volumes].filter((d) => d === driver).length;
     // A volume that several pods use counts once.
-    const more = [...wanted].flatMap(([name, driver]) => (there.has(name) ? [] : [driver]));
-    const exceeds = (driver: string) => of(there.values(), driver) + of(more, driver) > (most.get(driver) ?? Number.POSITIVE_INFINITY);
-    return more.some(exceeds) ? FULL : undefined;
+    const added = [...wanted].flatMap(([name, driver]) => (attached.has(name) ? [] : [driver]));
+    const exceeds = (driver: string) =>
+      of(attached.values(), driver) + of(added, driver) > (nodeLimits.get(driver) ?? Number.POSITIVE_INFINITY);
+    return added.some(exceeds) ? REASON_MAX_VOLUME_COUNT : undefined;
   };
 }

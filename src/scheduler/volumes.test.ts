@@ -83,7 +83,7 @@ test("a pod waits for its claim, and then follows the volume to its node", async
   expect(await c.nodeOf("db")).toBe("b");
 });
 
-test("claims that bind late get volumes of one node together", async () => {
+test("a pod's WaitForFirstConsumer PVCs all get PVs on the same node", async () => {
   await using c = await cluster();
   await c.storageClass("disks", "kubernetes.io/no-provisioner");
   // Only b has one for each; the small claim must not take the only large volume.
@@ -98,7 +98,7 @@ test("claims that bind late get volumes of one node together", async () => {
   expect((await c.getClaim("large")).spec.volumeName).toBe("b-large");
 });
 
-test("a pod whose late claims fit nowhere says so", async () => {
+test("a pod whose unbound PVCs fit on no node reports that", async () => {
   await using c = await cluster();
   await c.storageClass("disks", "kubernetes.io/no-provisioner");
   await c.claim("data", "disks");
@@ -125,7 +125,7 @@ test("a provisioner learns the node, and the pod is bound once the volume is the
   expect(await c.nodeOf("db")).toBe("b");
 });
 
-test("a volume is made where its driver tells of room for it", async () => {
+test("a volume is provisioned where its driver reports enough capacity", async () => {
   await using c = await cluster();
   await c.api.create(csiDrivers, { metadata: { name: "disk.example.com" }, spec: { storageCapacity: true } });
   await c.storageClass("made", "disk.example.com");
@@ -161,7 +161,7 @@ test("a claim of ReadWriteOncePod is for one pod at a time", async () => {
   expect(await c.nodeOf("second")).toBe("b");
 });
 
-test("a node has no more volumes of a driver than it says, and one that it has counts once", async () => {
+test("a node's attach limit is respected, and a shared volume counts once", async () => {
   await using c = await cluster();
   const drivers = (count: number) => [{ name: "csi.example", nodeID: "x", topologyKeys: [], allocatable: { count } }];
   for (const [name, count] of [
@@ -255,7 +255,7 @@ test("since 1.37 a CSIDriver can keep pods from nodes that lack it", async () =>
   expect(await until("a node to be selected", selected)).toBe("b");
 });
 
-test("nobody is preempted on a node that the pod's volume does not reach", async () => {
+test("no pod is preempted on a node that cannot access the pod's volume", async () => {
   await using c = await cluster();
   await c.volume("disk", "a");
   await c.claim("data");

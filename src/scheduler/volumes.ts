@@ -1,11 +1,10 @@
-// Pods whose claims tie them to nodes (upstream's VolumeBinding): volumes that
-// exist reach some nodes only, and those of late binding are chosen with the node.
+// VolumeBinding's filter: checks the node affinity of bound PVs, and finds PVs or capacity for WaitForFirstConsumer PVCs.
 import type * as core from "../api/gen/core/v1.ts";
 import { toValue } from "../api/quantity.ts";
 import { claimOf } from "../api/rules/pod-references.ts";
 import { bindsLate, findVolume, reachesNode, storageClassOf, volumeAnnotations, volumesFor } from "../api/rules/volumes.ts";
 import type { Profile } from "./framework/profile.ts";
-import { type CapacityListers, type Room, roomFor } from "./storage-capacity.ts";
+import { type CapacityCheck, type CapacityListers, capacityCheckFor } from "./storage-capacity.ts";
 import { type LimitListers, type Limits, missingDrivers, volumeLimits } from "./volume-limits.ts";
 import { inZoneOf } from "./volume-zone.ts";
 
@@ -14,44 +13,49 @@ type Volume = core.PersistentVolume;
 
 export type StorageListers = LimitListers & CapacityListers;
 
-/** A claim that gets its volume with the node. */
+/** An unbound WaitForFirstConsumer PVC. */
 interface Unbound {
   claim: Claim;
   candidates: Volume[];
-  room: Room;
+  checkCapacity: CapacityCheck;
 }
 
-/** Has no volume yet: one that exists, or one that a provisioner is to make for the node. */
-export interface Late {
+/** The PV to bind a PVC to. Without `volume`, the PV must be provisioned. */
+export interface BindingInfo {
   claim: Claim;
   volume?: Volume;
   /** Bytes that are free where the volume is to be provisioned, if the driver publishes that. */
   capacity?: number;
 }
 
-/** What a pod's claims ask of a node. */
+/** The requirements that a pod's PVCs place on nodes. */
 export interface VolumeNeeds {
-  /** Why no node will do for now. */
-  readonly everywhere?: string;
-  /** Why this one won't. */
-  refusal(node: core.Node): string | undefined;
-  /** What has to be bound before the pod, on a node that was not refused. */
-  late(node: core.Node): Late[];
+  /** Set if the pod is unschedulable on every node. */
+  readonly preFilterReason?: string;
+  /** Returns the reason if the node is rejected. */
+  rejection(node: core.Node): string | undefined;
+  /** The bindings that must precede the pod's on a feasible node. */
+  bindings(node: core.Node): BindingInfo[];
   /** For each storage class, the bytes that the unbound claims request, and those that the node offers them. */
   utilization(node: core.Node): { requested: number; capacity: number }[];
 }
 
-const CONFLICT = "node(s) didn't match PersistentVolume's node affinity";
-const NONE_FREE = "node(s) didn't find available persistent volumes to bind";
-const NO_ROOM = "node(s) did not have enough free storage";
-const OTHER_ZONE = "node(s) had no available volume zone";
-const GONE = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)";
+const REASON_NODE_CONFLICT = "node(s) didn't match PersistentVolume's node affinity";
+const REASON_BIND_CONFLICT = "node(s) didn't find available persistent volumes to bind";
+const REASON_NOT_ENOUGH_SPACE = "node(s) did not have enough free storage";
+const REASON_ZONE_CONFLICT = "node(s) had no available volume zone";
+const REASON_PV_NOT_EXIST = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)";
 
-const impossible = (everywhere: string): VolumeNeeds => ({ everywhere, refusal: () => everywhere, late: () => [], utilization: () => [] });
+const unschedulable = (preFilterReason: string): VolumeNeeds => ({
+  preFilterReason,
+  rejection: () => preFilterReason,
+  bindings: () => [],
+  utilization: () => [],
+});
 
 export class Volumes {
   readonly #listers: StorageListers;
-  /** Volumes chosen for pods on their way, by name, until the cache shows whose they are. */
+  /** The pod for which each PV is reserved, until the cache shows the binding. */
   readonly #reserved = new Map<string, string>();
 
   constructor(listers: StorageListers) {
@@ -60,78 +64,83 @@ export class Volumes {
 
   /** Undefined for a pod without claims, and where none of these `filters` looks at them. */
   needs(pod: core.Pod, filters: ReadonlySet<string>): VolumeNeeds | undefined {
-    const zones = filters.has("VolumeZone");
-    if (!zones && !filters.has("VolumeBinding")) return undefined;
-    const reach = filters.has("VolumeBinding");
+    const checksZones = filters.has("VolumeZone");
+    if (!checksZones && !filters.has("VolumeBinding")) return undefined;
+    const checksAffinity = filters.has("VolumeBinding");
     const { namespace } = pod.metadata;
     const bound: Claim[] = [];
-    const late: Unbound[] = [];
+    const delayed: Unbound[] = [];
     for (const volume of pod.spec.volumes ?? []) {
       const name = claimOf(pod, volume);
       if (name === undefined) continue;
       const quoted = JSON.stringify(name);
       const claim = this.#listers.claims.get(`${namespace}/${name}`);
       if (!claim)
-        return impossible(
+        return unschedulable(
           volume.ephemeral
             ? `waiting for ephemeral volume controller to create the persistentvolumeclaim ${quoted}`
             : `persistentvolumeclaim ${quoted} not found`,
         );
       if (claim.status?.phase === "Lost")
-        return impossible(
+        return unschedulable(
           `persistentvolumeclaim ${quoted} bound to non-existent persistentvolume ${JSON.stringify(claim.spec.volumeName ?? "")}`,
         );
-      if (claim.metadata.deletionTimestamp) return impossible(`persistentvolumeclaim ${quoted} is being deleted`);
+      if (claim.metadata.deletionTimestamp) return unschedulable(`persistentvolumeclaim ${quoted} is being deleted`);
       if (volume.ephemeral && !claim.metadata.ownerReferences?.some((o) => o.controller && o.uid === pod.metadata.uid))
-        return impossible(`PVC ${namespace}/${name} was not created for pod ${namespace}/${pod.metadata.name} (pod is not owner)`);
+        return unschedulable(`PVC ${namespace}/${name} was not created for pod ${namespace}/${pod.metadata.name} (pod is not owner)`);
       if (claim.spec.volumeName && claim.metadata.annotations?.[volumeAnnotations.bindCompleted] !== undefined) bound.push(claim);
       else if (!claim.spec.volumeName && bindsLate(this.#listers.classes.get(storageClassOf(claim))))
-        late.push({ claim, candidates: volumesFor(claim, this.#listers.volumes), room: roomFor(claim, this.#listers) });
-      else return impossible("pod has unbound immediate PersistentVolumeClaims");
+        delayed.push({
+          claim,
+          candidates: volumesFor(claim, this.#listers.volumes),
+          checkCapacity: capacityCheckFor(claim, this.#listers),
+        });
+      else return unschedulable("pod has unbound immediate PersistentVolumeClaims");
     }
-    if (bound.length + late.length === 0) return undefined;
+    if (bound.length + delayed.length === 0) return undefined;
     // The smallest first, so that a small claim leaves the large volumes to others.
-    late.sort((a, b) => sizeOf(a.claim) - sizeOf(b.claim));
+    delayed.sort((a, b) => sizeOf(a.claim) - sizeOf(b.claim));
     return {
-      refusal: (node) => this.#bound(bound, node, reach, zones) ?? this.#choose(late, node).refusal,
-      late: (node) => this.#choose(late, node).chosen ?? [],
-      utilization: (node) => utilizationOf(this.#choose(late, node).chosen ?? []),
+      rejection: (node) =>
+        this.#checkBoundClaims(bound, node, checksAffinity, checksZones) ?? this.#findMatchingVolumes(delayed, node).rejection,
+      bindings: (node) => this.#findMatchingVolumes(delayed, node).chosen ?? [],
+      utilization: (node) => utilizationOf(this.#findMatchingVolumes(delayed, node).chosen ?? []),
     };
   }
 
-  #bound(claims: readonly Claim[], node: core.Node, reach: boolean, zones: boolean): string | undefined {
+  #checkBoundClaims(claims: readonly Claim[], node: core.Node, checksAffinity: boolean, checksZones: boolean): string | undefined {
     for (const claim of claims) {
       const volume = this.#listers.volumes.get(claim.spec.volumeName!);
-      if (!volume) return GONE;
-      if (reach && !reachesNode(volume, node)) return CONFLICT;
-      if (zones && !inZoneOf(volume, node)) return OTHER_ZONE;
+      if (!volume) return REASON_PV_NOT_EXIST;
+      if (checksAffinity && !reachesNode(volume, node)) return REASON_NODE_CONFLICT;
+      if (checksZones && !inZoneOf(volume, node)) return REASON_ZONE_CONFLICT;
     }
     return undefined;
   }
 
-  /** A volume for each claim, or word that one can be made; or why there is neither. */
-  #choose(claims: readonly Unbound[], node: core.Node): { chosen?: Late[]; refusal?: string } {
-    const chosen: Late[] = [];
+  /** Finds a PV for each PVC, or checks that one can be provisioned. */
+  #findMatchingVolumes(claims: readonly Unbound[], node: core.Node): { chosen?: BindingInfo[]; rejection?: string } {
+    const chosen: BindingInfo[] = [];
     const taken = new Set(this.#reserved.keys());
-    for (const { claim, candidates, room } of claims) {
+    for (const { claim, candidates, checkCapacity } of claims) {
       const selected = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
-      // A provisioner is at work for another node.
-      if (selected !== undefined && selected !== node.metadata.name) return { refusal: NONE_FREE };
+      // The volume is already being provisioned for another node.
+      if (selected !== undefined && selected !== node.metadata.name) return { rejection: REASON_BIND_CONFLICT };
       const volume = findVolume(claim, candidates, { node, taken });
       if (volume) {
         taken.add(volume.metadata.name!);
         chosen.push({ claim, volume });
         continue;
       }
-      if (!this.#canBeMade(claim, node)) return { refusal: NONE_FREE };
-      const found = room(node);
-      if (!found) return { refusal: NO_ROOM };
+      if (!this.#canProvision(claim, node)) return { rejection: REASON_BIND_CONFLICT };
+      const found = checkCapacity(node);
+      if (!found) return { rejection: REASON_NOT_ENOUGH_SPACE };
       chosen.push(found === true ? { claim } : { claim, capacity: toValue(found.capacity ?? "0") });
     }
     return { chosen };
   }
 
-  #canBeMade(claim: Claim, node: core.Node): boolean {
+  #canProvision(claim: Claim, node: core.Node): boolean {
     const storageClass = this.#listers.classes.get(storageClassOf(claim));
     if (!storageClass || storageClass.provisioner === "kubernetes.io/no-provisioner") return false;
     const topologies = storageClass.allowedTopologies ?? [];
@@ -152,9 +161,9 @@ export class Volumes {
     return missing || full ? (at) => missing?.(at) ?? full?.(at) : undefined;
   }
 
-  /** Keeps what a pod is to get from others that are placed meanwhile. */
-  reserve(pod: string, late: readonly Late[]): void {
-    for (const { volume } of late) if (volume) this.#reserved.set(volume.metadata.name!, pod);
+  /** Reserves the PVs, so that pods that are scheduled meanwhile do not choose them. */
+  reserve(pod: string, delayed: readonly BindingInfo[]): void {
+    for (const { volume } of delayed) if (volume) this.#reserved.set(volume.metadata.name!, pod);
   }
 
   release(pod: string): void {
@@ -165,7 +174,7 @@ export class Volumes {
 const sizeOf = (claim: Claim): number => toValue(claim.spec.resources?.requests?.storage ?? "0");
 
 /** Existing volumes count if there are any, else the capacity for new ones. */
-function utilizationOf(chosen: readonly Late[]): ReturnType<VolumeNeeds["utilization"]> {
+function utilizationOf(chosen: readonly BindingInfo[]): ReturnType<VolumeNeeds["utilization"]> {
   const existing = chosen.filter(({ volume }) => volume);
   const counted = existing.length > 0 ? existing : chosen.filter(({ capacity }) => capacity !== undefined);
   return [...Map.groupBy(counted, ({ claim }) => storageClassOf(claim)).values()].map((all) => ({
@@ -174,7 +183,6 @@ function utilizationOf(chosen: readonly Late[]): ReturnType<VolumeNeeds["utiliza
   }));
 }
 
-/** Whether the pod uses the claim. */
 export const usesClaim = (pod: core.Pod, claim: Claim): boolean =>
   pod.metadata.namespace === claim.metadata.namespace &&
   (pod.spec.volumes ?? []).some((volume) => claimOf(pod, volume) === claim.metadata.name);

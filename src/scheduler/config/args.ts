@@ -1,4 +1,4 @@
-// What the arguments of built-in plugins may not be, in upstream's words
+// Validates the arguments of built-in plugins, with upstream's messages
 // (pkg/scheduler/apis/config/validation/validation_pluginargs.go).
 import { parseDuration } from "../../api/codec/time.ts";
 import { qualifiedName } from "../../api/names.ts";
@@ -11,32 +11,32 @@ type Check<A> = (args: A, at: string, errors: Errors) => void;
 const strategies = ["LeastAllocated", "MostAllocated", "RequestedToCapacityRatio"];
 const actions = ["DoNotSchedule", "ScheduleAnyway"];
 
-function within(value: number | undefined, least: number, most: number, at: string, errors: Errors): void {
-  if (value !== undefined && (value < least || value > most)) errors.invalid(at, value, `not in valid range [${least}, ${most}]`);
+function validateRange(value: number | undefined, min: number, max: number, at: string, errors: Errors): void {
+  if (value !== undefined && (value < min || value > max)) errors.invalid(at, value, `not in valid range [${min}, ${max}]`);
 }
 
-function curve(points: readonly ShapePoint[] = [], at: string, errors: Errors): void {
+function validateFunctionShape(points: readonly ShapePoint[] = [], at: string, errors: Errors): void {
   if (points.length === 0) return errors.required(at, "at least one point must be specified");
   const i = points.findIndex((p, n) => n > 0 && points[n - 1]!.utilization >= p.utilization);
   if (i > 0) errors.invalid(`${at}[${i}].utilization`, points[i]!.utilization, "values must be sorted in increasing order");
   points.forEach((p, n) => {
-    within(p.utilization, 0, 100, `${at}[${n}].utilization`, errors);
-    within(p.score, 0, 10, `${at}[${n}].score`, errors);
+    validateRange(p.utilization, 0, 100, `${at}[${n}].utilization`, errors);
+    validateRange(p.score, 0, 10, `${at}[${n}].score`, errors);
   });
 }
 
-function weights(resources: readonly ResourceSpec[] = [], at: string, errors: Errors): void {
+function validateResources(resources: readonly ResourceSpec[] = [], at: string, errors: Errors): void {
   resources.forEach(({ name, weight = 1 }, i) => {
     if (weight < 0 || weight > 100) errors.invalid(`${at}[${i}].weight`, weight, `resource weight of ${name} not in valid range (0, 100]`);
   });
 }
 
 export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]> } = {
-  DefaultPreemption({ minCandidateNodesPercentage: part = 10, minCandidateNodesAbsolute: count = 100 }, at, errors) {
-    within(part, 0, 100, `${at}.minCandidateNodesPercentage`, errors);
+  DefaultPreemption({ minCandidateNodesPercentage: percentage = 10, minCandidateNodesAbsolute: count = 100 }, at, errors) {
+    validateRange(percentage, 0, 100, `${at}.minCandidateNodesPercentage`, errors);
     if (count < 0) errors.invalid(`${at}.minCandidateNodesAbsolute`, count, "not in valid range [0, inf)");
-    if (part !== 0 || count !== 0) return;
-    errors.invalid(`${at}.minCandidateNodesPercentage`, part, "cannot be zero at the same time as minCandidateNodesAbsolute");
+    if (percentage !== 0 || count !== 0) return;
+    errors.invalid(`${at}.minCandidateNodesPercentage`, percentage, "cannot be zero at the same time as minCandidateNodesAbsolute");
     errors.invalid(`${at}.minCandidateNodesAbsolute`, count, "cannot be zero at the same time as minCandidateNodesPercentage");
   },
   DynamicResources({ bindingTimeout }, at, errors) {
@@ -46,7 +46,7 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
     else if (parseDuration(bindingTimeout) < 1e9) errors.invalid(`${at}.bindingTimeout`, bindingTimeout, "must be at least 1 second");
   },
   InterPodAffinity({ hardPodAffinityWeight }, at, errors) {
-    within(hardPodAffinityWeight, 0, 100, `${at}.hardPodAffinityWeight`, errors);
+    validateRange(hardPodAffinityWeight, 0, 100, `${at}.hardPodAffinityWeight`, errors);
   },
   NodeAffinity({ addedAffinity }, at, errors) {
     const { requiredDuringSchedulingIgnoredDuringExecution: required, preferredDuringSchedulingIgnoredDuringExecution: preferred = [] } =
@@ -72,9 +72,9 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
     if (!scoringStrategy) return;
     const { type = "", resources, requestedToCapacityRatio } = scoringStrategy;
     if (!strategies.includes(type)) errors.notSupported(`${at}.scoringStrategy.type`, type, strategies);
-    weights(resources, `${at}.scoringStrategy.resources`, errors);
+    validateResources(resources, `${at}.scoringStrategy.resources`, errors);
     if (requestedToCapacityRatio || type === "RequestedToCapacityRatio")
-      curve(requestedToCapacityRatio?.shape, `${at}.scoringStrategy.shape`, errors);
+      validateFunctionShape(requestedToCapacityRatio?.shape, `${at}.scoringStrategy.shape`, errors);
   },
   PodTopologySpread({ defaultConstraints = [], defaultingType = "System" }, at, errors) {
     if (defaultingType !== "System" && defaultingType !== "List")
@@ -98,7 +98,7 @@ export const argsChecks: { readonly [N in keyof PluginArgs]: Check<PluginArgs[N]
     if (bindTimeoutSeconds < 0)
       errors.invalid(`${at}.bindTimeoutSeconds`, bindTimeoutSeconds, "invalid BindTimeoutSeconds, should not be a negative value");
     if (errors.gates.enabled("StorageCapacityScoring")) {
-      if (shape?.length) curve(shape, `${at}.shape`, errors);
+      if (shape?.length) validateFunctionShape(shape, `${at}.shape`, errors);
     } else if (shape)
       errors.invalid(`${at}.shape`, shape, "unexpected field `shape`, remove it or turn on the feature gate StorageCapacityScoring");
   },

@@ -1,9 +1,9 @@
-// The plugins that are built in, and which of them a profile has where.
+// The built-in plugins, and the merging of a profile's plugin sets with the defaults.
 import type { FeatureGates } from "../../api/features/gates.ts";
-import type { PluginRef, PluginSet, PluginSets, Point } from "./types.ts";
+import type { ExtensionPoint, PluginRef, PluginSet, PluginSets } from "./types.ts";
 
 interface BuiltIn {
-  readonly points: readonly Point[];
+  readonly points: readonly ExtensionPoint[];
   readonly weight?: number;
 }
 
@@ -11,7 +11,7 @@ const filters = ["preFilter", "filter"] as const;
 const scores = ["preScore", "score"] as const;
 
 /** By upstream's names, in the order of its default profile. */
-const all: Readonly<Record<string, BuiltIn>> = {
+const builtInPlugins: Readonly<Record<string, BuiltIn>> = {
   SchedulingGates: { points: ["preEnqueue"] },
   PrioritySort: { points: ["queueSort"] },
   NodeUnschedulable: { points: ["filter"] },
@@ -35,18 +35,18 @@ const all: Readonly<Record<string, BuiltIn>> = {
   NodeDeclaredFeatures: { points: filters },
 };
 
-const { DeferredPodScheduling: _, ...withoutResizes } = all;
+const { DeferredPodScheduling: _, ...withoutResizes } = builtInPlugins;
 
 export const builtInWith = (gates: FeatureGates): Readonly<Record<string, BuiltIn>> =>
-  gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? all : withoutResizes;
+  gates.enabled("InPlacePodVerticalScalingSchedulerPreemption") ? builtInPlugins : withoutResizes;
 
-export const isBuiltIn = (name: string, point: Point, gates: FeatureGates): boolean =>
+export const isBuiltIn = (name: string, point: ExtensionPoint, gates: FeatureGates): boolean =>
   builtInWith(gates)[name]?.points.includes(point) ?? false;
 
-const defaults: PluginRef[] = Object.entries(all).map(([name, { weight }]) => ({ name, ...(weight ? { weight } : {}) }));
+const defaults: PluginRef[] = Object.entries(builtInPlugins).map(([name, { weight }]) => ({ name, ...(weight ? { weight } : {}) }));
 
-/** What a profile says of all points, over what holds by default: what it names again keeps its place. */
-function merged({ enabled = [], disabled = [] }: PluginSet = {}): PluginRef[] {
+/** Merges a profile's multiPoint set into the defaults. A reconfigured default plugin keeps its position. */
+function mergePluginSet({ enabled = [], disabled = [] }: PluginSet = {}): PluginRef[] {
   const off = new Set(disabled.map((p) => p.name));
   const left = off.has("*") ? [] : defaults.filter((p) => !off.has(p.name));
   const known = new Set(left.map((p) => p.name));
@@ -54,15 +54,18 @@ function merged({ enabled = [], disabled = [] }: PluginSet = {}): PluginRef[] {
 }
 
 /**
- * The plugins of a profile at each point, in their order, with the weights of those that score.
- * `has`: whether a plugin has something to do at a point.
+ * Returns a profile's plugins for each extension point, in order and with their weights. `has` is whether a plugin
+ * implements a point.
  */
-export function pluginsAt(sets: PluginSets = {}, has: (name: string, point: Point) => boolean): (point: Point) => Required<PluginRef>[] {
-  const everywhere = merged(sets.multiPoint);
+export function pluginsAt(
+  sets: PluginSets = {},
+  has: (name: string, point: ExtensionPoint) => boolean,
+): (point: ExtensionPoint) => Required<PluginRef>[] {
+  const multiPoint = mergePluginSet(sets.multiPoint);
   return (point) => {
     const { enabled = [], disabled = [] } = sets[point] ?? {};
     const off = new Set(disabled.map((p) => p.name));
-    const general = off.has("*") ? [] : everywhere.filter((p) => has(p.name, point) && !off.has(p.name));
+    const general = off.has("*") ? [] : multiPoint.filter((p) => has(p.name, point) && !off.has(p.name));
     const named = new Set(enabled.map((p) => p.name));
     const isGeneral = (p: PluginRef) => general.some((g) => g.name === p.name);
     return [...enabled.filter(isGeneral), ...general.filter((p) => !named.has(p.name)), ...enabled.filter((p) => !isGeneral(p))].map(

@@ -1,11 +1,11 @@
-// KubeSchedulerConfiguration, kubescheduler.config.k8s.io/v1: the part that says how
-// pods get their nodes. What every component has, such as leader election, are flags.
+// The profiles and extenders of a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). Generic settings, such
+// as leader election, are flags.
 
 import type { Shape } from "../../api/config/shape.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 
-/** The framework's extension points, in the order that a pod comes to them. */
-export const points = [
+/** The framework's extension points, in execution order. */
+export const extensionPoints = [
   "preEnqueue",
   "queueSort",
   "preFilter",
@@ -19,7 +19,7 @@ export const points = [
   "bind",
   "postBind",
 ] as const;
-export type Point = (typeof points)[number];
+export type ExtensionPoint = (typeof extensionPoints)[number];
 
 export interface PluginRef {
   name: string;
@@ -29,7 +29,7 @@ export interface PluginSet {
   enabled?: PluginRef[];
   disabled?: PluginRef[];
 }
-export type PluginSets = { readonly [P in Point | "multiPoint"]?: PluginSet };
+export type PluginSets = { readonly [P in ExtensionPoint | "multiPoint"]?: PluginSet };
 
 export interface ProfileConfig {
   schedulerName?: string;
@@ -52,7 +52,7 @@ export interface ExtenderConfig {
     certFile?: string;
     keyFile?: string;
     caFile?: string;
-    /** Base64, as the next two. */
+    /** The *Data fields are base64. */
     certData?: string;
     keyData?: string;
     caData?: string;
@@ -112,7 +112,7 @@ export const configurationShape: Shape = {
     {
       schedulerName: "string",
       percentageOfNodesToScore: "integer",
-      plugins: Object.fromEntries([...points, "multiPoint"].map((point) => [point, pluginSet])),
+      plugins: Object.fromEntries([...extensionPoints, "multiPoint"].map((point) => [point, pluginSet])),
       pluginConfig: [{ name: "string", args: "any" }],
     },
   ],

@@ -1,5 +1,4 @@
-// What a KubeSchedulerConfiguration may not say, in upstream's words
-// (pkg/scheduler/apis/config/validation/validation.go).
+// Validates a KubeSchedulerConfiguration, with upstream's messages (pkg/scheduler/apis/config/validation/validation.go).
 
 import { mismatches, type Shape } from "../../api/config/shape.ts";
 import { deepEqual } from "../../api/equal.ts";
@@ -13,91 +12,98 @@ import {
   argsShapes,
   configurationShape,
   type ExtenderConfig,
+  type ExtensionPoint,
+  extensionPoints,
   type PluginArgs,
-  type Point,
   type ProfileConfig,
-  points,
   type SchedulerConfiguration,
 } from "./types.ts";
 
-/** Whether a plugin of the user's has something to do at a point; undefined when there is no such plugin. */
-export type Extends = (name: string, point: Point) => boolean | undefined;
+/** Whether a custom plugin implements an extension point. Undefined if there is no such plugin. */
+export type Extends = (name: string, point: ExtensionPoint) => boolean | undefined;
 
-const misfits = (value: unknown, shape: Shape, path: string): string[] =>
+const schemaErrors = (value: unknown, shape: Shape, path: string): string[] =>
   Array.from(mismatches(value, shape, path), ({ message }) => message);
 
-/** What has no place in such a file at all. */
-export const configurationMisfits = (config: unknown): string[] => misfits(config, configurationShape, "");
+/** Reports unknown fields and wrong types. */
+export const configurationSchemaErrors = (config: unknown): string[] => schemaErrors(config, configurationShape, "");
 
-/** Removed with v1. */
+/** Plugins that v1 of the configuration removed. */
 const removed = ["AzureDiskLimits", "CinderLimits", "EBSLimits", "GCEPDLimits"];
 
-/** Points at which built-in plugins only prepare or finish what they do at another. */
-const parts: Partial<Record<Point, Point>> = { preFilter: "filter", preScore: "score", reserve: "filter", preBind: "filter" };
+/** A built-in plugin must be enabled at both extension points of each pair, or at neither. */
+const pairedPoints: Partial<Record<ExtensionPoint, ExtensionPoint>> = {
+  preFilter: "filter",
+  preScore: "score",
+  reserve: "filter",
+  preBind: "filter",
+};
 
-/** Everything that is wrong; empty for a configuration that can be followed. `own`: the user's plugins of each profile. */
-export function configurationErrors(config: SchedulerConfiguration, own: readonly Extends[], gates: FeatureGates): string[] {
+/** Returns all validation errors. `custom` has one entry per profile. */
+export function configurationErrors(config: SchedulerConfiguration, custom: readonly Extends[], gates: FeatureGates): string[] {
   const errors = new Errors(gates);
-  const { profiles = [{}], podInitialBackoffSeconds: first = 1, podMaxBackoffSeconds: most = 10 } = config;
+  const { profiles = [{}], podInitialBackoffSeconds: initialBackoff = 1, podMaxBackoffSeconds: maxBackoff = 10 } = config;
   const all: string[] = [];
   profiles.forEach((profile, i) => {
     const at = `profiles[${i}]`;
-    const extendsPoint = own[i]!;
+    const extendsPoint = custom[i]!;
     if (!profile.schedulerName && (profiles.length > 1 || profile.schedulerName === "")) errors.required(`${at}.schedulerName`);
     const same = profiles.findIndex((p) => p.schedulerName === profile.schedulerName);
     if (profile.schedulerName && same < i) errors.duplicate(`${at}.schedulerName`, `profiles[${same}].schedulerName`);
-    percentage(profile.percentageOfNodesToScore, `${at}.percentageOfNodesToScore`, errors);
-    all.push(...pluginArguments(profile, at, extendsPoint, errors));
-    plugins(profile, at, extendsPoint, errors);
+    validatePercentage(profile.percentageOfNodesToScore, `${at}.percentageOfNodesToScore`, errors);
+    all.push(...validatePluginConfig(profile, at, extendsPoint, errors));
+    validatePlugins(profile, at, extendsPoint, errors);
     const sort = profile.plugins?.queueSort ?? {};
     if (!deepEqual(profiles[0]!.plugins?.queueSort ?? {}, sort))
       errors.invalid(`${at}.plugins.queueSort`, sort, "must be the same for all profiles");
   });
-  percentage(config.percentageOfNodesToScore, "percentageOfNodesToScore", errors);
-  if (first <= 0) errors.invalid("podInitialBackoffSeconds", first, "must be greater than 0");
-  if (most < first) errors.invalid("podMaxBackoffSeconds", most, "must be greater than or equal to PodInitialBackoffSeconds");
-  extenders(config.extenders ?? [], errors);
+  validatePercentage(config.percentageOfNodesToScore, "percentageOfNodesToScore", errors);
+  if (initialBackoff <= 0) errors.invalid("podInitialBackoffSeconds", initialBackoff, "must be greater than 0");
+  if (maxBackoff < initialBackoff)
+    errors.invalid("podMaxBackoffSeconds", maxBackoff, "must be greater than or equal to PodInitialBackoffSeconds");
+  validateExtenders(config.extenders ?? [], errors);
   return [...all, ...errors.list.map((e) => `${e.field}: ${e.message}`)];
 }
 
-function percentage(value: number | undefined, at: string, errors: Errors): void {
+function validatePercentage(value: number | undefined, at: string, errors: Errors): void {
   if (value !== undefined && (value < 0 || value > 100)) errors.invalid(at, value, "not in valid range [0-100]");
 }
 
-/** Returns what does not even have the right shape. */
-function pluginArguments({ pluginConfig = [] }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): string[] {
-  const unfit: string[] = [];
+/** Returns schema errors, and adds all others to `errors`. */
+function validatePluginConfig({ pluginConfig = [] }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): string[] {
+  const malformed: string[] = [];
   pluginConfig.forEach(({ name, args }, i) => {
     const at = `${path}.pluginConfig[${i}]`;
     if (pluginConfig.findIndex((p) => p.name === name) < i) errors.duplicate(at, name);
     if (name in argsShapes) {
       const known = name as keyof PluginArgs;
-      const found = misfits(args ?? {}, argsShapes[known], `${at}.args`);
+      const found = schemaErrors(args ?? {}, argsShapes[known], `${at}.args`);
       const kind = (args as { kind?: string } | undefined)?.kind;
       if (kind !== undefined && kind !== `${name}Args`)
         found.push(`${at}.args: args for plugin ${name} were not of type ${name}Args, got ${kind}`);
       if (found.length === 0) (argsChecks[known] as (a: object, at: string, e: Errors) => void)(args ?? {}, `${at}.args`, errors);
-      unfit.push(...found);
+      malformed.push(...found);
     } else if (removed.includes(name)) errors.invalid(at, name, WAS_REMOVED);
     else if (name in builtInWith(errors.gates)) errors.invalid(at, name, "this plugin takes no arguments");
     else if (extendsPoint(name, "filter") === undefined) errors.invalid(at, name, unknown(name));
   });
-  return unfit;
+  return malformed;
 }
 
 const WAS_REMOVED =
   'was invalid in version "kubescheduler.config.k8s.io/v1" (KubeSchedulerConfiguration is version "kubescheduler.config.k8s.io/v1")';
 /** Upstream's plugins that are not built in. */
-const missing: Readonly<Record<string, string>> = {
+const unimplemented: Readonly<Record<string, string>> = {
   GangScheduling: "its feature gate is disabled by default, and the plugin is not implemented",
   NodeDeclaredFeatures: "its feature gate is disabled by default, and the plugin is not implemented",
 };
-const unknown = (name: string) => (Object.hasOwn(missing, name) ? missing[name]! : "no such plugin: load custom plugins with --plugin");
+const unknown = (name: string) =>
+  Object.hasOwn(unimplemented, name) ? unimplemented[name]! : "no such plugin: load custom plugins with --plugin";
 
-function plugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): void {
+function validatePlugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoint: Extends, errors: Errors): void {
   const builtIn = builtInWith(errors.gates);
-  const isAt = (name: string, point: Point) => builtIn[name]?.points.includes(point) ?? extendsPoint(name, point);
-  for (const point of [...points, "multiPoint"] as const) {
+  const isAt = (name: string, point: ExtensionPoint) => builtIn[name]?.points.includes(point) ?? extendsPoint(name, point);
+  for (const point of [...extensionPoints, "multiPoint"] as const) {
     const { enabled = [], disabled = [] } = sets[point] ?? {};
     const at = `${path}.plugins.${point}`;
     enabled.forEach(({ name, weight = 0 }, i) => {
@@ -109,18 +115,23 @@ function plugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoi
       if (weight < 0 || weight > 1000) errors.invalid(`${field}.weight`, weight, "not in valid range [0, 1000]");
     });
     disabled.forEach(({ name }, i) => {
-      // Upstream's that are not there are off already.
-      if (name !== "*" && !(name in builtIn) && !Object.hasOwn(missing, name) && extendsPoint(name, "filter") === undefined)
+      // Disabling an unimplemented upstream plugin is harmless.
+      if (name !== "*" && !(name in builtIn) && !Object.hasOwn(unimplemented, name) && extendsPoint(name, "filter") === undefined)
         errors.invalid(`${at}.disabled[${i}]`, name, unknown(name));
     });
   }
   const of = pluginsAt(sets, (name, point) => isAt(name, point) ?? false);
-  const names = (point: Point) => new Set(of(point).map((p) => p.name));
-  for (const [part, whole] of Object.entries(parts) as [Point, Point][]) {
+  const names = (point: ExtensionPoint) => new Set(of(point).map((p) => p.name));
+  for (const [part, whole] of Object.entries(pairedPoints) as [ExtensionPoint, ExtensionPoint][]) {
     const [has, needs] = [names(part), names(whole)];
     // Preparing a score that is not used changes nothing, and most configurations disable only `score`.
-    for (const [name, { points: its }] of Object.entries(builtIn))
-      if (its.includes(part) && its.includes(whole) && has.has(name) !== needs.has(name) && !(part === "preScore" && has.has(name)))
+    for (const [name, { points: implemented }] of Object.entries(builtIn))
+      if (
+        implemented.includes(part) &&
+        implemented.includes(whole) &&
+        has.has(name) !== needs.has(name) &&
+        !(part === "preScore" && has.has(name))
+      )
         errors.invalid(
           `${path}.plugins.${part}`,
           name,
@@ -137,7 +148,7 @@ function plugins({ plugins: sets = {} }: ProfileConfig, path: string, extendsPoi
   if (names("bind").size === 0) errors.required(`${path}.plugins.bind`, "at least one bind plugin is needed");
 }
 
-function extenders(list: readonly ExtenderConfig[], errors: Errors): void {
+function validateExtenders(list: readonly ExtenderConfig[], errors: Errors): void {
   const managed = new Set<string>();
   list.forEach((extender, i) => {
     const at = `extenders[${i}]`;

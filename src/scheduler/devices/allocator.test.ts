@@ -1,11 +1,10 @@
-// The allocator beside a search that knows no shortcuts, and the cases in which
-// upstream's own allocator was asked.
+// Compares the allocator with a brute-force search, and with results from upstream's allocator.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as dra from "../../api/gen/resource/v1.ts";
 import { seed } from "../../testing/seed.ts";
-import { type Around, allocate } from "./allocator.ts";
+import { type AllocatorContext, allocate } from "./allocator.ts";
 import { attributeOf } from "./constraints.ts";
 import { type Candidate, deviceId } from "./model.ts";
 import { Pools } from "./pools.ts";
@@ -20,11 +19,11 @@ interface Cluster {
   /** Names of devices. */
   taken?: readonly string[];
   classes?: Record<string, dra.DeviceClassSpec>;
-  features?: Around["features"];
+  features?: AllocatorContext["features"];
   node?: core.Node;
 }
 
-const around = ({ slices, taken = [], classes = { any: {} }, features = everything }: Cluster): Around => ({
+const contextFor = ({ slices, taken = [], classes = { any: {} }, features = everything }: Cluster): AllocatorContext => ({
   features,
   pools: new Pools(slices, features),
   selectors: new Selectors(features.shared),
@@ -35,7 +34,7 @@ const around = ({ slices, taken = [], classes = { any: {} }, features = everythi
 
 function run(cluster: Cluster, ...devices: dra.DeviceClaim[]): dra.AllocationResult[] | undefined {
   const claims = devices.map((d, i) => ({ metadata: { name: `c${i}`, namespace: "ns" }, spec: { devices: d } }));
-  const search = allocate(cluster.node ?? here, claims, around(cluster));
+  const search = allocate(cluster.node ?? here, claims, contextFor(cluster));
   for (;;) {
     const { done, value } = search.next();
     if (done) return value;
@@ -54,7 +53,7 @@ const exactly = (name: string, ask: Partial<dra.ExactDeviceRequest> = {}): dra.D
 });
 const wants = (expression: string) => ({ selectors: [{ cel: { expression } }] });
 
-test("finds devices whenever there is a way to give them out", () => {
+test("finds an allocation whenever one exists", () => {
   const device = fc.record({ model: fc.constantFrom("a", "b"), numa: fc.nat(2), taken: fc.boolean() });
   const request = fc.record({ model: fc.constantFrom("a", "b", undefined), count: fc.integer({ min: 1, max: 2 }) });
   const claim = fc.record({ requests: fc.array(request, { minLength: 1, maxLength: 2 }), together: fc.boolean(), apart: fc.boolean() });
@@ -62,7 +61,7 @@ test("finds devices whenever there is a way to give them out", () => {
     fc.property(fc.array(device, { maxLength: 6 }), fc.array(claim, { minLength: 1, maxLength: 2 }), (devices, claims) => {
       const all = devices.map(({ model, numa }, i) => ({ name: `d${i}`, attributes: { model: { string: model }, numa: { int: numa } } }));
       const taken = devices.flatMap((d, i) => (d.taken ? [`d${i}`] : []));
-      const asked = claims.map(({ requests, together, apart }) => ({
+      const specs = claims.map(({ requests, together, apart }) => ({
         requests: requests.map((r, i) =>
           exactly(`r${i}`, { count: r.count, ...(r.model ? wants(`device.attributes['${DRIVER}'].model == '${r.model}'`) : {}) }),
         ),
@@ -71,7 +70,7 @@ test("finds devices whenever there is a way to give them out", () => {
           ...(apart ? [{ requests: ["r0"], distinctAttribute: `${DRIVER}/model` }] : []),
         ],
       }));
-      // One device after another for one place after another, and only then a look at the rules.
+      // Tries every device in every position, and checks the constraints only at the end.
       const places = claims.flatMap((c, at) => c.requests.flatMap((r, i) => Array.from({ length: r.count }, () => ({ at, i, ...r }))));
       const holds = (chosen: readonly number[]) =>
         claims.every(({ together, apart }, at) => {
@@ -90,7 +89,7 @@ test("finds devices whenever there is a way to give them out", () => {
           (d, i) => !d.taken && !chosen.includes(i) && (!place.model || place.model === d.model) && possible([...chosen, i]),
         );
       };
-      const found = run({ slices: [slice(all)], taken }, ...asked);
+      const found = run({ slices: [slice(all)], taken }, ...specs);
       expect(found !== undefined).toBe(possible([]));
       const given = found?.flatMap((r) => r.devices!.results!.map((d) => d.device)) ?? [];
       expect(new Set([...given, ...taken]).size).toBe(given.length + taken.length);
@@ -101,7 +100,7 @@ test("finds devices whenever there is a way to give them out", () => {
 
 const four = [1, 2, 3, 4].map((gi): dra.Device => ({ name: `d${gi}`, capacity: { memory: { value: `${gi}Gi` } } }));
 
-test("takes the first of several choices that there are devices for", () => {
+test("chooses the first subrequest that can be satisfied", () => {
   const atLeast = (size: string) => wants(`device.capacity['${DRIVER}'].memory.compareTo(quantity('${size}')) >= 0`);
   const claim: dra.DeviceClaim = {
     requests: [
@@ -130,7 +129,7 @@ test("takes the first of several choices that there are devices for", () => {
   });
 });
 
-test("gives all devices or none, and waits while a driver changes them", () => {
+test("allocationMode All allocates all devices or none, and fails while the pool is being updated", () => {
   const all = { requests: [exactly("r", { allocationMode: "All", count: 0 })] };
   expect(names(run({ slices: [slice(four)] }, all))![0]).toHaveLength(4);
   expect(run({ slices: [slice(four)], taken: ["d4"] }, all)).toBeUndefined();
@@ -143,14 +142,14 @@ test("gives all devices or none, and waits while a driver changes them", () => {
   expect(names(run({ slices: [half, newer] }, all))).toEqual([["r: new"]]);
 });
 
-test("admin access takes nothing from others", () => {
+test("admin access does not make a device unavailable", () => {
   const admin = { requests: [exactly("r", { adminAccess: true, count: 4 })] };
   const [result] = run({ slices: [slice(four)], taken: ["d1", "d3"] }, admin)!;
   expect(result!.devices!.results).toHaveLength(4);
   expect(result!.devices!.results![0]).toMatchObject({ device: "d1", adminAccess: true });
 });
 
-test("partitions of a card are given out as long as its counters last", () => {
+test("partitions of a device are allocated until its counters run out", () => {
   const part = (name: string, value: string): dra.Device => ({
     name,
     consumesCounters: [{ counterSet: "card", counters: { memory: { value } } }],
@@ -194,7 +193,7 @@ test("a selector that fails is blamed on its claim or class", () => {
   );
 });
 
-test("a search without an end can be given up", () => {
+test("a very long search can be abandoned", () => {
   const many = Array.from({ length: 30 }, (_, i): dra.Device => ({ name: `d${i}`, attributes: { numa: { int: i } } }));
   const requests = Array.from({ length: 12 }, (_, i) => exactly(`r${i}`, { count: 2 }));
   const constraints = requests.slice(0, -1).map((r) => ({ requests: [r.name], distinctAttribute: `${DRIVER}/numa` }));
@@ -202,7 +201,7 @@ test("a search without an end can be given up", () => {
     metadata: { name: "c", namespace: "ns" },
     spec: { devices: { requests, constraints: [...constraints, { requests: ["r11"], matchAttribute: `${DRIVER}/numa` }] } },
   };
-  const search = allocate(here, [claim], around({ slices: [slice(many)] }));
+  const search = allocate(here, [claim], contextFor({ slices: [slice(many)] }));
   for (let i = 0; i < 100; i++) expect(search.next().done).toBe(false);
 });
 

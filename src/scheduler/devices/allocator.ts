@@ -1,5 +1,4 @@
-// Chooses devices for the claims of a pod on one node: every choice is tried, with
-// every device that fits, until all requests have theirs
+// Allocates devices for a pod's claims on one node, by a backtracking search over subrequests and devices
 // (k8s.io/dynamic-resource-allocation/structured).
 
 import type * as core from "../../api/gen/core/v1.ts";
@@ -7,62 +6,68 @@ import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Quantity } from "../../api/quantity.ts";
 import { skipsNodeOperations } from "../../api/rules/declared-features.ts";
 import { untoleratedTaints } from "../../api/rules/device-taints.ts";
-import { consumedBy, written } from "./capacity.ts";
+import { consumedBy, formatCapacities } from "./capacity.ts";
 import { type Constraint, constraintOf } from "./constraints.ts";
 import { Counters } from "./counters.ts";
-import { AllocationError, type Candidate, type DeviceId, type Features, type InUse, type Pool, type Wanted } from "./model.ts";
+import {
+  type AllocatedState,
+  AllocationError,
+  type Candidate,
+  type DeviceId,
+  type Features,
+  type Pool,
+  type RequestData,
+} from "./model.ts";
 import type { Pools } from "./pools.ts";
-import { type Chosen, resultOf } from "./result.ts";
+import { type DeviceResult, resultOf } from "./result.ts";
 import type { Selectors } from "./selectors.ts";
 
-/** Devices that one claim can have. */
-const MOST_DEVICES = 32;
-/** How many steps a search takes before others may have their turn. */
-const STEPS = 64;
+const MAX_DEVICES_PER_CLAIM = 32;
+const STEPS_PER_YIELD = 64;
 
-export interface Around {
+export interface AllocatorContext {
   readonly features: Features;
   readonly pools: Pools;
   readonly selectors: Selectors;
-  readonly inUse: InUse;
+  readonly inUse: AllocatedState;
   classOf(name: string): resource.DeviceClass | undefined;
-  /** A new identity, for a part of a device. */
+  /** Generates a share ID. */
   newId(): string;
 }
 
-interface Open {
+interface ClaimState {
   readonly claim: resource.ResourceClaim;
-  /** Who is to blame for an error. */
+  /** Identifies the claim in error messages. */
   readonly name: string;
-  /** By request: its choices, in their order. */
-  readonly requests: readonly (readonly Wanted[])[];
+  /** Each request's alternatives, in order of preference. */
+  readonly requests: readonly (readonly RequestData[])[];
   readonly constraints: readonly Constraint[];
-  readonly chosen: Chosen[];
-  readonly picked: Wanted[];
+  readonly chosen: DeviceResult[];
+  readonly picked: RequestData[];
 }
 
 /** "too many": a claim would have more devices than it can. */
 type Outcome = "done" | "none" | "too many";
 
-/** Runs until it has the results, one for each claim, or undefined when there is no way; yields now and then. */
+/** Returns one result per claim, or undefined if no allocation exists. Yields regularly, so that the caller can pause or abort. */
 export type Search = Generator<void, resource.AllocationResult[] | undefined>;
 
-export function* allocate(node: core.Node, claims: readonly resource.ResourceClaim[], around: Around): Search {
-  const pools = around.pools.for(node);
-  const attempt = new Attempt(pools, around, around.features.optionalNodeOperations === true && skipsNodeOperations(node));
-  const open: Open[] = [];
+export function* allocate(node: core.Node, claims: readonly resource.ResourceClaim[], context: AllocatorContext): Search {
+  const pools = context.pools.for(node);
+  const allocator = new Allocator(pools, context, context.features.optionalNodeOperations === true && skipsNodeOperations(node));
+  const states: ClaimState[] = [];
   for (const claim of claims) {
-    open.push(attempt.open(claim));
+    states.push(allocator.prepareClaim(claim));
     yield;
   }
-  if ((yield* attempt.fulfil(open, 0, 0)) !== "done") {
-    if (pools.some((p) => p.unfit === "invalid")) throw new InvalidPools();
+  if ((yield* allocator.allocateRequest(states, 0, 0)) !== "done") {
+    if (pools.some((p) => p.unusable === "invalid")) throw new InvalidPools();
     return undefined;
   }
-  return open.map(({ claim, chosen, picked }) => resultOf(claim, chosen, picked, node, around.features));
+  return states.map(({ claim, chosen, picked }) => resultOf(claim, chosen, picked, node, context.features));
 }
 
-/** Other nodes may do. */
+/** Rejects only this node. */
 export class InvalidPools extends Error {
   override name = "InvalidPools";
   constructor() {
@@ -70,132 +75,133 @@ export class InvalidPools extends Error {
   }
 }
 
-class Attempt {
+class Allocator {
   readonly #pools: readonly Pool[];
-  readonly #around: Around;
+  readonly #context: AllocatorContext;
   readonly #counters: Counters;
   readonly #skipsNodeOperations: boolean;
-  /** What this attempt has given out for one claim alone: to which of them. */
-  readonly #taken = new Map<DeviceId, Set<Open>>();
-  /** Parts of devices that this attempt has given out, by capacity. */
-  readonly #parts = new Map<DeviceId, Map<string, bigint>>();
+  /** The devices that this attempt has allocated exclusively, with their claims. */
+  readonly #allocatingDevices = new Map<DeviceId, Set<ClaimState>>();
+  /** The capacity of shared devices that this attempt has allocated. */
+  readonly #allocatingCapacity = new Map<DeviceId, Map<string, bigint>>();
   #steps = 0;
 
-  constructor(pools: readonly Pool[], around: Around, skipsNodeOperations: boolean) {
+  constructor(pools: readonly Pool[], context: AllocatorContext, skipsNodeOperations: boolean) {
     this.#skipsNodeOperations = skipsNodeOperations;
     this.#pools = pools;
-    this.#around = around;
-    this.#counters = new Counters(around.inUse);
+    this.#context = context;
+    this.#counters = new Counters(context.inUse);
   }
 
-  /** Throws an AllocationError for a claim that can't be fulfilled anywhere. */
-  open(claim: resource.ResourceClaim): Open {
+  /** Throws an AllocationError if the claim cannot be satisfied on any node. */
+  prepareClaim(claim: resource.ResourceClaim): ClaimState {
     const name = `claim ${claim.metadata.namespace}/${claim.metadata.name}`;
     const { requests = [], constraints = [] } = claim.spec.devices ?? {};
     const wanted = requests.map((r) =>
       r.exactly
-        ? [this.#wanted(name, r.name, r.exactly, r.exactly.adminAccess ?? false)]
-        : (r.firstAvailable ?? []).map((sub) => this.#wanted(name, `${r.name}/${sub.name}`, sub, false)),
+        ? [this.#requestData(name, r.name, r.exactly, r.exactly.adminAccess ?? false)]
+        : (r.firstAvailable ?? []).map((sub) => this.#requestData(name, `${r.name}/${sub.name}`, sub, false)),
     );
-    const least = wanted.reduce((sum, choices) => sum + Math.min(...choices.map((w) => w.count)), 0);
-    if (least > MOST_DEVICES)
-      throw new AllocationError(`${name}: number of requested devices ${least} exceeds the claim limit of ${MOST_DEVICES}`);
-    const made = constraints.map((constraint, i) => {
+    const minDevices = wanted.reduce((sum, choices) => sum + Math.min(...choices.map((w) => w.count)), 0);
+    if (minDevices > MAX_DEVICES_PER_CLAIM)
+      throw new AllocationError(`${name}: number of requested devices ${minDevices} exceeds the claim limit of ${MAX_DEVICES_PER_CLAIM}`);
+    const parsed = constraints.map((constraint, i) => {
       const one = constraintOf(constraint);
       if (!one) throw new AllocationError(`${name}, constraint #${i}: empty constraint (unsupported constraint type?)`);
       return one;
     });
-    return { claim, name, requests: wanted, constraints: made, chosen: [], picked: [] };
+    return { claim, name, requests: wanted, constraints: parsed, chosen: [], picked: [] };
   }
 
-  #wanted(claim: string, name: string, request: Wanted["request"], admin: boolean): Wanted {
-    const blame = `${claim}, request ${name.split("/").at(-1)}`;
+  #requestData(claim: string, name: string, request: RequestData["request"], admin: boolean): RequestData {
+    const prefix = `${claim}, request ${name.split("/").at(-1)}`;
     const { deviceClassName, allocationMode, count = 1 } = request;
-    const found = this.#around.classOf(deviceClassName);
+    const found = this.#context.classOf(deviceClassName);
     if (!found)
       throw new AllocationError(
-        `${blame}: could not retrieve device class ${deviceClassName}: deviceclass.resource.k8s.io ${JSON.stringify(deviceClassName)} not found`,
+        `${prefix}: could not retrieve device class ${deviceClassName}: deviceclass.resource.k8s.io ${JSON.stringify(deviceClassName)} not found`,
       );
-    const wanted: Wanted = { name, request, class: found, admin, count, all: undefined, selected: new Map() };
+    const wanted: RequestData = { name, request, class: found, admin, count, all: undefined, selected: new Map() };
     if (allocationMode !== "All") return wanted;
     const all: Candidate[] = [];
     for (const pool of this.#pools) {
-      if (pool.unfit) {
-        const state = pool.unfit === "incomplete" ? "being updated" : "invalid";
-        throw new AllocationError(`${blame}: asks for all devices, but resource pool ${pool.id} is currently ${state}`);
+      if (pool.unusable) {
+        const state = pool.unusable === "incomplete" ? "being updated" : "invalid";
+        throw new AllocationError(`${prefix}: asks for all devices, but resource pool ${pool.id} is currently ${state}`);
       }
-      for (const at of pool.candidates) if (this.#selects(claim, wanted, at) && this.#part(wanted, at)) all.push(at);
+      for (const candidate of pool.candidates)
+        if (this.#isSelectable(claim, wanted, candidate) && this.#consumedCapacity(wanted, candidate)) all.push(candidate);
     }
     return { ...wanted, count: all.length, all };
   }
 
-  #selects(claim: string, { class: of, request, selected }: Wanted, at: Candidate): boolean {
-    const known = selected.get(at.id);
+  #isSelectable(claim: string, { class: of, request, selected }: RequestData, candidate: Candidate): boolean {
+    const known = selected.get(candidate.id);
     if (known !== undefined) return known;
-    const { selectors, features } = this.#around;
+    const { selectors, features } = this.#context;
     const found =
-      (features.bindingConditions || !at.device.bindingConditions?.length) &&
-      selectors.match(of.spec.selectors, at, `class ${of.metadata.name}`) &&
-      selectors.match(request.selectors, at, claim);
-    selected.set(at.id, found);
+      (features.bindingConditions || !candidate.device.bindingConditions?.length) &&
+      selectors.match(of.spec.selectors, candidate, `class ${of.metadata.name}`) &&
+      selectors.match(request.selectors, candidate, claim);
+    selected.set(candidate.id, found);
     return found;
   }
 
-  /** What the request takes of the device's capacities; undefined when there is not enough left. */
-  #part({ request }: Wanted, at: Candidate): Record<string, Quantity> | undefined {
-    if (!this.#around.features.shared) return {};
-    const used = new Map(this.#around.inUse.shared(at.id));
-    for (const [name, amount] of this.#parts.get(at.id) ?? []) used.set(name, (used.get(name) ?? 0n) + amount);
-    return consumedBy(request.capacity, at.device, used, this.#around.features.fractional);
+  /** The capacity that the request would consume, or undefined if too little is left. */
+  #consumedCapacity({ request }: RequestData, candidate: Candidate): Record<string, Quantity> | undefined {
+    if (!this.#context.features.shared) return {};
+    const used = new Map(this.#context.inUse.shared(candidate.id));
+    for (const [name, amount] of this.#allocatingCapacity.get(candidate.id) ?? []) used.set(name, (used.get(name) ?? 0n) + amount);
+    return consumedBy(request.capacity, candidate.device, used, this.#context.features.fractional);
   }
 
-  *fulfil(open: readonly Open[], claimAt: number, requestAt: number): Generator<void, Outcome> {
-    const now = open[claimAt];
-    if (!now) return "done";
-    const choices = now.requests[requestAt];
+  *allocateRequest(states: readonly ClaimState[], claimAt: number, requestAt: number): Generator<void, Outcome> {
+    const current = states[claimAt];
+    if (!current) return "done";
+    const choices = current.requests[requestAt];
     if (!choices) {
-      const outcome = yield* this.fulfil(open, claimAt + 1, 0);
+      const outcome = yield* this.allocateRequest(states, claimAt + 1, 0);
       // Fewer devices for this claim don't help the next one.
       return outcome === "too many" ? "none" : outcome;
     }
     let tooMany = true;
     for (const wanted of choices) {
-      now.picked[requestAt] = wanted;
-      const outcome = yield* this.#take(open, claimAt, requestAt, 0, 0);
+      current.picked[requestAt] = wanted;
+      const outcome = yield* this.#allocateOne(states, claimAt, requestAt, 0, 0);
       if (outcome === "done") return outcome;
       if (outcome === "none") tooMany = false;
     }
     return tooMany ? "too many" : "none";
   }
 
-  /** `taken`: how many devices the request has. `from`: the others come after this place among all, as their order means nothing. */
-  *#take(open: readonly Open[], claimAt: number, requestAt: number, taken: number, from: number): Generator<void, Outcome> {
-    if (++this.#steps % STEPS === 0) yield;
-    const now = open[claimAt]!;
-    const wanted = now.picked[requestAt]!;
+  /** `taken` is how many devices the request already has. Their order is irrelevant, so the search resumes at index `from`. */
+  *#allocateOne(states: readonly ClaimState[], claimAt: number, requestAt: number, taken: number, from: number): Generator<void, Outcome> {
+    if (++this.#steps % STEPS_PER_YIELD === 0) yield;
+    const current = states[claimAt]!;
+    const wanted = current.picked[requestAt]!;
     if (wanted.all?.length === 0) return "none";
-    if (taken >= wanted.count) return yield* this.fulfil(open, claimAt, requestAt + 1);
-    if (now.chosen.length + wanted.count - taken > MOST_DEVICES) return "too many";
+    if (taken >= wanted.count) return yield* this.allocateRequest(states, claimAt, requestAt + 1);
+    if (current.chosen.length + wanted.count - taken > MAX_DEVICES_PER_CLAIM) return "too many";
     if (wanted.all) {
-      const at = wanted.all[taken]!;
-      const undo = this.#give(now, wanted, at);
+      const candidate = wanted.all[taken]!;
+      const undo = this.#allocateDevice(current, wanted, candidate);
       if (undo === "refused")
         throw new AllocationError(
-          `${now.name}, request ${wanted.name.split("/").at(-1)}: cannot add device ${at.id} because a claim constraint would not be satisfied`,
+          `${current.name}, request ${wanted.name.split("/").at(-1)}: cannot add device ${candidate.id} because a claim constraint would not be satisfied`,
         );
       if (!undo) return "none";
-      const outcome = yield* this.#take(open, claimAt, requestAt, taken + 1, 0);
+      const outcome = yield* this.#allocateOne(states, claimAt, requestAt, taken + 1, 0);
       if (outcome !== "done") undo();
       return outcome;
     }
-    let place = 0;
+    let index = 0;
     for (const pool of this.#pools)
-      for (const at of pool.candidates) {
-        if (place++ < from) continue;
-        if (this.#isTaken(now, wanted, at) || !this.#selects(now.name, wanted, at)) continue;
-        const undo = this.#give(now, wanted, at);
+      for (const candidate of pool.candidates) {
+        if (index++ < from) continue;
+        if (this.#deviceInUse(current, wanted, candidate) || !this.#isSelectable(current.name, wanted, candidate)) continue;
+        const undo = this.#allocateDevice(current, wanted, candidate);
         if (typeof undo !== "function") continue;
-        const outcome = yield* this.#take(open, claimAt, requestAt, taken + 1, place);
+        const outcome = yield* this.#allocateOne(states, claimAt, requestAt, taken + 1, index);
         if (outcome === "done") return outcome;
         undo();
         if (outcome === "too many") return outcome;
@@ -203,48 +209,50 @@ class Attempt {
     return "none";
   }
 
-  #isTaken(now: Open, { admin }: Wanted, { id }: Candidate): boolean {
-    const by = this.#taken.get(id);
-    return admin ? !!by?.has(now) : this.#around.inUse.has(id) || !!by?.size;
+  #deviceInUse(current: ClaimState, { admin }: RequestData, { id }: Candidate): boolean {
+    const by = this.#allocatingDevices.get(id);
+    return admin ? !!by?.has(current) : this.#context.inUse.has(id) || !!by?.size;
   }
 
-  /** Gives the device to the claim, and returns how to undo that; "refused" by a constraint, undefined when it is not to be had. */
-  #give(now: Open, wanted: Wanted, at: Candidate): (() => void) | "refused" | undefined {
-    if (at.slice.spec.skipNodeOperations?.length && !this.#skipsNodeOperations) return undefined;
-    const { features, newId } = this.#around;
-    const { device } = at;
-    if (this.#isTaken(now, wanted, at)) return undefined;
-    const part = this.#part(wanted, at);
-    if (!part) return undefined;
+  /** Returns a function that undoes the allocation, "refused" if it violates a constraint, or undefined if the device is unavailable. */
+  #allocateDevice(current: ClaimState, wanted: RequestData, candidate: Candidate): (() => void) | "refused" | undefined {
+    if (candidate.slice.spec.skipNodeOperations?.length && !this.#skipsNodeOperations) return undefined;
+    const { features, newId } = this.#context;
+    const { device } = candidate;
+    if (this.#deviceInUse(current, wanted, candidate)) return undefined;
+    const consumed = this.#consumedCapacity(wanted, candidate);
+    if (!consumed) return undefined;
     const isShared = features.shared && device.allowMultipleAllocations === true;
-    // Whoever has a part of it has paid for all.
-    const counts = !!device.consumesCounters?.length && !(isShared && (this.#parts.has(at.id) || this.#around.inUse.shared(at.id)));
+    // A shared device consumes its counters only for its first allocation.
+    const counts =
+      !!device.consumesCounters?.length &&
+      !(isShared && (this.#allocatingCapacity.has(candidate.id) || this.#context.inUse.shared(candidate.id)));
     if (features.taints && untoleratedTaints(wanted.request.tolerations, device.taints).length > 0) return undefined;
-    if (counts && !(features.partitionable && this.#counters.take(at))) return undefined;
-    const refusing = now.constraints.findIndex((c) => !c.add(wanted.name, at));
+    if (counts && !(features.partitionable && this.#counters.take(candidate))) return undefined;
+    const refusing = current.constraints.findIndex((c) => !c.add(wanted.name, candidate));
     if (refusing >= 0) {
-      for (const c of now.constraints.slice(0, refusing)) c.remove(wanted.name);
-      if (counts) this.#counters.giveBack(at);
+      for (const c of current.constraints.slice(0, refusing)) c.remove(wanted.name);
+      if (counts) this.#counters.release(candidate);
       return "refused";
     }
-    const before = this.#parts.get(at.id);
-    const takers = this.#taken.get(at.id) ?? new Set();
-    if (isShared) this.#parts.set(at.id, sum(before, part));
-    else this.#taken.set(at.id, takers.add(now));
-    now.chosen.push({ wanted, at, ...(isShared ? { shareID: newId(), consumedCapacity: written(part) } : {}) });
+    const before = this.#allocatingCapacity.get(candidate.id);
+    const takers = this.#allocatingDevices.get(candidate.id) ?? new Set();
+    if (isShared) this.#allocatingCapacity.set(candidate.id, sum(before, consumed));
+    else this.#allocatingDevices.set(candidate.id, takers.add(current));
+    current.chosen.push({ wanted, candidate, ...(isShared ? { shareID: newId(), consumedCapacity: formatCapacities(consumed) } : {}) });
     return () => {
-      now.chosen.pop();
-      if (!isShared) takers.delete(now);
-      else if (before) this.#parts.set(at.id, before);
-      else this.#parts.delete(at.id);
-      for (const c of now.constraints) c.remove(wanted.name);
-      if (counts) this.#counters.giveBack(at);
+      current.chosen.pop();
+      if (!isShared) takers.delete(current);
+      else if (before) this.#allocatingCapacity.set(candidate.id, before);
+      else this.#allocatingCapacity.delete(candidate.id);
+      for (const c of current.constraints) c.remove(wanted.name);
+      if (counts) this.#counters.release(candidate);
     };
   }
 }
 
-function sum(before: ReadonlyMap<string, bigint> | undefined, part: Readonly<Record<string, Quantity>>): Map<string, bigint> {
+function sum(before: ReadonlyMap<string, bigint> | undefined, consumed: Readonly<Record<string, Quantity>>): Map<string, bigint> {
   const all = new Map(before);
-  for (const [name, { nano }] of Object.entries(part)) all.set(name, (all.get(name) ?? 0n) + nano);
+  for (const [name, { nano }] of Object.entries(consumed)) all.set(name, (all.get(name) ?? 0n) + nano);
   return all;
 }

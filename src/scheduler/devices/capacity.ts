@@ -9,21 +9,25 @@ const WHOLE = 1_000_000_000n;
 const MILLI = 1_000_000n;
 const roundedUp = (amount: bigint, by: bigint) => ((amount + by - 1n) / by) * by;
 
-/** What a request gets of one capacity: what it asks for, rounded up to what the device can give. */
-function given(asked: string | undefined, { value, requestPolicy: policy }: resource.DeviceCapacity, unit: bigint): Quantity {
-  if (asked === undefined) return parseQuantity(policy?.default ?? value);
+/** The requested capacity, rounded up as the device's request policy requires. */
+function calculateConsumedCapacity(
+  requested: string | undefined,
+  { value, requestPolicy: policy }: resource.DeviceCapacity,
+  unit: bigint,
+): Quantity {
+  if (requested === undefined) return parseQuantity(policy?.default ?? value);
   const { min, step } = policy?.validRange ?? {};
   if (min !== undefined) {
-    if (nano(asked) < nano(min)) return parseQuantity(min);
-    if (step === undefined) return parseQuantity(asked);
+    if (nano(requested) < nano(min)) return parseQuantity(min);
+    if (step === undefined) return parseQuantity(requested);
     const from = roundedUp(nano(min), unit);
-    const amount = from + roundedUp(roundedUp(nano(asked), unit) - from, roundedUp(nano(step), unit));
+    const amount = from + roundedUp(roundedUp(nano(requested), unit) - from, roundedUp(nano(step), unit));
     return { nano: amount, format: unit === MILLI ? parseQuantity(step).format : "BinarySI" };
   }
-  return parseQuantity(policy?.validValues?.find((v) => nano(asked) <= nano(v)) ?? asked);
+  return parseQuantity(policy?.validValues?.find((v) => nano(requested) <= nano(v)) ?? requested);
 }
 
-/** Whether the device gives out parts of this size. */
+/** Whether the request policy allows the amount. */
 function allows(policy: resource.CapacityRequestPolicy | undefined, { nano: amount }: Quantity, unit: bigint): boolean {
   if (!policy || (policy.default && amount === nano(policy.default))) return true;
   if (policy.validRange) {
@@ -35,8 +39,8 @@ function allows(policy: resource.CapacityRequestPolicy | undefined, { nano: amou
 }
 
 /**
- * What a request takes of a device's capacities; undefined when the device has not that much left, or no such capacity.
- * `used`: what others have of it, in billionths.
+ * The capacities that a request consumes, or undefined if the device lacks one or has too little left. `used` is what
+ * other claims consume, in billionths.
  */
 export function consumedBy(
   request: resource.CapacityRequirements | undefined,
@@ -44,17 +48,17 @@ export function consumedBy(
   used: ReadonlyMap<string, bigint> | undefined,
   isFractional = false,
 ): Record<string, Quantity> | undefined {
-  const asked = request?.requests ?? {};
-  if (Object.keys(asked).some((name) => !Object.hasOwn(capacity, name))) return undefined;
+  const requested = request?.requests ?? {};
+  if (Object.keys(requested).some((name) => !Object.hasOwn(capacity, name))) return undefined;
   const unit = isFractional ? MILLI : WHOLE;
   const taken: Record<string, Quantity> = {};
   for (const [name, of] of Object.entries(capacity)) {
-    const part = given(asked[name], of, unit);
+    const part = calculateConsumedCapacity(requested[name], of, unit);
     if (!allows(of.requestPolicy, part, unit) || (used?.get(name) ?? 0n) + part.nano > nano(of.value)) return undefined;
     taken[name] = part;
   }
   return taken;
 }
 
-export const written = (taken: Readonly<Record<string, Quantity>>): Record<string, string> =>
+export const formatCapacities = (taken: Readonly<Record<string, Quantity>>): Record<string, string> =>
   Object.fromEntries(Object.entries(taken).map(([name, amount]) => [name, formatQuantity(amount)]));

@@ -1,29 +1,28 @@
-// ResourceClaims as the scheduler sees them: what the apiserver tells, what was just
-// written there, and what is on its way.
+// The scheduler's view of ResourceClaims: the informer's objects, assumed writes, and in-flight allocations.
 import { deepEqual } from "../../api/equal.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { parseQuantity } from "../../api/quantity.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { Lister } from "../../client/store.ts";
-import { type DeviceId, deviceId, type InUse } from "./model.ts";
+import { type AllocatedState, type DeviceId, deviceId } from "./model.ts";
 
 type Claim = resource.ResourceClaim;
 
 const isOlder = (a: Claim, b: Claim) => BigInt(a.metadata.resourceVersion ?? 0) < BigInt(b.metadata.resourceVersion ?? 0);
 
-export class Claims {
+export class ClaimTracker {
   readonly #lister: Lister<Claim>;
-  /** Written, and not heard of yet. */
+  /** Written claims that the informer does not show yet. */
   readonly #assumed = new Map<string, Claim>();
-  /** Devices were chosen for these, by uid, and are not written yet. */
+  /** Allocations that are chosen but not written yet, by claim UID. */
   readonly #pending = new Map<string, Claim>();
-  readonly #devices = new Devices();
+  readonly #devices = new AllocatedDevices();
   readonly #listeners = new Set<() => void>();
-  readonly inUse: InUse = this.#devices;
+  readonly inUse: AllocatedState = this.#devices;
 
   constructor(lister: Lister<Claim>) {
     this.#lister = lister;
-    for (const claim of lister.list()) this.seen(claim);
+    for (const claim of lister.list()) this.onUpdate(claim);
   }
 
   get(key: string): Claim | undefined {
@@ -32,8 +31,8 @@ export class Claims {
     return known && assumed && assumed.metadata.uid === known.metadata.uid && isOlder(known, assumed) ? assumed : known;
   }
 
-  /** The informer tells of it. */
-  seen(claim: Claim): void {
+  /** Handles an add or update event. */
+  onUpdate(claim: Claim): void {
     const key = keyOf(claim);
     const assumed = this.#assumed.get(key);
     if (assumed && !(assumed.metadata.uid === claim.metadata.uid && isOlder(claim, assumed))) this.#assumed.delete(key);
@@ -41,7 +40,7 @@ export class Claims {
     for (const listener of this.#listeners) listener();
   }
 
-  gone(claim: Claim): void {
+  onDelete(claim: Claim): void {
     this.#assumed.delete(keyOf(claim));
     this.#devices.set(claim.metadata.uid!, undefined);
     for (const listener of this.#listeners) listener();
@@ -51,7 +50,7 @@ export class Claims {
     return this.#lister.list(namespace);
   }
 
-  /** Calls back after each change of a claim. Returns what ends that. */
+  /** Calls `listener` after each change of a claim. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -61,14 +60,14 @@ export class Claims {
     return this.#pending.has(uid);
   }
 
-  /** Nobody else gets the devices of its allocation from now on. */
-  begin(claim: Claim): void {
+  /** Reserves the devices of the claim's allocation until it is written. */
+  signalPendingAllocation(claim: Claim): void {
     this.#pending.set(claim.metadata.uid!, claim);
     this.#count(claim);
   }
 
-  /** The write has ended. `written`: the claim that came of it, if it did. */
-  end(uid: string, written?: Claim): void {
+  /** Ends a pending allocation. `written` is the stored claim, if the write succeeded. */
+  removePendingAllocation(uid: string, written?: Claim): void {
     const pending = this.#pending.get(uid);
     this.#pending.delete(uid);
     if (written) this.#assumed.set(keyOf(written), written);
@@ -83,12 +82,12 @@ export class Claims {
   }
 }
 
-/** Which devices claims have, kept up to date claim by claim. */
-class Devices implements InUse {
+/** An incrementally maintained index of allocated devices. */
+class AllocatedDevices implements AllocatedState {
   readonly #byClaim = new Map<string, readonly resource.DeviceRequestAllocationResult[]>();
-  readonly #whole = new Map<DeviceId, number>();
-  /** By device: how many have a part of it, and of what capacity how much. */
-  readonly #parts = new Map<DeviceId, { claims: number; used: Map<string, bigint> }>();
+  readonly #exclusive = new Map<DeviceId, number>();
+  /** For each shared device, its number of claims and their consumed capacity. */
+  readonly #shares = new Map<DeviceId, { claims: number; used: Map<string, bigint> }>();
 
   readonly #versions = new Map<string, number>();
 
@@ -97,15 +96,15 @@ class Devices implements InUse {
   }
 
   has(id: DeviceId): boolean {
-    return this.#whole.has(id);
+    return this.#exclusive.has(id);
   }
 
   shared(id: DeviceId): ReadonlyMap<string, bigint> | undefined {
-    return this.#parts.get(id)?.used;
+    return this.#shares.get(id)?.used;
   }
 
   set(claim: string, allocation: resource.AllocationResult | undefined): void {
-    // Whoever has admin access takes nothing from others.
+    // Admin access does not make a device unavailable.
     const now = (allocation?.devices?.results ?? []).filter((r) => !r.adminAccess);
     const before = this.#byClaim.get(claim) ?? [];
     if (deepEqual(now, before)) return;
@@ -119,16 +118,16 @@ class Devices implements InUse {
   #add(result: resource.DeviceRequestAllocationResult, sign: 1 | -1): void {
     const id = deviceId(result);
     if (result.shareID === undefined) {
-      const count = (this.#whole.get(id) ?? 0) + sign;
-      if (count > 0) this.#whole.set(id, count);
-      else this.#whole.delete(id);
+      const count = (this.#exclusive.get(id) ?? 0) + sign;
+      if (count > 0) this.#exclusive.set(id, count);
+      else this.#exclusive.delete(id);
       return;
     }
-    const part = this.#parts.get(id) ?? { claims: 0, used: new Map<string, bigint>() };
-    part.claims += sign;
+    const share = this.#shares.get(id) ?? { claims: 0, used: new Map<string, bigint>() };
+    share.claims += sign;
     for (const [name, amount] of Object.entries(result.consumedCapacity ?? {}))
-      part.used.set(name, (part.used.get(name) ?? 0n) + BigInt(sign) * parseQuantity(amount).nano);
-    if (part.claims > 0) this.#parts.set(id, part);
-    else this.#parts.delete(id);
+      share.used.set(name, (share.used.get(name) ?? 0n) + BigInt(sign) * parseQuantity(amount).nano);
+    if (share.claims > 0) this.#shares.set(id, share);
+    else this.#shares.delete(id);
   }
 }

@@ -1,11 +1,11 @@
-// What the devices of a claim have to have in common, or not.
+// A claim's matchAttribute and distinctAttribute constraints.
 import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Candidate } from "./model.ts";
 
-/** The devices of one attempt so far. What one refuses, it refuses with any more devices, too. */
+/** Tracks the devices chosen so far. A device that it rejects stays rejected if more are added. */
 export interface Constraint {
-  /** `request`: "gpu", or "gpu/large" for one of several choices. False leaves it as it was. */
-  add(request: string, at: Candidate): boolean;
+  /** `request` is "gpu", or "gpu/large" for a subrequest. Returns false, and changes nothing, on a violation. */
+  add(request: string, candidate: Candidate): boolean;
   /** Undoes the last add(). */
   remove(request: string): void;
 }
@@ -17,9 +17,9 @@ export function attributeOf({ device: { attributes = {} }, driver }: Candidate, 
   return new Set(Object.entries(attribute).flatMap(([type, value]) => [value].flat().map((one) => `${type.replace(/s$/, "")} ${one}`)));
 }
 
-/** Matching devices all have a value in common. Of distinct ones, no two have. */
+/** matchAttribute needs a value that all devices have. distinctAttribute forbids any two to share a value. */
 export function constraintOf({ requests = [], matchAttribute, distinctAttribute }: resource.DeviceConstraint): Constraint | undefined {
-  const concerns = (request: string) => requests.length === 0 || requests.includes(request) || requests.includes(request.split("/")[0]!);
+  const appliesTo = (request: string) => requests.length === 0 || requests.includes(request) || requests.includes(request.split("/")[0]!);
   const name = matchAttribute ?? distinctAttribute;
   if (name === undefined) return undefined;
   const chosen: Set<string>[] = [];
@@ -28,15 +28,15 @@ export function constraintOf({ requests = [], matchAttribute, distinctAttribute 
       ? values.size > 0 && chosen.every((other) => other.isDisjointFrom(values))
       : values.values().some((value) => chosen.every((other) => other.has(value)));
   return {
-    add(request, at) {
-      if (!concerns(request)) return true;
-      const values = attributeOf(at, name);
+    add(request, candidate) {
+      if (!appliesTo(request)) return true;
+      const values = attributeOf(candidate, name);
       if (!fits(values)) return false;
       chosen.push(values);
       return true;
     },
     remove(request) {
-      if (concerns(request)) chosen.pop();
+      if (appliesTo(request)) chosen.pop();
     },
   };
 }

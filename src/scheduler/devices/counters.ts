@@ -1,47 +1,47 @@
 // Counters that devices of a pool share: partitions of one card, for example.
 import { parseQuantity } from "../../api/quantity.ts";
-import { type Candidate, deviceId, type InUse, type Pool } from "./model.ts";
+import { type AllocatedState, type Candidate, deviceId, type Pool } from "./model.ts";
 
 /** What is left of a pool's counters, in billionths, by "set/counter". */
-type Left = Map<string, bigint>;
+type AvailableCounters = Map<string, bigint>;
 
 export class Counters {
-  readonly #inUse: InUse;
-  readonly #pools = new Map<string, Left>();
+  readonly #inUse: AllocatedState;
+  readonly #pools = new Map<string, AvailableCounters>();
 
-  constructor(inUse: InUse) {
+  constructor(inUse: AllocatedState) {
     this.#inUse = inUse;
   }
 
   /** Takes what the device consumes; false when there is not enough, and then nothing is taken. */
-  take(at: Candidate): boolean {
-    const left = this.#left(at.pool);
-    const wanted = consumed(at);
-    if (wanted.some(([name, amount]) => (left.get(name) ?? 0n) < amount)) return false;
-    for (const [name, amount] of wanted) left.set(name, left.get(name)! - amount);
+  take(candidate: Candidate): boolean {
+    const available = this.#available(candidate.pool);
+    const wanted = consumed(candidate);
+    if (wanted.some(([name, amount]) => (available.get(name) ?? 0n) < amount)) return false;
+    for (const [name, amount] of wanted) available.set(name, available.get(name)! - amount);
     return true;
   }
 
-  giveBack(at: Candidate): void {
-    const left = this.#left(at.pool);
-    for (const [name, amount] of consumed(at)) left.set(name, left.get(name)! + amount);
+  release(candidate: Candidate): void {
+    const available = this.#available(candidate.pool);
+    for (const [name, amount] of consumed(candidate)) available.set(name, available.get(name)! + amount);
   }
 
-  #left(pool: Pool): Left {
-    let left = this.#pools.get(pool.id);
-    if (left) return left;
-    left = new Map();
-    this.#pools.set(pool.id, left);
+  #available(pool: Pool): AvailableCounters {
+    let available = this.#pools.get(pool.id);
+    if (available) return available;
+    available = new Map();
+    this.#pools.set(pool.id, available);
     for (const { spec } of pool.slices)
       for (const { name: set, counters = {} } of spec.sharedCounters ?? [])
-        for (const [name, { value }] of Object.entries(counters)) left.set(`${set}/${name}`, parseQuantity(value).nano);
+        for (const [name, { value }] of Object.entries(counters)) available.set(`${set}/${name}`, parseQuantity(value).nano);
     for (const { spec } of pool.slices)
       for (const device of spec.devices ?? []) {
         const id = deviceId({ driver: pool.driver, pool: pool.name, device: device.name });
         if (!this.#inUse.has(id) && !this.#inUse.shared(id)) continue;
-        for (const [name, amount] of consumed({ device })) left.set(name, (left.get(name) ?? 0n) - amount);
+        for (const [name, amount] of consumed({ device })) available.set(name, (available.get(name) ?? 0n) - amount);
       }
-    return left;
+    return available;
   }
 }
 

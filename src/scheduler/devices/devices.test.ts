@@ -43,7 +43,7 @@ async function withDevices(...at: core.Node[]) {
 const user = (name: string, ...claims: string[]) =>
   pod(name, { spec: { resourceClaims: claims.map((resourceClaimName) => ({ name: resourceClaimName, resourceClaimName })) } });
 
-test("a pod comes to the node that has a device for its claim, which has it then", async () => {
+test("a pod is scheduled to the node with a matching device, which is allocated to its claim", async () => {
   await using c = await withDevices(node("a"), node("b"));
   await c.offer(slice("a", "1Gi"));
   await c.offer(slice("b", "1Gi", "8Gi"));
@@ -72,7 +72,7 @@ test("a selector that fails is an error, which names the plugin", async () => {
   });
 });
 
-test("a class that is not there keeps a pod from every node", async () => {
+test("a missing DeviceClass makes the pod unschedulable", async () => {
   await using c = await withDevices(node("a"));
   await c.create(user("first", "one"));
   await c.claim("one", { deviceClassName: "nosuch" });
@@ -116,7 +116,7 @@ test("pods share a claim, on the node that its device is on", async () => {
   expect((await c.claims.get("shared")).status?.reservedFor?.map((r) => r.name).sort()).toEqual(["one", "three", "two"]);
 });
 
-test("devices that a claim has on the wrong node are taken back when nobody uses them", async () => {
+test("an unused claim is deallocated if its devices are on the wrong node", async () => {
   await using c = await withDevices(node("a"), node("b"));
   await c.offer(slice("a", "1Gi"));
   await c.claim("moved");

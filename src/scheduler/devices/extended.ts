@@ -31,11 +31,11 @@ export function providedTo(pod: core.Pod, classes: readonly resource.DeviceClass
 
 const allocatable = ({ status }: core.Node, name: string): number => toValue(status?.allocatable?.[name] ?? "0");
 
-/** Those that come from devices on this node. */
+/** The resources that DRA provides on this node, because no device plugin does. */
 export const fromDevicesOn = (node: core.Node, provided: Provided): Provided =>
   new Map([...provided].filter(([name]) => allocatable(node, name) === 0));
 
-/** Refuses a node whose device plugin has too few of one of the others left. */
+/** Rejects a node if its device plugin provides one of the resources, but has too few left. */
 export function exhaustedOn(at: NodeState, pod: core.Pod, provided: Provided): Refused | undefined {
   const requested = (name: string): number => [pod, ...at.pods].reduce((sum, { spec }) => sum + (podRequests(spec).get(name) ?? 0), 0);
   const name = [...provided.keys()].find((name) => allocatable(at.node, name) > 0 && requested(name) > allocatable(at.node, name));
@@ -57,19 +57,19 @@ interface Request {
  */
 function requestsFor(pod: core.Pod, resourceName: string): { requests: Request[]; mappings: core.ContainerExtendedResourceRequest[] } {
   const initCount = pod.spec.initContainers?.length ?? 0;
-  const asking = containersOf(pod).flatMap((container, index) => {
+  const requesting = containersOf(pod).flatMap((container, index) => {
     const { requests = {} } = container.resources ?? {};
     const name = `container-${index}-request-${Object.keys(requests).sort().indexOf(resourceName)}`;
     const count = toValue(requests[resourceName] ?? "0");
     return count > 0 ? [{ containerName: container.name, index, name, count, isInit: index < initCount && !isSidecar(container) }] : [];
   });
-  const lasting = asking.filter(({ isInit }) => !isInit);
-  const inits = asking
+  const longRunning = requesting.filter(({ isInit }) => !isInit);
+  const inits = requesting
     .filter(({ isInit }) => isInit)
     .map((init) => {
       let { count } = init;
       const borrowed: string[] = [];
-      for (const later of lasting) {
+      for (const later of longRunning) {
         if (later.index < init.index || count <= 0) continue;
         count -= later.count;
         borrowed.push(later.name);
@@ -78,11 +78,11 @@ function requestsFor(pod: core.Pod, resourceName: string): { requests: Request[]
     });
   const [extra] = inits.filter(({ count }) => count > 0).sort((a, b) => b.count - a.count);
   const uses = [
-    ...lasting.map(({ containerName, name }) => ({ containerName, names: [name] })),
+    ...longRunning.map(({ containerName, name }) => ({ containerName, names: [name] })),
     ...inits.map(({ containerName, borrowed, count }) => ({ containerName, names: count > 0 ? [...borrowed, extra!.name] : borrowed })),
   ];
   return {
-    requests: extra ? [extra, ...lasting] : lasting,
+    requests: extra ? [extra, ...longRunning] : longRunning,
     mappings: uses.flatMap(({ containerName, names }) => names.map((requestName) => ({ containerName, resourceName, requestName }))),
   };
 }

@@ -1,11 +1,11 @@
-// All devices of the cluster, and who has them.
+// The cluster's devices and their allocations.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { withRuleTaints } from "../../api/rules/device-taints.ts";
 import type { Lister } from "../../client/store.ts";
-import type { Around } from "./allocator.ts";
-import { Answers } from "./answers.ts";
-import { Claims } from "./claims.ts";
+import { AllocationCache } from "./allocation-cache.ts";
+import type { AllocatorContext } from "./allocator.ts";
+import { ClaimTracker } from "./claims.ts";
 import { type Provided, providedTo } from "./extended.ts";
 import type { Features } from "./model.ts";
 import { Pools } from "./pools.ts";
@@ -21,17 +21,17 @@ export interface DeviceListers {
 const none: Provided = new Map();
 
 export class Inventory {
-  readonly claims: Claims;
+  readonly claims: ClaimTracker;
   readonly #listers: DeviceListers;
   readonly #features: Features;
-  readonly #answers = new Answers();
+  readonly #allocations = new AllocationCache();
   #pools: Pools | undefined;
   #selectors: Selectors | undefined;
 
   constructor(listers: DeviceListers, features: Features) {
     this.#listers = listers;
     this.#features = features;
-    this.claims = new Claims(listers.claims);
+    this.claims = new ClaimTracker(listers.claims);
   }
 
   hasClass(name: string): boolean {
@@ -47,19 +47,19 @@ export class Inventory {
   /** A driver has published other devices, or a DeviceTaintRule has changed. */
   slicesChanged(): void {
     this.#pools = undefined;
-    this.#answers.forget();
+    this.#allocations.clear();
   }
 
   classesChanged(): void {
-    this.#answers.forget();
+    this.#allocations.clear();
   }
 
-  answersFor(claims: readonly resource.ResourceClaim[]): ReturnType<Answers["for"]> {
-    return this.#answers.for(claims);
+  cachedAllocations(claims: readonly resource.ResourceClaim[]): ReturnType<AllocationCache["for"]> {
+    return this.#allocations.for(claims);
   }
 
-  /** What an allocation needs to know. Reads first what selectors are compiled with, which most clusters never need. */
-  async around(): Promise<Around> {
+  /** Loads CEL on first use, because most clusters never need it. */
+  async allocatorContext(): Promise<AllocatorContext> {
     const { Selectors } = await import("./selectors.ts");
     this.#selectors ??= new Selectors(this.#features.shared);
     const { slices, taintRules } = this.#listers;

@@ -1,4 +1,5 @@
-// Devices for pods with ResourceClaims, as the scheduler's other parts see them.
+// Dynamic resource allocation (DRA) in the scheduler. Start with plugin.ts, the DynamicResources plugin, which calls
+// allocator.ts for each node.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import type { Informer } from "../../client/informer.ts";
@@ -8,7 +9,6 @@ import type { DeviceEvent } from "./model.ts";
 import { DynamicResources, type DynamicResourcesOptions } from "./plugin.ts";
 import { NAME, withDevices } from "./profile.ts";
 
-/** Where news of devices and claims comes from. */
 export interface DeviceInformers {
   readonly resourceClaims: Informer<resource.ResourceClaim>;
   readonly deviceClasses: Informer<resource.DeviceClass>;
@@ -38,49 +38,49 @@ export class Devices {
     });
   }
 
-  /** How a pod of this profile gets its node. */
+  /** Adds the DynamicResources plugin to the profile if the pod needs it. */
   profileFor(pod: core.Pod, profile: Profile): Profile {
     const provided = this.#inventory.providedTo(pod);
     if (!pod.spec.resourceClaims?.length && provided.size === 0) return profile;
-    let own = this.#profiles.get(profile);
-    if (!own) {
+    let withPlugin = this.#profiles.get(profile);
+    if (!withPlugin) {
       const { filterTimeout, bindingTimeout } = profile;
-      own = withDevices(profile, new DynamicResources(this.#inventory, { ...this.#options, filterTimeout, bindingTimeout }));
-      this.#profiles.set(profile, own);
+      withPlugin = withDevices(profile, new DynamicResources(this.#inventory, { ...this.#options, filterTimeout, bindingTimeout }));
+      this.#profiles.set(profile, withPlugin);
     }
-    if (provided.size === 0 || !profile.on.filter.has(NAME)) return own;
+    if (provided.size === 0 || !profile.on.filter.has(NAME)) return withPlugin;
     // The plugin checks these resources in the place of NodeResourcesFit.
-    return { ...own, ignores: (name) => provided.has(name) || profile.ignores(name) };
+    return { ...withPlugin, ignores: (name) => provided.has(name) || profile.ignores(name) };
   }
 
-  /** Keeps up with the cluster, and passes on what may help pods that wait. Returns what ends it. */
-  follow(
+  /** Tracks claims and devices, and emits the events that may help pending pods. Returns functions that unsubscribe. */
+  addEventHandlers(
     { resourceClaims, deviceClasses, resourceSlices, taintRules }: DeviceInformers,
-    tell: (event: DeviceEvent) => void,
+    emit: (event: DeviceEvent) => void,
   ): (() => void)[] {
     const { claims } = this.#inventory;
-    const claimSeen = (before: resource.ResourceClaim | undefined, claim: resource.ResourceClaim) => {
-      if (before && before.metadata.uid !== claim.metadata.uid) claims.gone(before);
-      claims.seen(claim);
-      tell({ resource: "resourceclaim", resourceClaim: claim, before });
+    const onClaimUpdate = (before: resource.ResourceClaim | undefined, claim: resource.ResourceClaim) => {
+      if (before && before.metadata.uid !== claim.metadata.uid) claims.onDelete(before);
+      claims.onUpdate(claim);
+      emit({ resource: "resourceclaim", resourceClaim: claim, before });
     };
-    const claimGone = (claim: resource.ResourceClaim) => {
-      claims.gone(claim);
-      if (claim.status?.allocation) tell({ resource: "resourceclaim", resourceClaim: { ...claim, status: {} }, before: claim });
+    const onClaimDelete = (claim: resource.ResourceClaim) => {
+      claims.onDelete(claim);
+      if (claim.status?.allocation) emit({ resource: "resourceclaim", resourceClaim: { ...claim, status: {} }, before: claim });
     };
-    const classSeen = () => {
+    const onClassUpdate = () => {
       this.#inventory.classesChanged();
-      tell({ resource: "deviceclass" });
+      emit({ resource: "deviceclass" });
     };
-    const sliceSeen = () => {
+    const onSliceUpdate = () => {
       this.#inventory.slicesChanged();
-      tell({ resource: "resourceslice" });
+      emit({ resource: "resourceslice" });
     };
     return [
-      resourceClaims.on({ add: (claim) => claimSeen(undefined, claim), update: claimSeen, delete: claimGone }),
-      deviceClasses.on({ add: classSeen, update: classSeen, delete: () => this.#inventory.classesChanged() }),
-      resourceSlices.on({ add: sliceSeen, update: sliceSeen, delete: () => this.#inventory.slicesChanged() }),
-      ...(taintRules ? [taintRules.on({ add: sliceSeen, update: sliceSeen, delete: sliceSeen })] : []),
+      resourceClaims.on({ add: (claim) => onClaimUpdate(undefined, claim), update: onClaimUpdate, delete: onClaimDelete }),
+      deviceClasses.on({ add: onClassUpdate, update: onClassUpdate, delete: () => this.#inventory.classesChanged() }),
+      resourceSlices.on({ add: onSliceUpdate, update: onSliceUpdate, delete: () => this.#inventory.slicesChanged() }),
+      ...(taintRules ? [taintRules.on({ add: onSliceUpdate, update: onSliceUpdate, delete: onSliceUpdate })] : []),
     ];
   }
 }

@@ -1,4 +1,4 @@
-// What the parts of the allocator share.
+// Types that the allocator's modules share.
 import type * as resource from "../../api/gen/resource/v1.ts";
 
 /** "driver/pool/device": a driver's and a device's name have no slash. */
@@ -7,15 +7,15 @@ export type DeviceId = string;
 export const deviceId = ({ driver, pool, device }: { driver: string; pool: string; device: string }): DeviceId =>
   `${driver}/${pool}/${device}`;
 
-/** News of devices, or of who has them. */
+/** A change of devices or allocations. */
 export type DeviceEvent =
-  /** `before`: as it was, if it is not new. */
+  /** `before` is undefined for a new claim. */
   | { resource: "resourceclaim"; resourceClaim: resource.ResourceClaim; before: resource.ResourceClaim | undefined }
   | { resource: "deviceclass" | "resourceslice" };
 
-/** What feature gates let the allocator look at. */
+/** The feature gates that affect the allocator. */
 export interface Features {
-  /** DRAPartitionableDevices: devices that share counters, and devices with a node each. */
+  /** DRAPartitionableDevices: shared counters and per-device node selection. */
   partitionable: boolean;
   /** DRADeviceTaints */
   taints: boolean;
@@ -42,44 +42,43 @@ export interface Candidate {
   readonly slice: resource.ResourceSlice;
 }
 
-/** The devices of a pool that a node reaches. */
+/** A pool's devices that are available on one node. */
 export interface Pool {
   /** "driver/pool" */
   readonly id: string;
   readonly driver: string;
   readonly name: string;
-  /** Why nothing can be taken from it now. */
-  readonly unfit: "incomplete" | "invalid" | undefined;
+  /** Why no device can be allocated from the pool. */
+  readonly unusable: "incomplete" | "invalid" | undefined;
   readonly candidates: readonly Candidate[];
-  /** All slices of its generation, for what their devices share. */
+  /** All slices of the pool's generation, which hold its shared counters. */
   readonly slices: readonly resource.ResourceSlice[];
 }
 
-/** One way to fulfil a request. */
-export interface Wanted {
-  /** "gpu", or "gpu/large" for one of several choices. */
+/** A request, or one of its subrequests. */
+export interface RequestData {
+  /** "gpu", or "gpu/large" for a subrequest. */
   readonly name: string;
   readonly request: resource.ExactDeviceRequest | resource.DeviceSubRequest;
   readonly class: resource.DeviceClass;
   readonly admin: boolean;
   readonly count: number;
-  /** For a request of all devices: these. */
+  /** The matching devices, if allocationMode is All. */
   readonly all: readonly Candidate[] | undefined;
-  /** What the selectors said of a device. */
+  /** Caches whether the selectors match each device. */
   readonly selected: Map<DeviceId, boolean>;
 }
 
-/** What claims have of the devices. */
-export interface InUse {
-  /** Nobody else may have it. */
+export interface AllocatedState {
+  /** Whether the device is allocated exclusively. */
   has(id: DeviceId): boolean;
-  /** What several claims have of a device together, by capacity, in billionths. */
+  /** The consumed capacities of a shared device, in billionths. */
   shared(id: DeviceId): ReadonlyMap<string, bigint> | undefined;
-  /** Grows whenever a device of the pool is given or given back. */
+  /** Increases whenever one of the pool's devices is allocated or released. */
   version(pool: string): number;
 }
 
-/** The claim, its class or a selector is wrong, so that no node will do. */
+/** The claim, its class or a selector is invalid, so the allocation fails on every node. */
 export class AllocationError extends Error {
   override name = "AllocationError";
 }

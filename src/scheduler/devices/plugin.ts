@@ -1,5 +1,4 @@
-// Pods with ResourceClaims come to nodes that reach devices for them
-// (upstream's plugin DynamicResources).
+// The DynamicResources plugin: schedules pods to nodes on which their ResourceClaims can be allocated.
 
 import type { FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -11,29 +10,29 @@ import type { Clock } from "../../client/clock.ts";
 import { keyOf } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Attempt, Change, NodeState, Refused, SchedulerPlugin } from "../framework/plugin.ts";
-import { type Around, allocate, InvalidPools, type Search } from "./allocator.ts";
-import type { Answer } from "./answers.ts";
+import type { NodeAllocation } from "./allocation-cache.ts";
+import { type AllocatorContext, allocate, InvalidPools, type Search } from "./allocator.ts";
 import { bindingDeadline, hasBindingConditions, readiness } from "./binding-conditions.ts";
+import { explainAllocationFailure } from "./explain.ts";
 import { type ExtendedClaim, exhaustedOn, extendedClaim, fromDevicesOn, isExtendedClaimOf, type Provided } from "./extended.ts";
 import type { Inventory } from "./inventory.ts";
 import { AllocationError, type DeviceEvent } from "./model.ts";
-import { whyNot } from "./why.ts";
 import { createExtended, deallocate, discard, isReservedFor, recordExtended, release, reserve } from "./writes.ts";
 
 type Claim = resource.ResourceClaim;
 
-/** Milliseconds that a search goes on before other work of the process has its turn. */
-const SLICE = 5;
-const MOST_SLICES = 20;
+/** Milliseconds that a search runs before it yields to the event loop. */
+const TIME_SLICE = 5;
+const MAX_SYNC_SLICES = 20;
 const TIMED_OUT = "timed out trying to allocate devices";
-/** The first of several choices counts most. */
-const MOST_CHOICES = 8;
+/** The maximum length of `firstAvailable`, and the score of its first entry. */
+const MAX_SUBREQUESTS = 8;
 /** Milliseconds that the informer may take to show a claim that the scheduler created. */
 const CACHE_TIMEOUT = 120_000;
 
 export interface DynamicResourcesOptions {
   transport: ApiTransport;
-  /** Milliseconds that one node may take; 0 for any. */
+  /** The timeout per node in milliseconds; 0 disables it. */
   filterTimeout: number;
   /** Milliseconds that a device may take to meet its binding conditions. */
   bindingTimeout: number;
@@ -43,35 +42,35 @@ export interface DynamicResourcesOptions {
   end?: AbortSignal | undefined;
   /** Records an event of type Normal for the pod. */
   announce?(pod: core.Pod, reason: string, message: string): void;
-  /** Say for people why a node won't do, in more than upstream's words. */
+  /** Set when explaining a pod: gives more detailed reasons than upstream, and writes nothing. */
   explains?: boolean;
   warn(message: string, error: unknown): void;
 }
 
 /** What has to be allocated on a node. */
-interface Open {
-  /** The pod's claims without devices, then the one for its extended resources. */
+interface ClaimsToAllocate {
+  /** The pod's unallocated claims, followed by the claim for its extended resources. */
   readonly claims: readonly Claim[];
   readonly extended: ExtendedClaim | undefined;
-  /** What nodes answered before to claims like these. */
-  readonly known: ReturnType<Inventory["answersFor"]>;
+  /** Cached results for claims with the same specs. */
+  readonly cache: ReturnType<Inventory["cachedAllocations"]>;
 }
 
-/** What one attempt to place a pod knows of its claims. */
+/** The plugin's state for one scheduling attempt. */
 interface State {
-  /** In the order of the pod's. Those that were written take the place of what they were. */
+  /** In the pod's order. PreBind replaces each with its stored version. */
   readonly claims: Claim[];
   readonly provided: Provided;
-  openOn(node: core.Node): Open;
-  /** By node: devices for the open claims, or why there are none. */
-  readonly answers: Map<string, { open: Open; answer: Answer }>;
-  /** Have devices that some node does not reach, or that failed to become ready. */
-  readonly unreachable: Set<Claim>;
-  /** The devices as they were then; undefined where none are needed. */
-  readonly around: Around | undefined;
-  /** What the open ones get, by uid. */
+  toAllocateOn(node: core.Node): ClaimsToAllocate;
+  /** Each node's allocation, or the reason why it has none. */
+  readonly nodeAllocations: Map<string, { toAllocate: ClaimsToAllocate; allocation: NodeAllocation }>;
+  /** Allocated claims whose devices are unavailable on some node, or failed their binding conditions. */
+  readonly unavailableClaims: Set<Claim>;
+  /** Undefined if nothing has to be allocated. */
+  readonly context: AllocatorContext | undefined;
+  /** The allocations on the chosen node, by claim UID. */
   chosen: ReadonlyMap<string, resource.AllocationResult>;
-  /** On the chosen node. */
+  /** The claim for extended resources on the chosen node. */
   extended?: ExtendedClaim | undefined;
 }
 
@@ -84,14 +83,15 @@ export class DynamicResources implements SchedulerPlugin {
     this.#options = options;
   }
 
-  /** The pod's claims. Throws an Error while one is not there, or not for it. */
+  /** Throws if a claim is missing, is being deleted, or belongs to another pod. */
   #claimsOf(pod: core.Pod): Claim[] {
     const { namespace, name } = pod.metadata;
     return (pod.spec.resourceClaims ?? []).flatMap((wanted) => {
-      const made = pod.status?.resourceClaimStatuses?.find((s) => s.name === wanted.name);
-      if (wanted.resourceClaimName === undefined && !made) throw new Error(`pod "${namespace}/${name}": ResourceClaim not created yet`);
-      const claimName = wanted.resourceClaimName ?? made?.resourceClaimName;
-      // Its template says that it needs none.
+      const generated = pod.status?.resourceClaimStatuses?.find((s) => s.name === wanted.name);
+      if (wanted.resourceClaimName === undefined && !generated)
+        throw new Error(`pod "${namespace}/${name}": ResourceClaim not created yet`);
+      const claimName = wanted.resourceClaimName ?? generated?.resourceClaimName;
+      // The pod's status says that no claim is needed.
       if (claimName === undefined) return [];
       const claim = this.#inventory.claims.get(`${namespace}/${claimName}`);
       if (!claim) throw new Error(`resourceclaim.resource.k8s.io ${JSON.stringify(claimName)} not found`);
@@ -119,8 +119,8 @@ export class DynamicResources implements SchedulerPlugin {
     } catch (error) {
       return (error as Error).message;
     }
-    const open = claims.filter((c) => !c.status?.allocation);
-    for (const claim of open) {
+    const toAllocate = claims.filter((c) => !c.status?.allocation);
+    for (const claim of toAllocate) {
       if (this.#inventory.claims.isPending(claim.metadata.uid!))
         return `resource claim ${keyOf(claim)} is in the process of being allocated`;
       for (const [request, name] of classesOf(claim))
@@ -128,9 +128,17 @@ export class DynamicResources implements SchedulerPlugin {
     }
     const provided = this.#inventory.providedTo(attempt.pod);
     if (provided.size > 0) await this.#discardLeftovers(attempt.pod);
-    const around = open.length + provided.size > 0 ? await this.#inventory.around() : undefined;
-    const openOn = this.#openOn(attempt.pod, open, provided);
-    const state: State = { claims, provided, openOn, answers: new Map(), unreachable: new Set(), around, chosen: new Map() };
+    const context = toAllocate.length + provided.size > 0 ? await this.#inventory.allocatorContext() : undefined;
+    const toAllocateOn = this.#toAllocateOn(attempt.pod, toAllocate, provided);
+    const state: State = {
+      claims,
+      provided,
+      toAllocateOn,
+      nodeAllocations: new Map(),
+      unavailableClaims: new Set(),
+      context,
+      chosen: new Map(),
+    };
     attempt.state.set(this, state);
     return undefined;
   }
@@ -140,20 +148,20 @@ export class DynamicResources implements SchedulerPlugin {
     const { claims } = this.#inventory;
     for (const claim of claims.inNamespace(pod.metadata.namespace).filter((one) => isExtendedClaimOf(one, pod))) {
       if (!this.#options.explains) await discard(this.#options.transport, claim);
-      claims.gone(claim);
+      claims.onDelete(claim);
     }
   }
 
   /** Nodes differ in which extended resources they have from device plugins. */
-  #openOn(pod: core.Pod, own: readonly Claim[], provided: Provided): State["openOn"] {
-    const byResources = new Map<string, Open>();
+  #toAllocateOn(pod: core.Pod, own: readonly Claim[], provided: Provided): State["toAllocateOn"] {
+    const byResources = new Map<string, ClaimsToAllocate>();
     return (node) => {
       const here = fromDevicesOn(node, provided);
       const key = [...here.keys()].join();
       if (!byResources.has(key)) {
         const extended = here.size > 0 ? extendedClaim(pod, here) : undefined;
         const claims = extended ? [...own, extended.claim] : own;
-        byResources.set(key, { claims, extended, known: this.#inventory.answersFor(claims) });
+        byResources.set(key, { claims, extended, cache: this.#inventory.cachedAllocations(claims) });
       }
       return byResources.get(key)!;
     };
@@ -165,56 +173,59 @@ export class DynamicResources implements SchedulerPlugin {
     return state as State;
   }
 
-  /** Searches for devices of the node, in slices of time. */
+  /** Runs the allocator for the node, in time slices. */
   beforeFilter(attempt: Attempt, { node }: NodeState): Promise<void> | undefined {
     const state = this.#state(attempt);
-    if (!state.around) return undefined;
-    const search = this.#search(state, node, state.around);
+    if (!state.context) return undefined;
+    const search = this.#search(state, node, state.context);
     return search.next().done ? undefined : finish(search);
   }
 
-  /** Leaves the node's answer in the state; yields when others should have their turn. */
-  *#search(state: State, node: core.Node, around: Around): Generator<void, void> {
+  /** Stores the node's result in `state`. Yields at the end of each time slice. */
+  *#search(state: State, node: core.Node, context: AllocatorContext): Generator<void, void> {
     const name = node.metadata.name!;
-    const version = around.pools.for(node).reduce((sum, pool) => sum + around.inUse.version(pool.id), 0);
-    const open = state.openOn(node);
-    const known = open.known.get(node);
-    if (known?.version === version) return void state.answers.set(name, { open, answer: known.answer });
+    const version = context.pools.for(node).reduce((sum, pool) => sum + context.inUse.version(pool.id), 0);
+    const toAllocate = state.toAllocateOn(node);
+    const cached = toAllocate.cache.get(node);
+    if (cached?.version === version) return void state.nodeAllocations.set(name, { toAllocate, allocation: cached.allocation });
     const began = performance.now();
     let since = began;
     const { filterTimeout, gates } = this.#options;
-    const answer = (a: Answer) => {
-      state.answers.set(name, { open, answer: a });
-      // A part of a device has an identity of its own each time.
-      if (a !== TIMED_OUT && !around.features.shared) open.known.set(node, { answer: a, version });
+    const allocation = (a: NodeAllocation) => {
+      state.nodeAllocations.set(name, { toAllocate, allocation: a });
+      // Results with shared devices cannot be cached, because each needs new share IDs.
+      if (a !== TIMED_OUT && !context.features.shared) toAllocate.cache.set(node, { allocation: a, version });
     };
     try {
-      const search: Search = allocate(node, open.claims, around);
+      const search: Search = allocate(node, toAllocate.claims, context);
       for (;;) {
         const { done, value } = search.next();
-        if (done) return answer(value ?? (this.#options.explains ? whyNot(node, open.claims, around) : "cannot allocate all claims"));
+        if (done)
+          return allocation(
+            value ?? (this.#options.explains ? explainAllocationFailure(node, toAllocate.claims, context) : "cannot allocate all claims"),
+          );
         const now = performance.now();
         if (filterTimeout > 0 && now - began > filterTimeout) {
-          // As an error, it has the pod retried without a change in the cluster.
+          // An error makes the queue retry the pod without waiting for a cluster event.
           if (gates.atLeast("1.36")) throw new AllocationError(`node ${name}: ${TIMED_OUT}`);
-          return answer(TIMED_OUT);
+          return allocation(TIMED_OUT);
         }
-        if (now - since < SLICE) continue;
+        if (now - since < TIME_SLICE) continue;
         yield;
         since = performance.now();
       }
     } catch (error) {
-      const isSaid = error instanceof InvalidPools || (this.#options.explains && error instanceof AllocationError);
-      if (!isSaid) throw error;
-      answer(error.message);
+      const isReason = error instanceof InvalidPools || (this.#options.explains && error instanceof AllocationError);
+      if (!isReason) throw error;
+      allocation(error.message);
     }
   }
 
-  /** For preemption, which can't wait: it is given up soon. */
-  #searchAtOnce(state: State, node: core.Node, around: Around): void {
-    const search = this.#search(state, node, around);
-    for (let slices = 0; slices < MOST_SLICES; slices++) if (search.next().done) return;
-    state.answers.set(node.metadata.name!, { open: state.openOn(node), answer: TIMED_OUT });
+  /** Preemption cannot await, so this search is synchronous and gives up early. */
+  #searchSync(state: State, node: core.Node, context: AllocatorContext): void {
+    const search = this.#search(state, node, context);
+    for (let slices = 0; slices < MAX_SYNC_SLICES; slices++) if (search.next().done) return;
+    state.nodeAllocations.set(node.metadata.name!, { toAllocate: state.toAllocateOn(node), allocation: TIMED_OUT });
   }
 
   filter(attempt: Attempt, at: NodeState): string | Refused | undefined {
@@ -222,15 +233,17 @@ export class DynamicResources implements SchedulerPlugin {
     const state = this.#state(attempt);
     const exhausted = exhaustedOn(at, attempt.pod, state.provided);
     if (exhausted) return exhausted;
-    const away = state.claims.filter((claim) => !reaches(claim.status?.allocation, node) || this.#readiness(claim) instanceof Error);
-    for (const claim of away) state.unreachable.add(claim);
-    if (state.around) {
+    const unavailable = state.claims.filter(
+      (claim) => !isAvailableOnNode(claim.status?.allocation, node) || this.#readiness(claim) instanceof Error,
+    );
+    for (const claim of unavailable) state.unavailableClaims.add(claim);
+    if (state.context) {
       const name = node.metadata.name!;
-      if (!state.answers.has(name)) this.#searchAtOnce(state, node, state.around);
-      const answer = state.answers.get(name)?.answer;
-      if (typeof answer === "string") return answer;
+      if (!state.nodeAllocations.has(name)) this.#searchSync(state, node, state.context);
+      const allocation = state.nodeAllocations.get(name)?.allocation;
+      if (typeof allocation === "string") return allocation;
     }
-    return away.length > 0 ? "resourceclaim not available on the node" : undefined;
+    return unavailable.length > 0 ? "resourceclaim not available on the node" : undefined;
   }
 
   #readiness(claim: Claim): ReturnType<typeof readiness> {
@@ -238,55 +251,58 @@ export class DynamicResources implements SchedulerPlugin {
     return gates.enabled("DRADeviceBindingConditions") ? readiness(claim, clock.now(), bindingTimeout) : "ready";
   }
 
-  /** Takes the devices back from a claim that nobody uses, where they keep the pod away from nodes. */
+  /** Deallocates an unused claim whose devices make the pod unschedulable. */
   async postFilter(attempt: Attempt): Promise<string | undefined> {
-    const { unreachable, claims, provided } = this.#state(attempt);
+    const { unavailableClaims, claims, provided } = this.#state(attempt);
     const isFree = ({ status }: Claim) => (status?.reservedFor ?? []).every((r) => r.uid === attempt.pod.metadata.uid);
-    const claim = [...unreachable].find(isFree);
+    const claim = [...unavailableClaims].find(isFree);
     if (!claim && this.#options.gates.atLeast("1.37")) return undefined;
     if (!claim) return claims.length + provided.size === 0 ? "no new claims to deallocate" : "still not schedulable";
-    this.#inventory.claims.end(claim.metadata.uid!, await deallocate(this.#options.transport, claim));
+    this.#inventory.claims.removePendingAllocation(claim.metadata.uid!, await deallocate(this.#options.transport, claim));
     return "deallocation of ResourceClaim completed";
   }
 
-  /** Nodes that can give what a claim would like best are better. */
+  /** Prefers nodes that satisfy earlier subrequests. */
   score(attempt: Attempt, { node }: NodeState): number {
-    const { open, answer } = this.#state(attempt).answers.get(node.metadata.name!) ?? {};
-    if (!open || typeof answer !== "object") return 0;
+    const { toAllocate, allocation } = this.#state(attempt).nodeAllocations.get(node.metadata.name!) ?? {};
+    if (!toAllocate || typeof allocation !== "object") return 0;
     let score = 0;
-    open.claims.forEach(({ spec }, i) => {
-      const given = new Set(answer[i]?.devices?.results?.map((r) => r.request));
+    toAllocate.claims.forEach(({ spec }, i) => {
+      const given = new Set(allocation[i]?.devices?.results?.map((r) => r.request));
       for (const { name, firstAvailable = [] } of spec.devices?.requests ?? [])
-        firstAvailable.forEach((choice, place) => {
-          if (given.has(`${name}/${choice.name}`)) score += MOST_CHOICES - place;
+        firstAvailable.forEach((choice, index) => {
+          if (given.has(`${name}/${choice.name}`)) score += MAX_SUBREQUESTS - index;
         });
     });
     return score;
   }
 
   normalize(_: Attempt, scores: readonly number[]): number[] {
-    const most = Math.max(0, ...scores);
-    return scores.map((score) => (most === 0 ? 0 : Math.trunc((100 * score) / most)));
+    const max = Math.max(0, ...scores);
+    return scores.map((score) => (max === 0 ? 0 : Math.trunc((100 * score) / max)));
   }
 
   reserve(attempt: Attempt, node: string): string | undefined {
     const state = this.#state(attempt);
-    if (!state.around) return undefined;
-    const { open, answer } = state.answers.get(node) ?? {};
-    if (!open || typeof answer !== "object") return "claim allocation not found for node";
+    if (!state.context) return undefined;
+    const { toAllocate, allocation } = state.nodeAllocations.get(node) ?? {};
+    if (!toAllocate || typeof allocation !== "object") return "claim allocation not found for node";
     const { gates, clock } = this.#options;
     const stamp = gates.enabled("DRADeviceBindingConditions") ? { allocationTimestamp: timestamp(clock.now()) } : {};
-    state.chosen = new Map(open.claims.map(({ metadata }, i) => [metadata.uid!, { ...answer[i]!, ...stamp }]));
-    state.extended = open.extended;
-    for (const claim of open.claims)
-      this.#inventory.claims.begin({ ...claim, status: { ...claim.status, allocation: state.chosen.get(claim.metadata.uid!)! } });
+    state.chosen = new Map(toAllocate.claims.map(({ metadata }, i) => [metadata.uid!, { ...allocation[i]!, ...stamp }]));
+    state.extended = toAllocate.extended;
+    for (const claim of toAllocate.claims)
+      this.#inventory.claims.signalPendingAllocation({
+        ...claim,
+        status: { ...claim.status, allocation: state.chosen.get(claim.metadata.uid!)! },
+      });
     return undefined;
   }
 
   unreserve(attempt: Attempt): void {
     const { claims, chosen } = this.#state(attempt);
     const { transport, warn } = this.#options;
-    for (const uid of chosen.keys()) this.#inventory.claims.end(uid);
+    for (const uid of chosen.keys()) this.#inventory.claims.removePendingAllocation(uid);
     for (const claim of claims) {
       if (isExtendedClaimOf(claim, attempt.pod))
         discard(transport, claim).catch((error) =>
@@ -294,7 +310,7 @@ export class DynamicResources implements SchedulerPlugin {
         );
       else if (claim.status?.allocation && isReservedFor(claim, attempt.pod))
         release(transport, claim, attempt.pod).then(
-          (written) => this.#inventory.claims.end(claim.metadata.uid!, written),
+          (written) => this.#inventory.claims.removePendingAllocation(claim.metadata.uid!, written),
           (error) => warn(`ResourceClaim ${keyOf(claim)} is still reserved for a pod that was not bound`, error),
         );
     }
@@ -307,7 +323,7 @@ export class DynamicResources implements SchedulerPlugin {
       if (isReservedFor(claim, attempt.pod)) continue;
       const { uid } = claim.metadata;
       const written = await reserve(this.#options.transport, claim, attempt.pod, chosen.get(uid!));
-      this.#inventory.claims.end(uid!, written);
+      this.#inventory.claims.removePendingAllocation(uid!, written);
       claims[i] = written;
     }
     if (extended) await this.#bindExtended(attempt.pod, state, extended);
@@ -325,24 +341,24 @@ export class DynamicResources implements SchedulerPlugin {
     claims[last] = written;
     // Until the cache has the claim, only the placeholder keeps its devices from other pods.
     await this.#until(() => this.#inventory.claims.get(keyOf(written)) !== undefined, clock.now() + CACHE_TIMEOUT);
-    this.#inventory.claims.end(written.metadata.uid!, written);
-    this.#inventory.claims.end(placeholder);
+    this.#inventory.claims.removePendingAllocation(written.metadata.uid!, written);
+    this.#inventory.claims.removePendingAllocation(placeholder);
     await recordExtended(transport, pod, written, extended);
   }
 
   async #untilReady(claim: Claim): Promise<void> {
     const { clock, bindingTimeout } = this.#options;
-    const look = (): ReturnType<typeof readiness> => {
+    const check = (): ReturnType<typeof readiness> => {
       const now = this.#inventory.claims.get(keyOf(claim));
       const isKept = now?.metadata.uid === claim.metadata.uid && now?.status?.allocation;
       return isKept ? this.#readiness(now) : new Error(`claim ${keyOf(claim)} lost its devices in the meantime`);
     };
-    await this.#until(() => look() !== "waiting", bindingDeadline(claim, bindingTimeout) || clock.now() + bindingTimeout);
-    const found = look();
+    await this.#until(() => check() !== "waiting", bindingDeadline(claim, bindingTimeout) || clock.now() + bindingTimeout);
+    const found = check();
     if (found !== "ready") throw found === "waiting" ? new Error(`device binding timeout: claim=${claim.metadata.name}`) : found;
   }
 
-  /** Resolves when a change of claims makes it true, at the deadline, or when the scheduler stops. */
+  /** Resolves when `holds` becomes true after a claim changes, at the deadline, or when the scheduler stops. */
   async #until(holds: () => boolean, deadline: number): Promise<void> {
     const { clock, end } = this.#options;
     if (holds() || end?.aborted) return;
@@ -365,7 +381,7 @@ export class DynamicResources implements SchedulerPlugin {
       case "node":
         return event.change !== "taints";
       case "pod":
-        // One that leaves may return resources to a device plugin.
+        // A removed pod may free resources of a device plugin.
         return this.#inventory.providedTo(pod).size > 0;
       case "deviceclass":
       case "resourceslice":
@@ -373,7 +389,7 @@ export class DynamicResources implements SchedulerPlugin {
       case "resourceclaim": {
         const { resourceClaim: claim, before } = event;
         if (this.preEnqueue(pod) !== undefined) return false;
-        // Its devices are free for others.
+        // A deallocation frees devices.
         if (before?.status?.allocation && !claim.status?.allocation) return true;
         return this.#claimsOf(pod).some((own) => own.metadata.uid === claim.metadata.uid);
       }
@@ -387,7 +403,7 @@ async function finish(search: Generator<void, void>): Promise<void> {
   while (!search.next().done) await new Promise((resolve) => setImmediate(resolve));
 }
 
-const reaches = (allocation: resource.AllocationResult | undefined, node: core.Node): boolean =>
+const isAvailableOnNode = (allocation: resource.AllocationResult | undefined, node: core.Node): boolean =>
   (!allocation?.nodeSelector || allocation.nodeSelector.nodeSelectorTerms.some((term) => matchesTerm(term, node))) &&
   (skipsNodeOperations(node) || !allocation?.devices?.results?.some((result) => result.skipNodeOperations?.length));
 

@@ -1,4 +1,4 @@
-// The claims that a pod would get from its templates, for who only asks about it.
+// Simulates the claims that a pod's templates would generate, for explaining a pod.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { isNotFound } from "../../api/status.ts";
@@ -8,18 +8,18 @@ import type { ApiTransport } from "../../client/transport.ts";
 
 type Claim = resource.ResourceClaim;
 
-/** The pod as if its claims had been made, and these among the others. A template that there is not gives none. */
-export async function withOwnClaims(
+/** Returns the pod and the lister as if its claims had been generated. Missing templates are skipped. */
+export async function withGeneratedClaims(
   pod: core.Pod,
   claims: Lister<Claim>,
   api: ApiTransport,
 ): Promise<{ pod: core.Pod; claims: Lister<Claim> }> {
   const { namespace, name, uid = "" } = pod.metadata;
   const known = new Set(pod.status?.resourceClaimStatuses?.map((s) => s.name));
-  const made = new Map<string, Claim>();
+  const generated = new Map<string, Claim>();
   const statuses: core.PodResourceClaimStatus[] = [];
-  for (const { name: own, resourceClaimTemplateName: template } of pod.spec.resourceClaims ?? []) {
-    if (!template || known.has(own)) continue;
+  for (const { name: podClaimName, resourceClaimTemplateName: template } of pod.spec.resourceClaims ?? []) {
+    if (!template || known.has(podClaimName)) continue;
     const found = await api
       .get<resource.ResourceClaimTemplate>({ ...resourceClaimTemplates, namespace, name: template })
       .catch((error: unknown) => {
@@ -27,23 +27,23 @@ export async function withOwnClaims(
         return undefined;
       });
     if (!found) continue;
-    const claim = `${name}-${own}`;
+    const claim = `${name}-${podClaimName}`;
     const ownerReferences = [{ apiVersion: "v1", kind: "Pod", name: name!, uid, controller: true }];
-    made.set(`${namespace}/${claim}`, {
-      metadata: { namespace, name: claim, uid: `${uid} ${own}`, ownerReferences },
+    generated.set(`${namespace}/${claim}`, {
+      metadata: { namespace, name: claim, uid: `${uid} ${podClaimName}`, ownerReferences },
       spec: found.spec.spec,
     });
-    statuses.push({ name: own, resourceClaimName: claim });
+    statuses.push({ name: podClaimName, resourceClaimName: claim });
   }
-  if (made.size === 0) return { pod, claims };
+  if (generated.size === 0) return { pod, claims };
   const resourceClaimStatuses = [...(pod.status?.resourceClaimStatuses ?? []), ...statuses];
   return {
     pod: { ...pod, status: { ...pod.status, resourceClaimStatuses } },
     claims: {
-      get: (key) => made.get(key) ?? claims.get(key),
-      list: (of) => [...claims.list(of), ...made.values()],
+      get: (key) => generated.get(key) ?? claims.get(key),
+      list: (of) => [...claims.list(of), ...generated.values()],
       byIndex: (index, value) => claims.byIndex(index, value),
-      size: claims.size + made.size,
+      size: claims.size + generated.size,
     },
   };
 }

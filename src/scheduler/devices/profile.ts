@@ -1,20 +1,19 @@
-// Lets DynamicResources take part in placing the pods that have claims. All others
-// are placed without it, and quicker.
-import { type Point, points } from "../config/types.ts";
+// Enables DynamicResources only for pods with claims, so that other pods stay on the fast path.
+import { type ExtensionPoint, extensionPoints } from "../config/types.ts";
 import type { SchedulerPlugin } from "../framework/plugin.ts";
-import type { Own, Profile } from "../framework/profile.ts";
+import type { FrameworkPlugin, Profile } from "../framework/profile.ts";
 
 export const NAME = "DynamicResources";
 
-/** The profile for pods with claims: with the plugin before those of the user's, where the profile has it on. */
+/** Inserts the plugin before the custom plugins, at each extension point where the profile enables it. */
 export function withDevices(profile: Profile, plugin: SchedulerPlugin): Profile {
   const { on } = profile;
-  const one: Own = { name: NAME, plugin, weight: profile.weight(NAME) };
-  const isOn = (point: Point): boolean => {
+  const entry: FrameworkPlugin = { name: NAME, plugin, weight: profile.weight(NAME) };
+  const isOn = (point: ExtensionPoint): boolean => {
     if (typeof plugin[point] !== "function") return false;
-    if (point === "score") return one.weight > 0;
+    if (point === "score") return entry.weight > 0;
     return on[point === "preEnqueue" || point === "postFilter" ? point : "filter"].has(NAME);
   };
-  const own = Object.fromEntries(points.map((p) => [p, isOn(p) ? [one, ...profile.own[p]] : profile.own[p]]));
-  return { ...profile, own: own as Profile["own"], plain: profile.plain && !on.filter.has(NAME) };
+  const plugins = Object.fromEntries(extensionPoints.map((p) => [p, isOn(p) ? [entry, ...profile.plugins[p]] : profile.plugins[p]]));
+  return { ...profile, plugins: plugins as Profile["plugins"], kernelOnly: profile.kernelOnly && !on.filter.has(NAME) };
 }

@@ -1,42 +1,41 @@
-// What is stored of an allocation: the devices, their configuration, and the nodes
-// that reach them.
+// Builds an AllocationResult: the devices, their configuration and the node selector.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
-import type { Candidate, Features, Wanted } from "./model.ts";
+import type { Candidate, Features, RequestData } from "./model.ts";
 
-export interface Chosen {
-  readonly wanted: Wanted;
-  readonly at: Candidate;
-  /** Of a device that others may have, too. */
+export interface DeviceResult {
+  readonly wanted: RequestData;
+  readonly candidate: Candidate;
+  /** Set for a shared device. */
   readonly shareID?: string;
   readonly consumedCapacity?: Record<string, string>;
 }
 
-/** `picked`: by request, the choice that it got. */
+/** `picked` has the chosen subrequest of each request. */
 export function resultOf(
   { spec }: resource.ResourceClaim,
-  chosen: readonly Chosen[],
-  picked: readonly Wanted[],
+  chosen: readonly DeviceResult[],
+  picked: readonly RequestData[],
   node: core.Node,
   { compactConfig }: Features,
 ): resource.AllocationResult {
-  const all = [...ofClasses(picked), ...ofClaim(spec.devices, picked)];
+  const all = [...classConfigs(picked), ...claimConfigs(spec.devices, picked)];
   const config = compactConfig ? compacted(all, picked) : all;
-  const nodeSelector = selectorOf(chosen, node);
+  const nodeSelector = createNodeSelector(chosen, node);
   return {
     devices: {
-      results: chosen.map(({ wanted: { name, request, admin }, at, ...part }) => ({
+      results: chosen.map(({ wanted: { name, request, admin }, candidate, ...share }) => ({
         request: name,
-        driver: at.driver,
-        pool: at.pool.name,
-        device: at.device.name,
+        driver: candidate.driver,
+        pool: candidate.pool.name,
+        device: candidate.device.name,
         ...(admin ? { adminAccess: true } : {}),
         ...(request.tolerations?.length ? { tolerations: request.tolerations } : {}),
-        ...(at.device.bindingConditions?.length
-          ? { bindingConditions: at.device.bindingConditions, bindingFailureConditions: at.device.bindingFailureConditions }
+        ...(candidate.device.bindingConditions?.length
+          ? { bindingConditions: candidate.device.bindingConditions, bindingFailureConditions: candidate.device.bindingFailureConditions }
           : {}),
-        ...(at.slice.spec.skipNodeOperations?.length ? { skipNodeOperations: at.slice.spec.skipNodeOperations } : {}),
-        ...part,
+        ...(candidate.slice.spec.skipNodeOperations?.length ? { skipNodeOperations: candidate.slice.spec.skipNodeOperations } : {}),
+        ...share,
       })),
       ...(config.length > 0 ? { config } : {}),
     },
@@ -44,8 +43,8 @@ export function resultOf(
   };
 }
 
-/** Each class's once, with the names of all requests that it is for. */
-function ofClasses(picked: readonly Wanted[]): resource.DeviceAllocationConfiguration[] {
+/** Each class's configuration appears once, with the names of all requests that use the class. */
+function classConfigs(picked: readonly RequestData[]): resource.DeviceAllocationConfiguration[] {
   const classes = new Map(picked.map((p) => [p.class.metadata.name, p.class]));
   return [...classes.values()].flatMap(({ metadata, spec }) => {
     const requests = picked.filter((p) => p.class.metadata.name === metadata.name).map((p) => p.name);
@@ -53,8 +52,11 @@ function ofClasses(picked: readonly Wanted[]): resource.DeviceAllocationConfigur
   });
 }
 
-/** Those for the choices that were taken, once for each request that they name, as upstream has them. */
-const ofClaim = (devices: resource.DeviceClaim | undefined, picked: readonly Wanted[]): resource.DeviceAllocationConfiguration[] =>
+/** As upstream, a claim's configuration is repeated for each chosen request that it names. */
+const claimConfigs = (
+  devices: resource.DeviceClaim | undefined,
+  picked: readonly RequestData[],
+): resource.DeviceAllocationConfiguration[] =>
   (devices?.config ?? []).flatMap((c) => {
     const { requests = [] } = c;
     const times = requests.length === 0 ? 1 : picked.filter(namedIn(requests)).length;
@@ -63,28 +65,28 @@ const ofClaim = (devices: resource.DeviceClaim | undefined, picked: readonly Wan
 
 const namedIn =
   (requests: readonly string[]) =>
-  ({ name }: Wanted): boolean =>
+  ({ name }: RequestData): boolean =>
     requests.includes(name) || requests.includes(name.split("/")[0]!);
 
 const compacted = (
   config: readonly resource.DeviceAllocationConfiguration[],
-  picked: readonly Wanted[],
+  picked: readonly RequestData[],
 ): resource.DeviceAllocationConfiguration[] =>
   [...new Set(config)].map(({ requests = [], ...rest }) =>
     requests.length === 0 || picked.every(namedIn(requests)) ? rest : { ...rest, requests },
   );
 
-/** Undefined where every node reaches them. */
-function selectorOf(chosen: readonly Chosen[], node: core.Node): core.NodeSelector | undefined {
+/** Returns undefined if the devices are available on all nodes. */
+function createNodeSelector(chosen: readonly DeviceResult[], node: core.Node): core.NodeSelector | undefined {
   const fields: core.NodeSelectorRequirement[] = [];
   const expressions: core.NodeSelectorRequirement[] = [];
-  for (const { at } of chosen) {
-    const { nodeName, nodeSelector } = at.slice.spec.perDeviceNodeSelection ? at.device : at.slice.spec;
-    if (nodeName || at.device.bindsToNode)
+  for (const { candidate } of chosen) {
+    const { nodeName, nodeSelector } = candidate.slice.spec.perDeviceNodeSelection ? candidate.device : candidate.slice.spec;
+    if (nodeName || candidate.device.bindsToNode)
       return { nodeSelectorTerms: [{ matchFields: [{ key: "metadata.name", operator: "In", values: [node.metadata.name!] }] }] };
     const [term] = nodeSelector?.nodeSelectorTerms ?? [];
-    join(fields, term?.matchFields);
-    join(expressions, term?.matchExpressions);
+    addRequirements(fields, term?.matchFields);
+    addRequirements(expressions, term?.matchExpressions);
   }
   if (fields.length + expressions.length === 0) return undefined;
   return {
@@ -94,7 +96,7 @@ function selectorOf(chosen: readonly Chosen[], node: core.Node): core.NodeSelect
   };
 }
 
-function join(into: core.NodeSelectorRequirement[], more: readonly core.NodeSelectorRequirement[] = []): void {
+function addRequirements(into: core.NodeSelectorRequirement[], more: readonly core.NodeSelectorRequirement[] = []): void {
   const key = (r: core.NodeSelectorRequirement) => JSON.stringify([r.key, r.operator, [...new Set(r.values)].sort()]);
   for (const r of more) if (!into.some((known) => key(known) === key(r))) into.push(r);
 }

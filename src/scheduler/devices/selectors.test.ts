@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import type { Candidate } from "./model.ts";
 import { Selectors } from "./selectors.ts";
 
-test("one device object in the slices of two drivers is selected as that of each", () => {
+test("a device object that two drivers' slices share is evaluated with each driver's name", () => {
   const device = { name: "gpu-0" };
   const selectors = new Selectors(false);
   const wanted = [{ cel: { expression: 'device.driver == "b.example.com"' } }];

@@ -1,11 +1,11 @@
-// Which devices a class or a request wants: CEL, compiled once for each expression.
+// Evaluates the CEL selectors of classes and requests. Each expression is compiled once.
 import { compileSelector, deviceValue, selects } from "../../api/cel/devices.ts";
 import type { Compiled } from "../../api/cel/mod.ts";
 import type * as resource from "../../api/gen/resource/v1.ts";
 import { AllocationError, type Candidate } from "./model.ts";
 
 /** A cluster has few distinct selectors; those of many claims are the same. */
-const MAX_KEPT = 256;
+const MAX_CACHED = 256;
 
 export class Selectors {
   readonly #shared: boolean;
@@ -18,7 +18,7 @@ export class Selectors {
     this.#shared = shared;
   }
 
-  /** Whether all of them want the device. `owner`: who is to blame for an error. Throws an AllocationError. */
+  /** Whether all selectors match the device. Throws an AllocationError that names `owner` if one fails to compile or run. */
   match(list: readonly resource.DeviceSelector[] | undefined, { device, driver }: Candidate, owner: string): boolean {
     return (list ?? []).every(({ cel }, i) => {
       if (!cel) throw new AllocationError(`${owner}: selector #${i}: CEL expression empty (unsupported selector type?)`);
@@ -45,7 +45,7 @@ export class Selectors {
     let compiled = this.#compiled.get(expression);
     if (!compiled) {
       compiled = compileSelector(expression, this.#shared);
-      if (this.#compiled.size >= MAX_KEPT) this.#compiled.clear();
+      if (this.#compiled.size >= MAX_CACHED) this.#compiled.clear();
       this.#compiled.set(expression, compiled);
     }
     return compiled;

@@ -8,19 +8,19 @@ import type { ExtendedClaim } from "./extended.ts";
 
 type Claim = resource.ResourceClaim;
 
-/** Keeps a claim while it has devices. */
+/** Protects a claim while it is allocated. */
 const FINALIZER = "resource.kubernetes.io/delete-protection";
-/** How often a claim is read again, where others write it, too. */
+/** The maximum number of attempts on conflicts. */
 const ATTEMPTS = 5;
 
-const at = ({ metadata: { namespace, name } }: Claim): Target & { name: string } => ({ ...resourceClaims, namespace, name: name! });
+const targetOf = ({ metadata: { namespace, name } }: Claim): Target & { name: string } => ({ ...resourceClaims, namespace, name: name! });
 
 export const isReservedFor = ({ status }: Claim, { metadata }: core.Pod): boolean =>
   !!status?.reservedFor?.some((r) => r.uid === metadata.uid);
 
 /**
- * Notes the pod as a consumer of the claim, and the devices that were chosen for it, if it had none. Returns the claim as
- * it is then. Throws when somebody else has given it devices, or deleted it.
+ * Adds the pod to `reservedFor`, stores a new `allocation`, and returns the updated claim. Throws if the claim was
+ * allocated, deallocated or deleted concurrently.
  */
 export async function reserve(
   api: ApiTransport,
@@ -37,29 +37,32 @@ export async function reserve(
       if (!allocation && !claim.status?.allocation) throw new Error(`claim ${name} lost its devices in the meantime`);
       const { finalizers = [] } = claim.metadata;
       if (allocation && !finalizers.includes(FINALIZER))
-        claim = await api.update<Claim>(at(claim), { ...claim, metadata: { ...claim.metadata, finalizers: [...finalizers, FINALIZER] } });
+        claim = await api.update<Claim>(targetOf(claim), {
+          ...claim,
+          metadata: { ...claim.metadata, finalizers: [...finalizers, FINALIZER] },
+        });
       const reservedFor = [...(claim.status?.reservedFor ?? []), consumer];
       const status = { ...claim.status, ...(allocation ? { allocation } : {}), reservedFor };
-      return await api.update<Claim>({ ...at(claim), subresource: "status" }, { ...claim, status });
+      return await api.update<Claim>({ ...targetOf(claim), subresource: "status" }, { ...claim, status });
     } catch (error) {
       if (!isConflict(error) || attempt >= ATTEMPTS) throw error;
-      claim = await api.get<Claim>(at(claim));
+      claim = await api.get<Claim>(targetOf(claim));
     }
   }
 }
 
-/** The pod does not come after all. Its devices stay with the claim. */
+/** Removes the pod from `reservedFor`. The claim stays allocated. */
 export function release(api: ApiTransport, claim: Claim, pod: core.Pod): Promise<Claim> {
   const reservedFor = [{ $patch: "delete", uid: pod.metadata.uid }];
-  return api.patch<Claim>({ ...at(claim), subresource: "status" }, "strategic", {
+  return api.patch<Claim>({ ...targetOf(claim), subresource: "status" }, "strategic", {
     metadata: { uid: claim.metadata.uid },
     status: { reservedFor },
   });
 }
 
-/** Takes the devices from a claim that nobody uses, so that it can get others. */
+/** Clears the allocation of an unused claim, so that it can be allocated again. */
 export const deallocate = (api: ApiTransport, claim: Claim): Promise<Claim> =>
-  api.update<Claim>({ ...at(claim), subresource: "status" }, { ...claim, status: {} });
+  api.update<Claim>({ ...targetOf(claim), subresource: "status" }, { ...claim, status: {} });
 
 /** Creates the claim for a pod's extended resources, not yet allocated. */
 export function createExtended(api: ApiTransport, { claim }: ExtendedClaim): Promise<Claim> {
@@ -80,8 +83,10 @@ export async function recordExtended(api: ApiTransport, pod: core.Pod, claim: Cl
 /** Deletes the claim of an attempt that failed, with its devices. */
 export async function discard(api: ApiTransport, claim: Claim): Promise<void> {
   try {
-    await api.patch(at(claim), "strategic", { metadata: { uid: claim.metadata.uid, "$deleteFromPrimitiveList/finalizers": [FINALIZER] } });
-    await api.delete(at(claim));
+    await api.patch(targetOf(claim), "strategic", {
+      metadata: { uid: claim.metadata.uid, "$deleteFromPrimitiveList/finalizers": [FINALIZER] },
+    });
+    await api.delete(targetOf(claim));
   } catch (error) {
     if (!isNotFound(error)) throw error;
   }

@@ -4,22 +4,22 @@ import { until } from "../../testing/until.ts";
 import type { ExtenderConfig } from "../config/types.ts";
 import { clusterWith, node, pod } from "../testing.ts";
 
-/** An extender that answers each verb by a function, and what it was asked. */
-function extender(answers: Record<string, (asked: never) => unknown>) {
-  const asked: [verb: string, body: object][] = [];
+/** Starts an extender with a handler for each verb, and records its requests. */
+function extender(answers: Record<string, (requests: never) => unknown>) {
+  const requests: [verb: string, body: object][] = [];
   const server = Bun.serve({
     hostname: "127.0.0.1",
     port: 0,
     async fetch(request) {
       const verb = new URL(request.url).pathname.split("/").at(-1)!;
       const body = (await request.json()) as never;
-      asked.push([verb, body]);
+      requests.push([verb, body]);
       const answer = await answers[verb]?.(body);
       return answer === undefined ? new Response("no", { status: 500 }) : Response.json(answer);
     },
   });
   const config = (more: Partial<ExtenderConfig>): ExtenderConfig => ({ urlPrefix: `http://127.0.0.1:${server.port}/scheduler`, ...more });
-  return { asked, config, [Symbol.asyncDispose]: () => server.stop(true) };
+  return { requests, config, [Symbol.asyncDispose]: () => server.stop(true) };
 }
 const configured = (...extenders: ExtenderConfig[]) => ({ configuration: { extenders } });
 
@@ -44,14 +44,14 @@ test("an extender filters, prioritizes and binds, by names of nodes", async () =
   };
   await c.create(pod("web"));
   expect(await c.bound("web")).toBe("c");
-  expect(e.asked.map(([verb]) => verb)).toEqual(["filter", "prioritize", "bind"]);
+  expect(e.requests.map(([verb]) => verb)).toEqual(["filter", "prioritize", "bind"]);
   await c.create(pod("lost", { spec: { nodeSelector: { "kubernetes.io/hostname": "a" } } }));
   expect((await c.refused("lost")).message).toStartWith(
     "0/3 nodes are available: 1 node(s) had no license, 2 node(s) didn't match Pod's node affinity/selector.",
   );
 });
 
-test("an extender is asked only for pods that use what it manages, and may fail if it is ignorable", async () => {
+test("an extender is called only for pods with its managed resources, and may fail if it is ignorable", async () => {
   await using e = extender({});
   const manages = (name: string) => ({ filterVerb: "filter", managedResources: [{ name }] });
   const more = { "example.com/a": "9", "example.com/b": "9" };
@@ -59,15 +59,15 @@ test("an extender is asked only for pods that use what it manages, and may fail 
   await using c = await clusterWith(configured(...extenders), node("n", { more }));
   await c.create(pod("plain"));
   await c.bound("plain");
-  expect(e.asked).toEqual([]);
+  expect(e.requests).toEqual([]);
   await c.create(pod("ignores", { requests: { "example.com/a": "1" } }));
   await c.bound("ignores");
-  expect(e.asked).toHaveLength(1);
+  expect(e.requests).toHaveLength(1);
   await c.create(pod("insists", { requests: { "example.com/b": "1" } }));
   expect(await c.refused("insists")).toMatchObject({ reason: "SchedulerError", message: expect.stringContaining("code 500") });
 });
 
-test("what an extender alone looks after, nodes need not offer", async () => {
+test("nodes need not offer a resource that is ignoredByScheduler", async () => {
   await using e = extender({ filter: ({ NodeNames }: { NodeNames: string[] }) => ({ nodenames: NodeNames }) });
   const managedResources = [{ name: "example.com/a", ignoredByScheduler: true }, { name: "example.com/b" }];
   await using c = await clusterWith(configured(e.config({ filterVerb: "filter", nodeCacheCapable: true, managedResources })), node("n"));
@@ -77,12 +77,12 @@ test("what an extender alone looks after, nodes need not offer", async () => {
   expect((await c.refused("b")).message).toContain("Insufficient example.com/b");
 });
 
-test("an extender says who is preempted", async () => {
-  interface Asked {
+test("an extender selects preemption victims", async () => {
+  interface PreemptionArgs {
     NodeNameToVictims: Record<string, { Pods: core.Pod[] }>;
   }
   await using e = extender({
-    preempt: ({ NodeNameToVictims }: Asked) => ({
+    preempt: ({ NodeNameToVictims }: PreemptionArgs) => ({
       NodeNameToMetaVictims: Object.fromEntries(
         Object.entries(NodeNameToVictims)
           .filter(([name]) => name === "b")
@@ -106,7 +106,7 @@ test("an extender says who is preempted", async () => {
   expect((await c.get("low")).spec.nodeName).toBe("a");
 });
 
-test("nobody is preempted for a pod that was recreated while an extender was asked", async () => {
+test("no pod is preempted for a pod that was recreated during an extender call", async () => {
   const answered = Promise.withResolvers<void>();
   await using e = extender({
     async preempt({ NodeNameToVictims }: { NodeNameToVictims: Record<string, { Pods: core.Pod[] }> }) {
@@ -118,7 +118,7 @@ test("nobody is preempted for a pod that was recreated while an extender was ask
   await c.create(pod("low", { requests: { cpu: "1" } }));
   await c.bound("low");
   await c.create(pod("high", { requests: { cpu: "1" }, spec: { priority: 10 } }));
-  await until("the extender is asked", () => e.asked.length > 0);
+  await until("the extender is asked", () => e.requests.length > 0);
   await c.remove("high");
   await c.create(pod("high"));
   // MemoryApi delivers watch events in later turns of the event loop, and the extender must not overtake them.

@@ -1,5 +1,4 @@
-// Programs that are asked over HTTP where a pod may and should go
-// (k8s.io/kube-scheduler/extender/v1).
+// An HTTP scheduler extender (k8s.io/kube-scheduler/extender/v1).
 import { readFileSync } from "node:fs";
 import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
@@ -10,19 +9,19 @@ import type { ExtenderConfig } from "../config/types.ts";
 /** Extenders give 0 to 10, and plugins 0 to 100. */
 const SCALE = 10;
 
-/** Who would leave a node. */
+/** The pods to preempt on one node. */
 export interface Victims {
   pods: readonly core.Pod[];
   violations: number;
 }
 
-/** What an extender answers of nodes, by name. */
-export interface Filtered {
-  left: ReadonlySet<string>;
-  refused: ReadonlyMap<string, { reason: string; resolvable: boolean }>;
+/** The result of an extender's filter, by node name. */
+export interface FilterResult {
+  feasible: ReadonlySet<string>;
+  failed: ReadonlyMap<string, { reason: string; resolvable: boolean }>;
 }
 
-interface Answer {
+interface ExtenderFilterResult {
   nodes?: { items?: core.Node[] };
   nodenames?: string[];
   failednodes?: Record<string, string>;
@@ -30,9 +29,9 @@ interface Answer {
   error?: string;
 }
 
-/** Programs in Go read and write field names in any case. */
-const lowered = (answer: object | null): Record<string, unknown> =>
-  Object.fromEntries(Object.entries(answer ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
+/** Go matches JSON field names case-insensitively. */
+const lowerCaseKeys = (result: object | null): Record<string, unknown> =>
+  Object.fromEntries(Object.entries(result ?? {}).map(([name, value]) => [name.toLowerCase(), value]));
 
 function tlsOf({ enableHTTPS, tlsConfig: t = {} }: ExtenderConfig) {
   const read = (file: string | undefined, data: string | undefined) =>
@@ -41,7 +40,7 @@ function tlsOf({ enableHTTPS, tlsConfig: t = {} }: ExtenderConfig) {
   return {
     ...(cert && key ? { cert, key } : {}),
     ...(t.serverName ? { serverName: t.serverName } : {}),
-    // As upstream has it: without an authority, whoever answers is believed.
+    // As upstream, enableHTTPS without a CA skips verification.
     ...trusting(ca, t.insecure || (enableHTTPS && !ca)),
   };
 }
@@ -62,18 +61,18 @@ export class Extender {
   get name(): string {
     return this.#config.urlPrefix;
   }
-  /** Pods get their nodes without it when it does not answer. */
+  /** Whether scheduling continues if the extender fails. */
   get ignorable(): boolean {
     return this.#config.ignorable ?? false;
   }
-  get preempts(): boolean {
+  get supportsPreemption(): boolean {
     return !!this.#config.preemptVerb;
   }
-  get binds(): boolean {
+  get isBinder(): boolean {
     return !!this.#config.bindVerb;
   }
 
-  /** Whether it is to be asked: always, or for pods that use a resource which it manages. */
+  /** An extender with managedResources is called only for pods that request one of them. */
   isInterested({ spec }: core.Pod): boolean {
     if (this.#managed.size === 0) return true;
     return [...(spec.initContainers ?? []), ...spec.containers].some(({ resources }) =>
@@ -81,13 +80,13 @@ export class Extender {
     );
   }
 
-  async filter(pod: core.Pod, nodes: readonly core.Node[]): Promise<Filtered> {
+  async filter(pod: core.Pod, nodes: readonly core.Node[]): Promise<FilterResult> {
     const all = new Set(nodes.map((n) => n.metadata.name!));
     const verb = this.#config.filterVerb;
-    if (!verb) return { left: all, refused: new Map() };
-    const answer = lowered(await this.#ask(verb, { Pod: pod, ...this.#nodes(nodes) })) as Answer;
-    if (answer.error) throw new Error(answer.error);
-    const names = answer.nodenames ?? answer.nodes?.items?.map((n) => n.metadata.name!) ?? [];
+    if (!verb) return { feasible: all, failed: new Map() };
+    const result = lowerCaseKeys(await this.#send(verb, { Pod: pod, ...this.#nodes(nodes) })) as ExtenderFilterResult;
+    if (result.error) throw new Error(result.error);
+    const names = result.nodenames ?? result.nodes?.items?.map((n) => n.metadata.name!) ?? [];
     const unknown = names.find((name) => !all.has(name));
     if (unknown !== undefined)
       throw new Error(
@@ -96,8 +95,8 @@ export class Extender {
     const reasons = (of: Record<string, string> | undefined, resolvable: boolean) =>
       Object.entries(of ?? {}).map(([name, reason]) => [name, { reason, resolvable }] as const);
     return {
-      left: new Set(names),
-      refused: new Map([...reasons(answer.failednodes, true), ...reasons(answer.failedandunresolvablenodes, false)]),
+      feasible: new Set(names),
+      failed: new Map([...reasons(result.failednodes, true), ...reasons(result.failedandunresolvablenodes, false)]),
     };
   }
 
@@ -105,42 +104,44 @@ export class Extender {
   async prioritize(pod: core.Pod, nodes: readonly core.Node[]): Promise<ReadonlyMap<string, number>> {
     const { prioritizeVerb, weight = 1 } = this.#config;
     if (!prioritizeVerb) return new Map();
-    const answer = (await this.#ask(prioritizeVerb, { Pod: pod, ...this.#nodes(nodes) })) as object[] | null;
+    const result = (await this.#send(prioritizeVerb, { Pod: pod, ...this.#nodes(nodes) })) as object[] | null;
     return new Map(
-      (answer ?? []).map((entry) => {
-        const { host, score } = lowered(entry) as { host: string; score: number };
+      (result ?? []).map((entry) => {
+        const { host, score } = lowerCaseKeys(entry) as { host: string; score: number };
         return [host, Math.trunc(score) * weight * SCALE] as const;
       }),
     );
   }
 
-  /** Of nodes where pods would have to leave, those that it agrees to, with the uids of who leaves. */
+  /** Returns the candidate nodes that the extender accepts, each with its victims' UIDs. */
   async preempt(pod: core.Pod, victims: ReadonlyMap<string, Victims>): Promise<ReadonlyMap<string, readonly string[]>> {
-    const ask = (pods: (v: Victims) => object[]) =>
+    const encode = (pods: (v: Victims) => object[]) =>
       Object.fromEntries([...victims].map(([node, v]) => [node, { Pods: pods(v), NumPDBViolations: v.violations }]));
-    const about = this.#config.nodeCacheCapable
-      ? { NodeNameToMetaVictims: ask((v) => v.pods.map((p) => ({ UID: p.metadata.uid }))) }
-      : { NodeNameToVictims: ask((v) => [...v.pods]) };
-    const answer = lowered(await this.#ask(this.#config.preemptVerb!, { Pod: pod, ...about }));
+    const args = this.#config.nodeCacheCapable
+      ? { NodeNameToMetaVictims: encode((v) => v.pods.map((p) => ({ UID: p.metadata.uid }))) }
+      : { NodeNameToVictims: encode((v) => [...v.pods]) };
+    const result = lowerCaseKeys(await this.#send(this.#config.preemptVerb!, { Pod: pod, ...args }));
     return new Map(
-      Object.entries((answer.nodenametometavictims ?? {}) as Record<string, object>).map(([node, left]) => {
-        const pods = (lowered(left).pods ?? []) as object[];
-        return [node, pods.map((p) => String(lowered(p).uid))] as const;
+      Object.entries((result.nodenametometavictims ?? {}) as Record<string, object>).map(([node, left]) => {
+        const pods = (lowerCaseKeys(left).pods ?? []) as object[];
+        return [node, pods.map((p) => String(lowerCaseKeys(p).uid))] as const;
       }),
     );
   }
 
   async bind({ metadata }: core.Pod, node: string): Promise<void> {
     const { name, namespace, uid } = metadata;
-    const answer = lowered(await this.#ask(this.#config.bindVerb!, { PodName: name, PodNamespace: namespace, PodUID: uid, Node: node }));
-    if (answer.error) throw new Error(String(answer.error));
+    const result = lowerCaseKeys(
+      await this.#send(this.#config.bindVerb!, { PodName: name, PodNamespace: namespace, PodUID: uid, Node: node }),
+    );
+    if (result.error) throw new Error(String(result.error));
   }
 
   #nodes(nodes: readonly core.Node[]): object {
     return this.#config.nodeCacheCapable ? { NodeNames: nodes.map((n) => n.metadata.name) } : { Nodes: { items: nodes } };
   }
 
-  async #ask(verb: string, body: object): Promise<object | null> {
+  async #send(verb: string, body: object): Promise<object | null> {
     const url = `${this.#config.urlPrefix.replace(/\/+$/, "")}/${verb}`;
     const response = await directFetch(url, {
       method: "POST",

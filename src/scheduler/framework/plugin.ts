@@ -1,8 +1,8 @@
-// The scheduling framework's extension points, for plugins of a user's own.
+// The scheduling framework's extension points, for custom plugins.
 import type * as core from "../../api/gen/core/v1.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 
-/** A node, with the pods that are on it or on their way to it. */
+/** A node with its bound and assumed pods (upstream's NodeInfo). */
 export interface NodeState {
   readonly node: core.Node;
   readonly pods: readonly core.Pod[];
@@ -11,11 +11,11 @@ export interface NodeState {
 /** One attempt to find a node for a pod. */
 export interface Attempt {
   readonly pod: core.Pod;
-  /** What plugins keep from one extension point to the next, by a key of their own. */
+  /** Data that plugins pass between extension points, each under its own key (upstream's CycleState). */
   readonly state: Map<unknown, unknown>;
 }
 
-/** Why a node won't do. */
+/** A filter's rejection of a node. */
 export interface Refused {
   reason: string;
   /** Whether it could take the pod if pods of lower priority left it. Default false. */
@@ -28,52 +28,52 @@ export interface Change {
 }
 
 /**
- * A plugin has the methods of the extension points at which it has something to do. What runs for every node, up to
- * `reserve`, answers at once; from `permit` on it may take its time, while other pods are placed.
+ * A plugin implements the methods of the extension points that it uses. Pods pass through the scheduling cycle, up to
+ * `reserve`, one at a time. From `permit` on, a plugin may block while other pods are scheduled.
  */
 export interface SchedulerPlugin {
-  /** Why the pod isn't to be tried yet. It is asked again when the pod changes, or something that `helps` says. */
+  /** Returns a reason to keep the pod out of the active queue. Called again when the pod or the cluster changes. */
   preEnqueue?(pod: core.Pod): string | undefined;
-  /** Whether the first pod is tried before the second. `since`: when they came, in milliseconds. */
+  /** Whether `a` is scheduled before `b`. `since` is when a pod entered the queue, in milliseconds. */
   queueSort?(a: { pod: core.Pod; since: number }, b: { pod: core.Pod; since: number }): boolean;
-  /** Looks at the pod once, before nodes are. Returns why none will do. */
+  /** Runs once per attempt, before `filter`. Returns a reason to reject all nodes. */
   preFilter?(attempt: Attempt): string | undefined | Promise<string | undefined>;
-  /** Prepares what `filter` says of the node, where that may take a while. */
-  beforeFilter?(attempt: Attempt, at: NodeState): Promise<void> | undefined;
-  /** Why the node won't do; undefined when it will. */
-  filter?(attempt: Attempt, at: NodeState): string | Refused | undefined;
-  /** No node will do. Returns what more to say of that, after having tried to change it. */
+  /** Does any asynchronous work that `filter` needs for this node. */
+  beforeFilter?(attempt: Attempt, nodeState: NodeState): Promise<void> | undefined;
+  /** Returns a reason to reject the node, or undefined if it is feasible. */
+  filter?(attempt: Attempt, nodeState: NodeState): string | Refused | undefined;
+  /** Runs if no node is feasible, and may try to change that. Its result is added to the pod's event. */
   postFilter?(attempt: Attempt, refused: ReadonlyMap<string, string>): string | undefined | Promise<string | undefined>;
-  /** Looks at the nodes that are left, before they get scores. */
-  preScore?(attempt: Attempt, left: readonly NodeState[]): void;
+  /** Runs once with the feasible nodes, before `score`. */
+  preScore?(attempt: Attempt, feasible: readonly NodeState[]): void;
   /** From 0 to 100, or any number if there is `normalize`. */
-  score?(attempt: Attempt, at: NodeState): number;
-  /** Brings the scores, one for each node left, into the range from 0 to 100. */
+  score?(attempt: Attempt, nodeState: NodeState): number;
+  /** Maps the feasible nodes' scores into the range from 0 to 100. */
   normalize?(attempt: Attempt, scores: readonly number[]): number[];
-  /** The pod gets this node. Returns why it can't after all. */
+  /** Runs when the node is chosen. Returns a reason to reject the pod. */
   reserve?(attempt: Attempt, node: string): string | undefined;
   /** Undoes `reserve`: the pod was not bound. */
   unreserve?(attempt: Attempt, node: string): void;
-  /** Holds the binding back until it resolves. Returns why the pod may not go there. */
+  /** Delays the binding until it resolves. Returns a reason to reject the pod. */
   permit?(attempt: Attempt, node: string): string | undefined | Promise<string | undefined>;
-  /** Prepares the node. What it throws ends the attempt. */
+  /** Runs before the binding. Throwing fails the attempt. */
   preBind?(attempt: Attempt, node: string): Promise<void>;
   /** Binds the pod itself; false leaves it to the next plugin. */
   bind?(attempt: Attempt, node: string): Promise<boolean>;
   postBind?(attempt: Attempt, node: string): void;
-  /** Whether a change may help a pod that this plugin refused. Without it, any may. */
+  /** A queueing hint: whether the change may help a pod that this plugin rejected. By default, every change may. */
   helps?(pod: core.Pod, change: Change): boolean;
 }
 
-/** What a plugin may ask of the cluster. */
+/** A plugin's access to the cluster. */
 export interface Handle {
   readonly transport: ApiTransport;
   nodes(): Iterable<NodeState>;
 }
 
-/** A plugin by the name that configurations use, made once for each profile. */
+/** Creates a plugin once per profile. Configurations refer to it by `name`. */
 export interface PluginFactory {
   readonly name: string;
-  /** `args`: those of `pluginConfig`. Throws for some that it can't follow. */
+  /** `args` comes from the profile's `pluginConfig`. Throw if it is invalid. */
   create(args: unknown, handle: Handle): SchedulerPlugin;
 }

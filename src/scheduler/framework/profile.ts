@@ -1,29 +1,28 @@
-// How pods of one schedulerName get their nodes: what a profile of the
-// configuration comes to.
+// Compiles each profile of the configuration into the plugins and settings for its schedulerName.
 
 import { parseDuration } from "../../api/codec/time.ts";
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isBuiltIn, pluginsAt } from "../config/plugins.ts";
 import {
+  type ExtensionPoint,
+  extensionPoints,
   type PluginArgs,
-  type Point,
   type ProfileConfig,
-  points,
   type ResourceSpec,
   type SchedulerConfiguration,
   type ShapePoint,
 } from "../config/types.ts";
-import { configurationErrors, configurationMisfits } from "../config/validation.ts";
+import { configurationErrors, configurationSchemaErrors } from "../config/validation.ts";
 import type { Handle, PluginFactory, SchedulerPlugin } from "./plugin.ts";
 
-export interface Own {
+export interface FrameworkPlugin {
   readonly name: string;
   readonly plugin: SchedulerPlugin;
   readonly weight: number;
 }
 
-/** How NodeResourcesFit scores a node by what is in use there. */
+/** NodeResourcesFit's scoring strategy. */
 export interface FitScoring {
   readonly type: "LeastAllocated" | "MostAllocated" | "RequestedToCapacityRatio";
   readonly resources: readonly Required<ResourceSpec>[];
@@ -38,9 +37,9 @@ export interface Profile {
   readonly on: Readonly<Record<"preEnqueue" | "filter" | "postFilter" | "bind", ReadonlySet<string>>>;
   /** Weights of the built-in plugins that score; 0 for those that don't. */
   weight(plugin: string): number;
-  /** Undefined where the kernel scores as it always does: LeastAllocated of cpu and memory alike. */
+  /** Undefined for the kernel's built-in strategy: LeastAllocated, with equal weights for CPU and memory. */
   readonly fit: FitScoring | undefined;
-  /** Names of resources, where they are not cpu and memory. */
+  /** NodeResourcesBalancedAllocation's resources. Undefined for CPU and memory. */
   readonly balanced: readonly string[] | undefined;
   /** Since 1.36, NodeResourcesBalancedAllocation scores how much a pod changes a node's balance. */
   readonly scoresBalanceChange: boolean;
@@ -49,42 +48,42 @@ export interface Profile {
   /** Extended resources that NodeResourcesFit does not look at. */
   ignores(resource: string): boolean;
   readonly addedAffinity: core.NodeAffinity | undefined;
-  /** Undefined for upstream's own. */
+  /** Undefined for the system defaults. */
   readonly defaultConstraints: readonly core.TopologySpreadConstraint[] | undefined;
   readonly hardPodAffinityWeight: number;
-  readonly ignoresPreferredTermsOfOthers: boolean;
+  readonly ignorePreferredTermsOfExistingPods: boolean;
   /** Seconds that volumes may take to be bound. */
   readonly bindTimeout: number;
-  /** Milliseconds that devices of one node may be searched; 0 for any. */
+  /** The timeout for allocating devices on one node, in milliseconds; 0 disables it. */
   readonly filterTimeout: number;
   /** Milliseconds that a device may take to meet its binding conditions. */
   readonly bindingTimeout: number;
-  /** Of all nodes, how many are looked at for victims: a part of them, and at least so many. */
+  /** DefaultPreemption's minCandidateNodesPercentage and minCandidateNodesAbsolute. */
   readonly candidates: { readonly percentage: number; readonly absolute: number };
-  /** Percent of the nodes; 0 leaves it to their number. */
+  /** 0 adapts the percentage to the cluster's size. */
   readonly percentageOfNodesToScore: number;
-  /** The user's, in their order. */
-  readonly own: Readonly<Record<Point, readonly Own[]>>;
-  /** No plugin of the user's has a say once the pod's turn has come. */
-  readonly plain: boolean;
+  /** The plugins that implement `SchedulerPlugin`, in order: custom plugins, and DynamicResources for pods with claims. */
+  readonly plugins: Readonly<Record<ExtensionPoint, readonly FrameworkPlugin[]>>;
+  /** Whether `plugins` is empty after the queue's extension points, so that the kernel decides alone. */
+  readonly kernelOnly: boolean;
 }
 
-const usual: readonly Required<ResourceSpec>[] = [
+const defaultResources: readonly Required<ResourceSpec>[] = [
   { name: "cpu", weight: 1 },
   { name: "memory", weight: 1 },
 ];
-export const usualFit: FitScoring = { type: "LeastAllocated", resources: usual, shape: [] };
+export const defaultFit: FitScoring = { type: "LeastAllocated", resources: defaultResources, shape: [] };
 
-const isUsual = (resources: readonly Required<ResourceSpec>[]) =>
-  resources.length === 2 && usual.every((u) => resources.some((r) => r.name === u.name && r.weight === u.weight));
+const isDefault = (resources: readonly Required<ResourceSpec>[]) =>
+  resources.length === 2 && defaultResources.every((u) => resources.some((r) => r.name === u.name && r.weight === u.weight));
 
-const complete = (resources: readonly ResourceSpec[] = []) =>
-  resources.length === 0 ? usual : resources.map((r) => ({ name: r.name, weight: r.weight || 1 }));
+const withDefaults = (resources: readonly ResourceSpec[] = []) =>
+  resources.length === 0 ? defaultResources : resources.map((r) => ({ name: r.name, weight: r.weight || 1 }));
 
 function fitScoring({ scoringStrategy: s }: PluginArgs["NodeResourcesFit"]): FitScoring | undefined {
-  const resources = complete(s?.resources);
+  const resources = withDefaults(s?.resources);
   const type = (s?.type ?? "LeastAllocated") as FitScoring["type"];
-  if (type === usualFit.type && isUsual(resources)) return undefined;
+  if (type === defaultFit.type && isDefault(resources)) return undefined;
   return { type, resources, shape: curveOf(s?.requestedToCapacityRatio?.shape ?? []) };
 }
 
@@ -96,37 +95,37 @@ const mostFreeStorage: readonly ShapePoint[] = [
   { utilization: 100, score: 0 },
 ];
 
-/** `managed`: resources that extenders look after. */
-function profile(
+/** `managed` has the resources that only extenders check. */
+function newProfile(
   config: ProfileConfig,
   gates: FeatureGates,
   percentage: number,
-  own: ReadonlyMap<string, SchedulerPlugin>,
+  custom: ReadonlyMap<string, SchedulerPlugin>,
   managed: ReadonlySet<string> = new Set(),
 ): Profile {
   const args = <N extends keyof PluginArgs>(name: N) => (config.pluginConfig?.find((p) => p.name === name)?.args ?? {}) as PluginArgs[N];
-  const at = pluginsAt(config.plugins, (name, point) => extendsPoint(own.get(name), point) ?? isBuiltIn(name, point, gates));
-  const names = (point: Point) => new Set(at(point).map((p) => p.name));
+  const at = pluginsAt(config.plugins, (name, point) => extendsPoint(custom.get(name), point) ?? isBuiltIn(name, point, gates));
+  const names = (point: ExtensionPoint) => new Set(at(point).map((p) => p.name));
   const weights = new Map(at("score").map((p) => [p.name, p.weight]));
   const { ignoredResources = [], ignoredResourceGroups = [] } = args("NodeResourcesFit");
   const spread = args("PodTopologySpread");
   const affinity = args("InterPodAffinity");
   const preemption = args("DefaultPreemption");
-  const balanced = complete(args("NodeResourcesBalancedAllocation").resources);
+  const balanced = withDefaults(args("NodeResourcesBalancedAllocation").resources);
   const { shape = [] } = args("VolumeBinding");
-  const ownAt = Object.fromEntries(
-    points.map((point) => [
+  const customAt = Object.fromEntries(
+    extensionPoints.map((point) => [
       point,
-      at(point).flatMap(({ name, weight }) => (own.has(name) ? [{ name, weight, plugin: own.get(name)! }] : [])),
+      at(point).flatMap(({ name, weight }) => (custom.has(name) ? [{ name, weight, plugin: custom.get(name)! }] : [])),
     ]),
-  ) as unknown as Profile["own"];
+  ) as unknown as Profile["plugins"];
   return {
     schedulerName: config.schedulerName ?? "default-scheduler",
     gates,
     on: { preEnqueue: names("preEnqueue"), filter: names("filter"), postFilter: names("postFilter"), bind: names("bind") },
     weight: (plugin) => weights.get(plugin) ?? 0,
     fit: fitScoring(args("NodeResourcesFit")),
-    balanced: isUsual(balanced) ? undefined : balanced.map((r) => r.name),
+    balanced: isDefault(balanced) ? undefined : balanced.map((r) => r.name),
     scoresBalanceChange: gates.atLeast("1.36"),
     storageShape: gates.enabled("StorageCapacityScoring") ? curveOf(shape.length > 0 ? shape : mostFreeStorage) : undefined,
     ignores: (name) =>
@@ -134,45 +133,46 @@ function profile(
     addedAffinity: args("NodeAffinity").addedAffinity,
     defaultConstraints: spread.defaultingType === "List" ? (spread.defaultConstraints ?? []) : undefined,
     hardPodAffinityWeight: affinity.hardPodAffinityWeight ?? 1,
-    ignoresPreferredTermsOfOthers: affinity.ignorePreferredTermsOfExistingPods ?? false,
+    ignorePreferredTermsOfExistingPods: affinity.ignorePreferredTermsOfExistingPods ?? false,
     bindTimeout: args("VolumeBinding").bindTimeoutSeconds ?? 600,
     filterTimeout: parseDuration(args("DynamicResources").filterTimeout ?? "10s") / 1e6,
     bindingTimeout: parseDuration(args("DynamicResources").bindingTimeout ?? "10m") / 1e6,
     candidates: { percentage: preemption.minCandidateNodesPercentage ?? 10, absolute: preemption.minCandidateNodesAbsolute ?? 100 },
     percentageOfNodesToScore: config.percentageOfNodesToScore ?? percentage,
-    own: ownAt,
-    plain: points.every((point) => point === "preEnqueue" || point === "queueSort" || ownAt[point].length === 0),
+    plugins: customAt,
+    kernelOnly: extensionPoints.every((point) => point === "preEnqueue" || point === "queueSort" || customAt[point].length === 0),
   };
 }
 
-const extendsPoint = (plugin: SchedulerPlugin | undefined, point: Point) => plugin && typeof plugin[point] === "function";
+const extendsPoint = (plugin: SchedulerPlugin | undefined, point: ExtensionPoint) => plugin && typeof plugin[point] === "function";
 
-export const defaultProfile: Profile = profile({}, defaultGates, 0, new Map());
+export const defaultProfile: Profile = newProfile({}, defaultGates, 0, new Map());
 
-/** What to make plugins of, and with. */
-export interface Parts {
+export interface ProfileOptions {
   plugins: readonly PluginFactory[];
   handle: Handle;
   gates?: FeatureGates;
 }
 
 /**
- * The profiles of a configuration, by their schedulerName. Without `profiles` there is the default one, in which every
- * plugin of the user's takes part.
- * @throws {Error} with everything that is wrong
+ * Returns the profiles by schedulerName. Without `profiles`, the default profile runs all custom plugins.
+ * @throws {Error} with all validation errors
  */
-export function profilesOf(config: SchedulerConfiguration, { plugins, handle, gates = defaultGates }: Parts): ReadonlyMap<string, Profile> {
-  const unfit = configurationMisfits(config);
-  if (unfit.length > 0) throw new Error(unfit.join(", "));
+export function profilesOf(
+  config: SchedulerConfiguration,
+  { plugins, handle, gates = defaultGates }: ProfileOptions,
+): ReadonlyMap<string, Profile> {
+  const malformed = configurationSchemaErrors(config);
+  if (malformed.length > 0) throw new Error(malformed.join(", "));
   const all = { plugins: { multiPoint: { enabled: plugins.map(({ name }) => ({ name })) } } };
   const profiles: ProfileConfig[] = config.profiles?.length ? config.profiles : [all];
-  const made = profiles.map((p, i) => {
-    const asked = new Set(Object.values(p.plugins ?? {}).flatMap((set) => (set?.enabled ?? []).map((e) => e.name)));
+  const instances = profiles.map((p, i) => {
+    const enabled = new Set(Object.values(p.plugins ?? {}).flatMap((set) => (set?.enabled ?? []).map((e) => e.name)));
     const of = (name: string) => p.pluginConfig?.findIndex((c) => c.name === name) ?? -1;
     return new Map(
       plugins.map(({ name, create }) => {
         const n = of(name);
-        if (!asked.has(name)) return [name, {}] as const;
+        if (!enabled.has(name)) return [name, {}] as const;
         try {
           return [name, create(p.pluginConfig?.[n]?.args, handle)] as const;
         } catch (error) {
@@ -183,7 +183,7 @@ export function profilesOf(config: SchedulerConfiguration, { plugins, handle, ga
   });
   const errors = configurationErrors(
     { ...config, profiles },
-    made.map((own) => (name, point) => extendsPoint(own.get(name), point)),
+    instances.map((custom) => (name, point) => extendsPoint(custom.get(name), point)),
     gates,
   );
   if (errors.length > 0) throw new Error(errors.join(", "));
@@ -192,7 +192,7 @@ export function profilesOf(config: SchedulerConfiguration, { plugins, handle, ga
   );
   return new Map(
     profiles.map((p, i) => {
-      const compiled = profile(p, gates, config.percentageOfNodesToScore ?? 0, made[i]!, managed);
+      const compiled = newProfile(p, gates, config.percentageOfNodesToScore ?? 0, instances[i]!, managed);
       return [compiled.schedulerName, compiled];
     }),
   );

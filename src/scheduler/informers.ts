@@ -1,4 +1,4 @@
-// What the scheduler watches.
+// The informers that the scheduler uses.
 import type { FeatureGates } from "../api/features/gates.ts";
 import { hasTaintRules } from "../api/features/taint-rules.ts";
 import { volumeIndexes } from "../api/rules/volumes.ts";
@@ -28,7 +28,7 @@ import type { DeviceListers } from "./devices/inventory.ts";
 import type { GroupListers } from "./spread-constraints.ts";
 import type { StorageListers } from "./volumes.ts";
 
-export class Sources {
+export class SchedulerInformers {
   readonly nodes;
   readonly pods;
   readonly budgets;
@@ -44,7 +44,7 @@ export class Sources {
   readonly deviceClasses;
   readonly resourceSlices;
   readonly taintRules;
-  /** Who speaks for pods that go together. */
+  /** The sources of the selector for default spread constraints. */
   readonly #groups;
 
   constructor(informers: InformerFactory, gates: FeatureGates) {
@@ -104,7 +104,6 @@ export class Sources {
     };
   }
 
-  /** Resolves when all of it is known. */
   async synced(): Promise<void> {
     const placing = [this.nodes, this.pods, this.budgets, this.namespaces, ...Object.values(this.#groups)];
     const storage = [this.claims, this.volumes, this.classes, this.drivers, this.capacities, this.csiNodes, this.attachments];

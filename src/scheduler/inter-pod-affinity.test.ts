@@ -8,7 +8,7 @@ import { Cache } from "./cache.ts";
 import { Namespaces } from "./namespaces.ts";
 import { podInfo } from "./pod-info.ts";
 import { cluster, node, pod } from "./testing.ts";
-import { Topology, topologyRefusal } from "./topology.ts";
+import { Topology, topologyRejection } from "./topology.ts";
 
 type Term = coreV1.PodAffinityTerm;
 type Labels = Record<string, string> | undefined;
@@ -16,7 +16,7 @@ type Labels = Record<string, string> | undefined;
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution";
 
-/** Every pair of pods compared anew, from the definition of each field. */
+/** A reference implementation that compares every pair of pods. */
 class Oracle {
   readonly #nodes: readonly coreV1.Node[];
   readonly #pods: readonly coreV1.Pod[];
@@ -118,7 +118,7 @@ const somePod = fc.record({
 });
 
 describe("InterPodAffinity", () => {
-  test("rules out and scores nodes as comparing every two pods does, whatever came and went before", () => {
+  test("filters and scores like the reference, after any additions and removals", () => {
     fc.assert(
       fc.property(
         fc.array(fc.constantFrom("a", "b", undefined), { minLength: 1, maxLength: 6 }),
@@ -149,7 +149,7 @@ describe("InterPodAffinity", () => {
           const found = topology.rules(info);
           const oracle = new Oracle(all, there, incoming, { other: { team } });
           const at = all.map((n) => cache.node(n.metadata.name!)!);
-          expect(at.map((a) => topologyRefusal(found, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
+          expect(at.map((a) => topologyRejection(found, a)?.reason)).toEqual(all.map((n) => oracle.refusal(n)));
           expect(found?.scores ? [...found.scores(Int32Array.from(at, (a) => a.row))] : zones.map(() => 0)).toEqual(
             oracle.scores().map((score) => 2 * score),
           );
@@ -170,7 +170,7 @@ describe("InterPodAffinity", () => {
   const apart = (name: string): Partial<coreV1.PodSpec> => ({ affinity: { podAntiAffinity: { [REQUIRED]: [app(name)] } } });
   const zones = () => [node("a", { labels: { zone: "a" } }), node("b", { labels: { zone: "b" } }), node("without")];
 
-  test("keeps equal pods that come together apart, and tells the next one why it waits", async () => {
+  test("applies anti-affinity within a batch, and reports why the next pod is pending", async () => {
     await using c = await cluster(...zones().slice(0, 2));
     for (const name of ["db-0", "db-1"]) await c.create(labelled(name, { app: "db" }, apart("db")));
     expect([await c.bound("db-0"), await c.bound("db-1")].sort()).toEqual(["a", "b"]);
@@ -184,7 +184,7 @@ describe("InterPodAffinity", () => {
     expect(await c.bound("db-2")).toBe(free!);
   });
 
-  test("lets the first pod of a group go anywhere, and the others to it", async () => {
+  test("lets the first pod with affinity to itself go anywhere, and colocates the others", async () => {
     await using c = await cluster(...zones());
     for (let i = 0; i < 4; i++) await c.create(labelled(`p${i}`, { app: "web" }, near("web")));
     const at = await Promise.all([0, 1, 2, 3].map((i) => c.bound(`p${i}`)));
@@ -192,7 +192,7 @@ describe("InterPodAffinity", () => {
     expect(at[0]).not.toBe("without");
   });
 
-  test("waits for the pod that it wants to be near", async () => {
+  test("waits for a pod that matches its affinity", async () => {
     await using c = await cluster(...zones());
     await c.create(pod("client", { spec: near("server") }));
     expect((await c.refused("client")).message).toStartWith("0/3 nodes are available: 3 node(s) didn't match pod affinity rules.");
@@ -200,7 +200,7 @@ describe("InterPodAffinity", () => {
     expect(await c.bound("client")).toBe("b");
   });
 
-  test("respects what pods that run say of it, until they are gone", async () => {
+  test("respects the anti-affinity of existing pods until they are deleted", async () => {
     await using c = await cluster(...zones().slice(0, 1));
     await c.create(pod("loner", { spec: apart("web") }));
     await c.bound("loner");
@@ -222,7 +222,7 @@ describe("InterPodAffinity", () => {
     expect(await c.bound("client")).toBe("b");
   });
 
-  test("preempts the pod that it can't be beside, and no other", async () => {
+  test("preempts only the pod that matches its anti-affinity", async () => {
     await using c = await cluster(...zones().slice(0, 1));
     await c.create(labelled("web", { app: "web" }, { nodeName: "a" }));
     await c.create(labelled("bystander", { app: "other" }, { nodeName: "a" }));
@@ -232,7 +232,7 @@ describe("InterPodAffinity", () => {
     expect((await c.get("bystander")).metadata.deletionTimestamp).toBeUndefined();
   });
 
-  test("does not follow a pod that is only promised a place", async () => {
+  test("is not satisfied by a nominated pod", async () => {
     await using c = await cluster(node("a", { labels: { zone: "a" }, cpu: "1" }));
     await c.create(pod("old", { requests: { cpu: "1" }, spec: { nodeName: "a" } }));
     await until("it to be seen", () => c.api.drained);

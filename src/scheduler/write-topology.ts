@@ -1,25 +1,25 @@
-// Writes what other pods mean for a batch into the kernel's memory.
+// Writes a batch's affinity and spread terms into the kernel's memory.
 import * as L from "../../wasm/scheduler/layout.ts";
 import type { BatchTopology } from "./batch-terms.ts";
 import type { Columns } from "./columns.ts";
 
 let logarithms = new Float64Array(0);
 
-/** Math.log(n + 2), up to so many rows and one more. */
+/** A table of Math.log(n + 2), for n from 0 to rows + 1. */
 function logarithmsFor(rows: number): Float64Array {
   if (logarithms.length < rows + 2) logarithms = Float64Array.from({ length: 2 * rows + 2 }, (_, n) => Math.log(n + 2));
   return logarithms.subarray(0, rows + 2);
 }
 
-/** Returns where it stands. May replace the views of the columns. */
-export function placeTopology({ terms, mayBeFirst, needsAll, weights }: BatchTopology, columns: Columns): number {
+/** Returns the byte offset of the topology. May replace the views of `columns`. */
+export function writeTopology({ terms, mayBeFirst, needsAll, weights }: BatchTopology, columns: Columns): number {
   const rows = Math.ceil(columns.rows / 4) * 4;
   const shared = new Map<Int32Array, number>();
-  /** Rows beyond those that a table knows have no domain. */
+  /** Padding rows have no domain. */
   const byRow = (table: Int32Array) => {
     let at = shared.get(table);
     if (at === undefined) {
-      at = columns.take(rows * 4);
+      at = columns.allocate(rows * 4);
       columns.i32.fill(-1, at / 4, at / 4 + rows);
       columns.i32.set(table.subarray(0, rows), at / 4);
       shared.set(table, at);
@@ -27,18 +27,18 @@ export function placeTopology({ terms, mayBeFirst, needsAll, weights }: BatchTop
     return at;
   };
   const put = (values: ArrayLike<number>, length = values.length) => {
-    const at = columns.take(Math.max(1, length) * 4);
+    const at = columns.allocate(Math.max(1, length) * 4);
     columns.i32.set(values, at / 4);
     return at;
   };
   const words = terms.flatMap((t) => {
-    const list = t.kind === L.TERM_EVEN ? columns.take((t.size + 1) * 4) : put(t.list ?? []);
+    const list = t.kind === L.TERM_EVEN ? columns.allocate((t.size + 1) * 4) : put(t.list ?? []);
     return [t.kind, byRow(t.domains), put(t.counts), t.adds ? byRow(t.adds) : 0, t.value, list, t.list?.length ?? 0, t.size];
   });
   const logs = logarithmsFor(rows);
-  const logsAt = columns.take(logs.byteLength);
+  const logsAt = columns.allocate(logs.byteLength);
   columns.f64.set(logs, logsAt / 8);
-  const [base, sums] = [columns.take(rows * 4), columns.take(rows * 8)];
+  const [base, sums] = [columns.allocate(rows * 4), columns.allocate(rows * 8)];
   const flags = [mayBeFirst ? 1 : 0, needsAll ? 1 : 0, weights.spread, weights.affinity];
   return put([terms.length, base, sums, logsAt, ...flags, ...words]);
 }

@@ -2,20 +2,21 @@
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { claimsOf } from "../api/rules/pod-references.ts";
 import type { Lister } from "../client/store.ts";
-import type { PodKind } from "./pod-counts.ts";
+import type { PodMatcher } from "./pod-counts.ts";
 import { usesClaim } from "./volumes.ts";
 
 type Claim = coreV1.PersistentVolumeClaim;
 
-export const TAKEN = "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod";
+export const REASON_READ_WRITE_ONCE_POD =
+  "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod";
 
-export const exclusiveClaims = (pod: coreV1.Pod, claims: Lister<Claim>): Claim[] =>
+export const readWriteOncePodClaims = (pod: coreV1.Pod, claims: Lister<Claim>): Claim[] =>
   [...claimsOf(pod)].flatMap((name) => {
     const claim = claims.get(`${pod.metadata.namespace}/${name}`);
     return claim?.spec.accessModes?.includes("ReadWriteOncePod") ? [claim] : [];
   });
 
-export const usersOf = (claim: Claim): PodKind => ({
+export const usersOf = (claim: Claim): PodMatcher => ({
   key: JSON.stringify(["claim", claim.metadata.namespace, claim.metadata.name]),
   namespace: claim.metadata.namespace,
   matches: (pod) => usesClaim(pod, claim),

@@ -1,0 +1,244 @@
+// Acts on the result of a scheduling cycle: binds the pod, or reports the failure, preempts and requeues.
+import { isConflict, isNamespaceTerminating, isNotFound } from "../api/status.ts";
+import type { Clock } from "../client/clock.ts";
+import { type EventSink, referenceTo } from "../client/events.ts";
+import type { Logger } from "../platform/log.ts";
+import { Binder, Rejected } from "./binder.ts";
+import type { Cache } from "./cache.ts";
+import type { Attempt } from "./framework/plugin.ts";
+import type { ClusterEvent } from "./hints.ts";
+import type { Metrics } from "./metrics.ts";
+import type { NodeInfo } from "./node-info.ts";
+import type { Nominator } from "./nominator.ts";
+import { newAttempt, type PluginRunner } from "./plugin-runner.ts";
+import type { PodInfo } from "./pod-info.ts";
+import { type PodWrites, podKind } from "./pod-writes.ts";
+import { type Candidate, type Preemptions, pickOneNodeForPreemption } from "./preemption.ts";
+import type { QueuedPodInfo, SchedulingQueue } from "./queue.ts";
+import type { SchedulingFailure } from "./schedule-one.ts";
+
+export interface ResultHandlerOptions {
+  cache: Cache;
+  queue: SchedulingQueue;
+  nominator: Nominator;
+  preemptions: Preemptions;
+  pluginRunner: PluginRunner;
+  binder: Binder;
+  podWrites: PodWrites;
+  metrics: Metrics;
+  clock: Clock;
+  log: Logger;
+  /** Milliseconds for which a bound pod stays assumed without confirmation. */
+  assumedTtl: number;
+  /** Aborted when the scheduler stops. Errors that this causes are not reported on pods. */
+  end: AbortSignal;
+  recorderOf(info: PodInfo): EventSink;
+  /** Reports a change that may make other pods schedulable. */
+  event(event: ClusterEvent): void;
+  /** Wakes the scheduling loop. */
+  wake(): void;
+}
+
+/** In all methods, `began` is the `performance.now()` at which the attempt started. */
+export class ResultHandler {
+  readonly #options: ResultHandlerOptions;
+  readonly #writes = new Set<Promise<void>>();
+  #bindings = 0;
+
+  constructor(options: ResultHandlerOptions) {
+    this.#options = options;
+  }
+
+  /** Bindings under way. */
+  get bindings(): number {
+    return this.#bindings;
+  }
+
+  /** Waits for the writes under way. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#writes);
+  }
+
+  assumeAndBind(queued: QueuedPodInfo, at: NodeInfo, began: number, attempt?: Attempt): void {
+    this.#options.cache.assumePod(queued.info, at.name);
+    for (const { name, plugin } of attempt ? queued.info.profile.plugins.reserve : []) {
+      const why = plugin.reserve!(attempt!, at.name);
+      if (why === undefined) continue;
+      this.#unreserveAndForget(queued, at.name, attempt);
+      return this.reject(queued, began, new Rejected(name, why));
+    }
+    this.spawn(this.bindingCycle(queued, at.name, began, attempt));
+  }
+
+  handleSchedulingFailure(queued: QueuedPodInfo, failure: SchedulingFailure, began: number): void {
+    const { info } = queued;
+    const { why } = failure;
+    const candidate = failure.found?.length ? pickOneNodeForPreemption(failure.found) : undefined;
+    if (failure.underWay) {
+      // The deletion of its victims will requeue the pod.
+      this.#options.queue.reject(info.key, failure.plugins, this.#options.clock.elapsed());
+      return;
+    }
+    let nominated: string | null | undefined;
+    let freed = false;
+    if (candidate) nominated = candidate.nodeInfo.name;
+    else if (!failure.keep) {
+      freed = this.#options.nominator.remove(info.key);
+      if (freed || info.pod.status?.nominatedNodeName) nominated = null;
+    }
+    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - began);
+    this.#options.queue.reject(info.key, failure.plugins, this.#options.clock.elapsed());
+    if (candidate) this.#preempt(info, candidate);
+    // Removing the nomination frees capacity for other pods.
+    if (freed) this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+    this.#report(info, "Unschedulable", why ? `${failure.message} ${why}` : failure.message, nominated);
+  }
+
+  #preempt(info: PodInfo, candidate: Candidate): void {
+    this.#options.nominator.add(info, candidate.nodeInfo.name);
+    this.#options.metrics.preempted(candidate.victims.length);
+    this.#evict(info, candidate);
+  }
+
+  /** The pod keeps its PodScheduled condition, and needs no nomination: the cache counts it with what it asks for. */
+  handleResizeFailure({ info }: QueuedPodInfo, { plugins, message, why, found, underWay }: SchedulingFailure): void {
+    const { queue, clock, metrics } = this.#options;
+    queue.reject(info.key, plugins, clock.elapsed());
+    if (underWay) return;
+    const candidate = found?.[0];
+    if (candidate) {
+      this.#evict(info, candidate);
+      why = `preemption: found potential victims for pod resize on node ${candidate.nodeInfo.name}, preempting ${candidate.victims.length} victims`;
+    }
+    if (why) metrics.resizePreemption(candidate?.victims.length);
+    this.#warn(info, why ? `${message} ${why}` : message);
+  }
+
+  /** The resize fits, and the rest is up to the kubelet. */
+  async acceptResize(queued: QueuedPodInfo): Promise<void> {
+    const { queue, podWrites, clock, wake } = this.#options;
+    const { info } = queued;
+    const isWritten = await podWrites.evaluated(info);
+    if (this.#isReplaced(queued)) return;
+    // It may have been resized again meanwhile.
+    if (isWritten && queued.info.pod.metadata.generation === info.pod.metadata.generation) queue.done(info.key);
+    else queue.fail(info.key, clock.elapsed());
+    wake();
+  }
+
+  #evict(info: PodInfo, candidate: Candidate): void {
+    const { name } = candidate.nodeInfo;
+    this.#options.preemptions.begin(info, candidate);
+    for (const victim of candidate.victims)
+      this.spawn(
+        this.#options.podWrites.evict(victim, info, name).then((gone) => {
+          if (!gone) this.#options.preemptions.end(info.key);
+        }),
+      );
+    // Nominated pods of lower priority may no longer fit.
+    for (const other of this.#options.nominator.lowerPriorityNominatedPods(info, name)) {
+      this.#options.nominator.remove(other.key);
+      this.spawn(this.#options.podWrites.clearNomination(other));
+      this.#options.event({ resource: "pod", change: "removed", pod: other.pod });
+    }
+  }
+
+  /** A write that settled() waits for. */
+  spawn(write: Promise<void>): void {
+    this.#writes.add(write);
+    void write.finally(() => this.#writes.delete(write));
+  }
+
+  async bindingCycle(queued: QueuedPodInfo, node: string, began: number, attempt?: Attempt): Promise<void> {
+    const { info } = queued;
+    // The pod is assumed now, so it must not also count as nominated.
+    if (this.#options.nominator.remove(info.key, node)) this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+    if (Binder.needsPrepare(info)) {
+      // This does not count toward the limit on bindings, because a provisioner may take minutes.
+      const { binder, podWrites } = this.#options;
+      const at = this.#options.cache.node(node)?.node;
+      // Not awaited: `prepare` must reserve the pod's volumes before the next pod is placed.
+      const nominating =
+        info.profile.gates.enabled("NominatedNodeNameForExpectation") && binder.mayWait(info, at) && podWrites.nominate(info, node);
+      try {
+        await binder.prepare(info, at, node, attempt ?? newAttempt(info)).finally(() => nominating);
+      } catch (error) {
+        if (nominating && !this.#options.end.aborted && !this.#isReplaced(queued)) await podWrites.clearNomination(info);
+        this.#unreserveAndForget(queued, node, attempt);
+        if (this.#options.end.aborted || this.#isReplaced(queued)) return;
+        if (error instanceof Rejected) this.reject(queued, began, error);
+        else this.failed(queued, began, (error as Error).message);
+        this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+        return;
+      }
+    }
+    this.#bindings++;
+    try {
+      const extender = this.#options.pluginRunner.extendersFor(info.pod).find((e) => e.isBinder);
+      await this.#options.binder.bind(info, node, attempt, extender);
+      if (!this.#isReplaced(queued)) this.#bound(queued, node, began);
+      for (const { plugin } of attempt ? info.profile.plugins.postBind : []) plugin.postBind!(attempt!, node);
+    } catch (error) {
+      this.#unreserveAndForget(queued, node, attempt);
+      if (this.#isReplaced(queued)) return;
+      // The pod was deleted or is already bound. The informer will remove it from the queue.
+      if (isNotFound(error) || isConflict(error) || isNamespaceTerminating(error)) {
+        this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - began);
+        this.#options.log.info("Did not bind pod: it was deleted or is already bound", { pod: info.key, err: (error as Error).message }, 2);
+        this.#options.queue.fail(info.key, this.#options.clock.elapsed());
+      } else {
+        this.#options.log.error("Failed to bind pod; will retry", error, { pod: info.key, node });
+        this.failed(queued, began, `binding rejected: ${error instanceof Error ? error.message : String(error)}`);
+      }
+      this.#options.event({ resource: "pod", change: "removed", pod: info.pod });
+    } finally {
+      this.#bindings--;
+      this.#options.wake();
+    }
+  }
+
+  #bound({ info, firstSeen, attempts }: QueuedPodInfo, node: string, began: number): void {
+    const { namespace, name } = info.pod.metadata;
+    this.#options.cache.finishBinding(info.key, this.#options.clock.elapsed() + this.#options.assumedTtl);
+    this.#options.queue.done(info.key);
+    this.#options.metrics.attempt(info.profile.schedulerName, "scheduled", performance.now() - began);
+    this.#options.metrics.scheduled(this.#options.clock.elapsed() - firstSeen, attempts);
+    const message = `Successfully assigned ${namespace}/${name} to ${node}`;
+    this.#options.recorderOf(info).event(referenceTo(info.pod, podKind), "Normal", "Scheduled", message, { action: "Binding" });
+  }
+
+  /** The queue and the cache are keyed by name, and the pod may be recreated during a long binding. */
+  #isReplaced(queued: QueuedPodInfo): boolean {
+    return (this.#options.queue.get(queued.info.key) ?? queued) !== queued;
+  }
+
+  #unreserveAndForget(queued: QueuedPodInfo, node: string, attempt: Attempt | undefined): void {
+    const { info } = queued;
+    if (!this.#isReplaced(queued)) this.#options.cache.forgetPod(info.key);
+    for (const { plugin } of attempt ? info.profile.plugins.reserve : []) plugin.unreserve?.(attempt!, node);
+  }
+
+  /** Handles a plugin's rejection of the pod. */
+  reject({ info }: QueuedPodInfo, began: number, { plugin, message }: Rejected): void {
+    this.#options.metrics.attempt(info.profile.schedulerName, "unschedulable", performance.now() - began);
+    this.#options.queue.reject(info.key, new Set([plugin]), this.#options.clock.elapsed());
+    this.#report(info, "Unschedulable", message);
+  }
+
+  /** Handles an error in the attempt. */
+  failed({ info }: QueuedPodInfo, began: number, message: string): void {
+    this.#options.metrics.attempt(info.profile.schedulerName, "error", performance.now() - began);
+    this.#options.queue.fail(info.key, this.#options.clock.elapsed());
+    this.#report(info, "SchedulerError", message);
+  }
+
+  /** Records the failure in an event and in the PodScheduled condition. */
+  #report(info: PodInfo, reason: "Unschedulable" | "SchedulerError", message: string, nominated?: string | null): void {
+    this.#warn(info, message);
+    this.spawn(this.#options.podWrites.markUnscheduled(info, reason, message, nominated));
+  }
+
+  #warn(info: PodInfo, message: string): void {
+    this.#options.recorderOf(info).event(referenceTo(info.pod, podKind), "Warning", "FailedScheduling", message, { action: "Scheduling" });
+  }
+}

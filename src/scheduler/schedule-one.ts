@@ -1,0 +1,158 @@
+// Finds a node for a single pod, or diagnoses the failure and finds candidates for preemption.
+import type * as policyV1 from "../api/gen/policy/v1.ts";
+import type { Lister } from "../client/store.ts";
+import { Rejected } from "./binder.ts";
+import type { Cache } from "./cache.ts";
+import type { Cycle } from "./cycle.ts";
+import { asKubeletSees, diagnoseResize } from "./deferred-resize.ts";
+import { NAME as DEVICES } from "./devices/profile.ts";
+import { type Diagnosis, diagnose } from "./diagnosis.ts";
+import type { Attempt } from "./framework/plugin.ts";
+import type { NodeInfo } from "./node-info.ts";
+import type { Nominator } from "./nominator.ts";
+import { type PluginEvaluation, type PluginRunner, runFilterPlugins, runPlugin } from "./plugin-runner.ts";
+import type { PodInfo } from "./pod-info.ts";
+import { type Candidate, findCandidates, ineligibleToPreempt, type Preemptions } from "./preemption.ts";
+import { type Topology, topologyRejection } from "./topology.ts";
+import type { Volumes } from "./volumes.ts";
+
+/** The state and results of a pod's framework plugins and extenders. */
+export interface PluginRun {
+  attempt: Attempt;
+  evaluation: PluginEvaluation;
+}
+
+/** A diagnosis, with the result of PostFilter. */
+export interface SchedulingFailure extends Diagnosis {
+  found?: Candidate[];
+  why?: string;
+  /** Whether the pod keeps its nominated node. */
+  keep?: boolean;
+  underWay?: boolean;
+}
+
+export interface AlgorithmOptions {
+  cache: Cache;
+  cycle: Cycle;
+  topology: Topology;
+  volumes: Volumes;
+  pluginRunner: PluginRunner;
+  nominator: Nominator;
+  preemptions: Preemptions;
+  budgets: Lister<policyV1.PodDisruptionBudget>;
+  random: () => number;
+}
+
+export class SchedulingAlgorithm {
+  readonly #options: AlgorithmOptions;
+
+  constructor(options: AlgorithmOptions) {
+    this.#options = options;
+  }
+
+  /** Runs the framework plugins and extenders. Throws `Rejected` if a PreFilter plugin rejects the pod. */
+  async runPlugins(info: PodInfo, attempt: Attempt): Promise<PluginEvaluation> {
+    const { cache, cycle, pluginRunner: own } = this.#options;
+    for (const { name, plugin } of info.profile.plugins.preFilter) {
+      const why = await runPlugin(`PreFilter plugin ${JSON.stringify(name)}`, () => plugin.preFilter!(attempt));
+      if (why === undefined) continue;
+      const { why: more } = this.#preempt(info, { nodes: cache.size, candidates: [] }, () => undefined);
+      throw new Rejected(name, `0/${cache.size} nodes are available: ${why}.${more ? ` ${withDraMessage(info, more)}` : ""}`);
+    }
+    this.find(info);
+    return own.evaluate(info, attempt, cycle.feasible());
+  }
+
+  /** Counts pods nominated to nodes, of the same or higher priority, as if they were there. */
+  find(info: PodInfo): NodeInfo | undefined {
+    return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => this.#options.cycle.run([info], false)[0]);
+  }
+
+  /** Candidates for preemption that the extenders agree to. */
+  async callExtenders({ pod }: PodInfo, found: Candidate[]): Promise<Candidate[]> {
+    for (const extender of this.#options.pluginRunner.extendersFor(pod)) {
+      if (!extender.supportsPreemption || found.length === 0) continue;
+      const victims = new Map(found.map((c) => [c.nodeInfo.name, { pods: c.victims.map((v) => v.pod), violations: c.violations }]));
+      try {
+        const left = await extender.preempt(pod, victims);
+        found = found.flatMap((c) => {
+          const uids = left.get(c.nodeInfo.name);
+          return uids ? [{ ...c, victims: c.victims.filter((v) => uids.includes(v.pod.metadata.uid!)) }] : [];
+        });
+      } catch (error) {
+        if (!extender.ignorable) throw error;
+      }
+    }
+    return found;
+  }
+
+  /** Returns the best node, or why there is none. */
+  schedulePod(info: PodInfo, run?: PluginRun): NodeInfo | SchedulingFailure {
+    return this.#options.nominator.withNominatedPods(info, this.#options.cache, () => {
+      const [nodeInfo] = this.#options.cycle.run([info], false, run?.evaluation.results);
+      if (nodeInfo) return nodeInfo;
+      const topology = this.#options.topology.rules(info);
+      const volumes = info.hasClaims ? this.#options.volumes.needs(info.pod, info.profile.on.filter) : undefined;
+      const own = run?.evaluation.rejected;
+      const limits = info.hasClaims ? this.#options.volumes.limits(info.pod, info.profile) : undefined;
+      const diagnosis = diagnose(info, this.#options.cache, { volumes, limits, topology, pluginRejections: own });
+      // Upstream's DynamicResources has no cycle state then, and fails PostFilter with this error before preemption.
+      if (diagnosis.failedPreFilter && info.profile.on.postFilter.has(DEVICES)) return { ...diagnosis, why: "not found", keep: true };
+      const otherFilters = (node: NodeInfo) =>
+        limits?.(node) ??
+        volumes?.rejection(node.node!) ??
+        topologyRejection(topology, node)?.reason ??
+        (run && runFilterPlugins(info, run.attempt, node)?.reasons.join(", "));
+      const outcome = { ...diagnosis, ...this.#preempt(info, diagnosis, otherFilters) };
+      // The plugin does not run for a pod without claims, so add upstream's message for it here.
+      if (outcome.why && !info.profile.plugins.postFilter.some(({ name }) => name === DEVICES))
+        outcome.why = withDraMessage(info, outcome.why);
+      return outcome;
+    });
+  }
+
+  /** Returns why a deferred resize does not fit, with candidates for preemption, or undefined if it fits. */
+  evaluateResize(info: PodInfo): SchedulingFailure | undefined {
+    const { cache, nominator } = this.#options;
+    const name = info.pod.spec.nodeName!;
+    const nodeInfo = cache.node(name);
+    if (!nodeInfo?.node) return { nodes: 0, plugins: new Set(["NodeName"]), message: `node "${name}" not found`, candidates: [] };
+    return asKubeletSees(info, nodeInfo, cache, () =>
+      nominator.withNominatedPods(info, cache, () => {
+        const diagnosis = diagnoseResize(info, nodeInfo, cache);
+        return diagnosis && { ...diagnosis, ...this.#preempt(info, diagnosis, () => undefined) };
+      }),
+    );
+  }
+
+  /** Runs the PostFilter plugins, and adds their messages to `outcome`. */
+  async postFilter({ profile }: PodInfo, { attempt, evaluation }: PluginRun, outcome: SchedulingFailure): Promise<void> {
+    if (outcome.failedPreFilter) return;
+    const refused = new Map([...evaluation.rejected].map(([node, r]) => [node.name, r.reasons.join(", ")]));
+    for (const { name, plugin } of profile.plugins.postFilter) {
+      const message = await plugin.postFilter!(attempt, refused);
+      if (message === undefined) continue;
+      const { why } = outcome;
+      // DynamicResources comes before DefaultPreemption in upstream's order.
+      outcome.why = !why ? message : name === DEVICES ? `${message}, ${why}` : `${why}, ${message}`;
+    }
+  }
+
+  /** Finds candidates for preemption, or the reason why there are none. */
+  #preempt(
+    info: PodInfo,
+    { nodes, candidates }: Pick<Diagnosis, "nodes" | "candidates">,
+    otherFilters: (nodeInfo: NodeInfo) => string | undefined,
+  ): Partial<SchedulingFailure> {
+    if (nodes === 0 || !info.profile.on.postFilter.has("DefaultPreemption")) return {};
+    if (this.#options.preemptions.isUnderWay(info.key)) return { underWay: true };
+    const why = ineligibleToPreempt(info, candidates);
+    if (why) return { why, keep: true };
+    const found = findCandidates(info, candidates, this.#options.cache, this.#options.budgets.list(), otherFilters, this.#options.random);
+    return typeof found === "string" ? { why: found } : { found };
+  }
+}
+
+/** Before 1.37, upstream prefixes preemption's message with that of DynamicResources. */
+const withDraMessage = ({ profile }: PodInfo, why: string) =>
+  profile.on.postFilter.has(DEVICES) && !profile.gates.atLeast("1.37") ? `no new claims to deallocate, ${why}` : why;
