@@ -13,6 +13,8 @@ const entries: readonly string[] = ["main.ts", ...threadFiles].map((file) => joi
 const bytecodeFlags: readonly string[] = ["--minify-syntax", "--minify-whitespace", "--bytecode", "--format=esm", "--splitting"];
 /** See `ownSettings` of src/platform/program.ts. */
 const noAutoloadFlags: readonly string[] = ["--no-compile-autoload-dotenv", "--no-compile-autoload-bunfig"];
+/** For the imports of a user's scheduler plugin. */
+const resolverFlags: readonly string[] = ["--compile-autoload-package-json", "--compile-autoload-tsconfig"];
 /** src/platform/cbor-environment.ts disables it, and its loader would put the path of this checkout into the executable. */
 const WITHOUT_ADDON = "--external=cbor-extract";
 
@@ -31,7 +33,7 @@ export interface CompileOptions {
 /** Throws with the end of the compiler's output if it fails. */
 export async function compile(file: string, { root = sourceFile(".."), target }: CompileOptions = {}): Promise<void> {
   const cross = target ? [`--target=bun-${target.platform}`, `--compile-executable-path=${target.bun}`] : [];
-  const flags = ["--compile", ...bytecodeFlags, ...noAutoloadFlags, WITHOUT_ADDON, ...cross, "--outfile", file];
+  const flags = ["--compile", ...bytecodeFlags, ...noAutoloadFlags, ...resolverFlags, WITHOUT_ADDON, ...cross, "--outfile", file];
   // The result must not depend on which program happened to run kubun first.
   const env = { ...process.env, NODE_ENV: undefined, BUN_OPTIONS: undefined };
   const { code, stdout, stderr } = await run([process.execPath, "build", ...entries, ...flags], { cwd: root, env });
