@@ -60,6 +60,7 @@ const runtimeIndependent: readonly string[] = [
   "deno",
   "docs",
   "example-suites",
+  "first-run",
   "flannel",
   "go-clients",
   "health",
@@ -134,7 +135,7 @@ function e2eJobs(file: string, { isExhaustive, runtime, store }: Selection): Job
       tier: "e2e",
       files: [file],
       env: { KUBUN_E2E_RUNTIME: variant.runtime, KUBUN_E2E_STORE: variant.store },
-      isOnline: name === "install" || name === "release",
+      isOnline: ["first-run", "install", "release"].includes(name),
       cpu: name === "soak" ? "all" : highlyAvailable.includes(name) ? "first" : "shared",
     }));
 }

@@ -8,6 +8,7 @@ import { findProcesses } from "../../src/cluster/processes/find.ts";
 import { exhaustive, lacks, type Need } from "../../src/testing/needs.ts";
 import { copyCheckout } from "./support/checkout.ts";
 import { ok, run, TestCluster, until } from "./support/cluster.ts";
+import { visitConsole } from "./support/console.ts";
 import { machineState } from "./support/machine.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
@@ -35,6 +36,21 @@ beforeAll(async () => {
   copyFileSync(join(scratch, packed!.filename), file);
 });
 
+const SPAWN_BUN = `for (const program of ["bun", "node", process.execPath])
+  Bun.spawnSync([program, "-e", "console.log(6 * 7)"], { env: { PATH: process.env.PATH }, stdout: "inherit" })`;
+
+/** Writes a scheduler plugin that imports an npm package, and returns its path. */
+function writePlugin(dir: string): string {
+  mkdirSync(join(dir, "node_modules/reasons"), { recursive: true });
+  writeFileSync(join(dir, "node_modules/reasons/package.json"), '{ "exports": "./all.mjs" }');
+  writeFileSync(join(dir, "node_modules/reasons/all.mjs"), 'export default "reason from a package"');
+  writeFileSync(
+    join(dir, "plugin.ts"),
+    'import reason from "reasons"; export default { name: "None", create: () => ({ filter: () => reason }) }',
+  );
+  return join(dir, "plugin.ts");
+}
+
 /** The README's example on a cluster that `program` starts, where there is no network to fetch anything from. */
 async function runExample(program: readonly string[], examples: string, machine: OwnMachine, flags: string[] = []): Promise<void> {
   let id = "";
@@ -53,6 +69,14 @@ async function runExample(program: readonly string[], examples: string, machine:
     const page = await cluster.kubectl(["get", "--raw", "/console/"], { kubectl });
     const script = /src="\.\/([^"]+)"/.exec(page)?.[1];
     expect((await cluster.kubectl(["get", "--raw", `/console/${script}`], { kubectl })).length).toBeGreaterThan(10_000);
+    expect(await machine.ok(["readlink", `/proc/${cluster.state.pid}/exe`])).toEndWith("/kubun\n");
+    await visitConsole(machine, [...program, "console", `--data-dir=${cluster.dataDir}`]);
+    expect(await cluster.kubectl(["exec", "deployment/hello", "--", "bun", "-e", SPAWN_BUN], { kubectl })).toBe("42\n42\n42\n");
+    const plugin = writePlugin(join(cluster.dir, "plugin"));
+    const explain = ["explain-scheduling", `--kubeconfig=${cluster.kubeconfig}`, "-f", "-", `--plugin=${plugin}`];
+    const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "p" }, spec: { containers: [{ name: "c", image: "x" }] } };
+    const explained = await cluster.kubun(explain, { stdin: JSON.stringify(pod) });
+    expect(explained.stdout + explained.stderr).toContain("reason from a package");
     if (flags.includes("--flannel-backend=udp")) {
       // Pods' packets to a subnet that no node has come to the backend's thread, which answers.
       const subnet = cluster.state.podCidr.replace(/\d+\.\d+\/.*/, "200.2");
@@ -100,6 +124,7 @@ for (const { title, install, start, needs = [] } of sources)
     const dir = join(scratch, title.replaceAll(/\W/g, "-"));
     mkdirSync(dir);
     await ok(install, { cwd: dir, env, timeout: 280_000 });
+    expect(existsSync(join(dir, "node_modules/kubun/proto/kubun/cluster/v1/cluster.proto"))).toBe(true);
     if (install[0] === "npm") await useOnNode(dir);
     await using machine = await OwnMachine.boot();
     await runExample(["env", "-C", dir, ...start], join(dir, "node_modules/kubun/examples"), machine);
@@ -151,6 +176,8 @@ describe("npm run build", () => {
     await ok(["cp", "-r", join(root, "examples"), dir]);
     // Another project's, which is not kubun's to run.
     writeFileSync(join(dir, "bunfig.toml"), 'preload = ["./missing.js"]\n');
+    for (const name of ["package.json", "tsconfig.json"]) writeFileSync(join(dir, name), "{ broken");
+    expect(await run(["./kubun", "version"], { cwd: dir })).toMatchObject({ code: 0, stderr: "" });
     await using machine = await OwnMachine.boot();
     for (const sources of [checkout, root]) await machine.ok(["mount", "-t", "tmpfs", "none", sources]);
     const clean = ["env", "-i", "-C", dir, "PATH=/usr/sbin:/usr/bin:/sbin:/bin", `HOME=${dir}`];

@@ -2,35 +2,11 @@
 import { expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { program, until } from "./support/cluster.ts";
-import { OwnMachine } from "./support/own-machine.ts";
+import { bootWithOpenRc } from "./support/openrc.ts";
 import { kubectlOnPath } from "./support/tools.ts";
 
-/** Stands in for OpenRC's command: it runs what a unit's script says. */
-const RC_SERVICE = `#!/bin/sh
-pid=/run/$1.pid
-runs() { [ -s $pid ] && grep -q '^State:.[^Z]' "/proc/$(cat $pid)/status" 2>/dev/null; }
-stop() { if runs; then kill "$(cat $pid)"; fi; while runs; do sleep 0.05; done; rm -f $pid; }
-case $2 in
-  status) runs ;;
-  stop) stop ;;
-  restart)
-    stop
-    . /etc/init.d/$1
-    cd "$directory" && setsid $command $command_args >>"$output_log" 2>&1 </dev/null &
-    echo $! >$pid ;;
-esac
-`;
-
-/** A machine that OpenRC runs, whose folders can be changed without a trace on this one. */
 const PREPARE = `
-for folder in etc usr/local; do
-  mkdir -p /run/changed/$folder /run/work/$folder
-  mount -t overlay -o lowerdir=/$folder,upperdir=/run/changed/$folder,workdir=/run/work/$folder overlay /$folder
-done
-for folder in /var/lib /var/log; do mount -t tmpfs tmpfs $folder; done
-mkdir -p /run/openrc /run/bin /run/net.d /run/home /etc/init.d /etc/runlevels/default
-printf %s "$1" >/run/bin/rc-service
-chmod +x /run/bin/rc-service
+mkdir /run/net.d /run/home
 # As the administrator of separate components does. Otherwise the ptp plugin would, for good.
 echo 1 >/proc/sys/net/ipv4/ip_forward
 cat >/run/net.d/10-pods.conflist <<END
@@ -52,8 +28,8 @@ ps -eo stat=,comm= | grep -v '^Z' | sed 's/^[^ ]* *//' | grep -v '^\\(ps\\|sed\\
 const isShared = (line: string) => line.includes("route_localnet") || line === "sysctls.json";
 
 test("a node's services leave nothing behind when they are uninstalled", async () => {
-  await using machine = await OwnMachine.boot();
-  await machine.ok(["sh", "-ec", PREPARE, "sh", RC_SERVICE]);
+  await using machine = await bootWithOpenRc();
+  await machine.ok(["sh", "-ec", PREPARE]);
   const env = { PATH: `/run/bin:${process.env.PATH}`, KUBECONFIG: "/run/cluster/admin.kubeconfig", HOME: "/run/home" };
   const kubun = (...args: string[]) => machine.ok([...program, ...args], { env });
   const kubectl = (...args: string[]) => machine.ok([kubectlOnPath(), ...args], { env });

@@ -53,9 +53,9 @@ export class OwnMachine implements AsyncDisposable {
     return new OwnMachine(child, pid);
   }
 
-  /** The command that runs this one on the machine. */
-  inside(command: readonly string[]): string[] {
-    return ["nsenter", `--target=${this.#pid}`, "--mount", "--net", "--pid", "--uts", `--wdns=${process.cwd()}`, "--", ...command];
+  /** The command that runs this one on the machine, or in some of its namespaces. */
+  inside(command: readonly string[], namespaces: readonly string[] = ["mount", "net", "pid", "uts"]): string[] {
+    return ["nsenter", `--target=${this.#pid}`, ...namespaces.map((name) => `--${name}`), `--wdns=${process.cwd()}`, "--", ...command];
   }
 
   /** Runs a program there to its end. */

@@ -1,0 +1,13 @@
+// `bun console-visit.ts SIGN-IN-URL`: uses the console of a cluster that runs examples/hello.
+// A program of its own, because Chromium has to be in the network namespace of that cluster.
+import { userOf } from "../../../src/console/testing/user.ts";
+import { openPage } from "../../../src/testing/chromium.ts";
+
+await using page = await openPage(process.argv[2]!, ["--window-size=1280,800"]);
+const user = userOf(page);
+await user.loaded();
+await user.go("#/pods");
+await page.shows("hello-", 60_000);
+// The editor is a script that the page loads on demand.
+await user.go("#/deployments.apps/default/hello/yaml");
+await page.shows("apiVersion: apps/v1", 60_000);
