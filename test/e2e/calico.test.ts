@@ -1,7 +1,9 @@
 // A cluster of three nodes whose pods reach each other by Calico's routes.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
+import { containerdContainers, lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
+import { BOX, buildBox } from "./support/images.ts";
 import { OwnMachine } from "./support/own-machine.ts";
 import { root } from "./support/tools.ts";
 
@@ -159,4 +161,13 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
     await machine.ok(["kill", "-9", String(cluster.state.pid)]);
   }
   expect(await look(machine)).toBe(before);
+});
+
+test.skipIf(lacks(...containerdContainers))("on containerd, down removes pods through the CNI plugins", async () => {
+  await using machine = await OwnMachine.boot();
+  await using cluster = await TestCluster.up(["--network=calico", "--runtime=containerd"], { machine });
+  await buildBox(cluster);
+  await cluster.kubectl(["run", "p", `--image=${BOX}`, "--command", "--", "sleep", "1000"]);
+  await cluster.kubectl(["wait", "--for=condition=Ready", "pod/p", "--timeout=120s"]);
+  expect(await cluster.kubun(["down", "--grace-period=1", `--data-dir=${cluster.dataDir}`])).toMatchObject({ code: 0, stderr: "" });
 });

@@ -104,9 +104,6 @@ async function startComponents(
   });
   // The embedded runtime opens host ports itself.
   const ports = settings.runtime === "containerd" ? await import("../../runtime/cni/hostport.ts") : undefined;
-  const programs = ports
-    ? new Map([...(network.programs ?? []), [ports.hostPortPlugin.type, ports.hostPortProgram(host.id)]])
-    : network.programs;
   const cniConfDir = cniConfDirOf(host);
   const connectPods = () => writeCniConfig(cniConfDir, [...network.plugins(), ...(ports ? [ports.hostPortPlugin] : [])]);
   // Without a pod network of ours, the user's plugin writes the CNI configuration and enforces policies.
@@ -120,7 +117,7 @@ async function startComponents(
     nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
     makeRuntime(
       { ...host, clusterId: host.id, cniConfDir, runtime: settings.runtime, externalEndpoint: settings.runtimeEndpoint },
-      programs,
+      network.programs,
       // The kubelet is there before the runtime, and so its pods, start.
       (containerId) => kubelet.expectEnd(containerId),
     ),

@@ -72,12 +72,13 @@ export async function makeRuntime(
     const paths = containerdPaths(spec);
     const netnsDir = containerdNetnsDir(paths);
     const command = (socket: string) => selfCommand("calico", "cni", `--socket=${socket}`);
-    const programs = cniPrograms && { ownPlugins: { dir, programs: cniPrograms, command } };
+    const { hostPortPlugin, hostPortProgram } = await import("../../runtime/cni/hostport.ts");
+    const programs = new Map([...(cniPrograms ?? []), [hostPortPlugin.type, hostPortProgram(spec.clusterId)]]);
     return {
       kind: "containerd",
       endpoint: paths.socket,
       netnsDir,
-      component: new Containerd({ ...paths, ...cni(netnsDir), ...programs }, ended),
+      component: new Containerd({ ...paths, ...cni(netnsDir), ownPlugins: { dir, programs, command } }, ended),
     };
   }
   const { EmbeddedRuntime } = await import("../../runtime/mod.ts");
