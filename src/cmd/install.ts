@@ -10,7 +10,6 @@ import { fetchStatus } from "../cluster/processes/status-socket.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
 import { shareNewFiles, writeDurable } from "../platform/files.ts";
 import { isExecutable } from "../platform/program.ts";
-import { isDeno } from "../platform/runtime/runtime.ts";
 import { readTextFile } from "../platform/text-file.ts";
 import { installPackages, packagesByCommand } from "./doctor/packages.ts";
 import { copySelf } from "./executable/compile.ts";
@@ -155,7 +154,6 @@ export default command({
   passesOn: true,
   words: () => services.map(({ name }) => name).filter((name) => !name.includes(" ")),
   async run({ root, init: wanted, start }, words) {
-    if (isDeno) throw new UsageError("services need Bun, and this is Deno: 'npm run kubun -- install'");
     if (root === "" && process.getuid?.() !== 0) throw needsRoot("managing services needs root");
     // Other users have to reach the program, and the owner the kubeconfig.
     shareNewFiles();

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { examineFiles, examineRunning } from "../cluster/health/examine.ts";
+import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { isRunning } from "../cluster/model/data-dir.ts";
 import { type Problem, problem } from "../cluster/model/problems.ts";
 import { remedy, startRemedy } from "../cluster/model/remedy.ts";
@@ -19,7 +20,8 @@ const mib = (bytes: number) => `${(bytes / 1024 / 1024).toFixed(0)} MiB`;
 /** The processes share most of Bun's pages, so a sum of resident sizes would be far too high. */
 const memoryOf = (c: ComponentStatus): number => c.proportionalMemory ?? c.memory;
 
-function render(s: ClusterStatus, name: string | undefined): string {
+function render(s: ClusterStatus, cluster: ClusterFile): string {
+  const { name } = cluster;
   const components = [
     ["COMPONENT", "NODE", "HEALTH", "VERSION", "ADDRESS", "PID", "MEMORY"],
     ...s.components.map((c) => [
@@ -42,7 +44,7 @@ function render(s: ClusterStatus, name: string | undefined): string {
   ];
   const processes = new Map(s.components.filter((c) => c.pid > 0).map((c) => [c.pid, memoryOf(c)]));
   const total = [...processes.values()].reduce((a, b) => a + b, 0);
-  return `cluster ${name ? `${name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}: ${s.starting ? "starting" : s.ready ? "ready" : "not ready"}, ${mib(total)} in ${processes.size} process${processes.size === 1 ? "" : "es"}\n${s.server ? consoleLine(s.server) : ""}\n${columns(components)}\n${s.members ? `\n${columns(members)}\n` : ""}${s.nodes.length ? `\n${columns(nodes)}\n` : ""}`;
+  return `cluster ${name ? `${name} (${s.id})` : s.id}${s.server ? ` at ${s.server}` : ""}: ${s.starting ? "starting" : s.ready ? "ready" : "not ready"}, ${mib(total)} in ${processes.size} process${processes.size === 1 ? "" : "es"}\n${consoleLine(cluster, s.server)}\n${columns(components)}\n${s.members ? `\n${columns(members)}\n` : ""}${s.nodes.length ? `\n${columns(nodes)}\n` : ""}`;
 }
 
 const renderProblems = (problems: readonly Problem[]): string =>
@@ -88,7 +90,7 @@ export default command({
         ...examineFiles(dir, cluster),
       ]);
     const problems = status.problems.length > 0 ? `\n${renderProblems(status.problems)}` : "";
-    process.stdout.write(values.output === "json" ? json({ name: cluster.name, ...status }) : render(status, cluster.name) + problems);
+    process.stdout.write(values.output === "json" ? json({ name: cluster.name, ...status }) : render(status, cluster) + problems);
     return status.ready ? 0 : 1;
   },
 });

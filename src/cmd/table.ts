@@ -90,6 +90,7 @@ export const groups: readonly { readonly title: string; readonly rows: readonly 
       },
       {
         name: "install",
+        needsBun: true,
         summary: "Installs or upgrades a cluster or a component as a service that starts at boot",
         load: async () => (await import("./install.ts")).default,
       },

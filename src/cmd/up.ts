@@ -13,7 +13,6 @@ import { checkNetwork, checkWireGuard, networkSettings } from "../cluster/model/
 import { isRoot } from "../cluster/model/owner.ts";
 import { remedy } from "../cluster/model/remedy.ts";
 import { checkChanges } from "../cluster/model/setting-changes.ts";
-import { isEnabled } from "../cluster/model/spec.ts";
 import type { UpOptions } from "../cluster/model/up-options.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { isRootless } from "../cluster/model/user.ts";
@@ -54,7 +53,7 @@ async function hint(kubeconfig: string, dataDir: string): Promise<string> {
   const dir = new DataDir(dataDir);
   const cluster = dir.read()!;
   const next = cluster.network?.name === "none" && cluster.runtime !== "none" ? noNetwork(cluster) : "";
-  return `\n${next}${versionHint(cluster)}${isEnabled(cluster, "console") ? consoleLine(cluster.server!) : ""}${await connectKubectl(dir, kubeconfig)}`;
+  return `\n${next}${versionHint(cluster)}${consoleLine(cluster)}${await connectKubectl(dir, kubeconfig)}`;
 }
 
 function checkRuntimeAndUser(options: UpOptions): void {

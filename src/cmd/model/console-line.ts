@@ -1,3 +1,8 @@
+import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
-/** Where a cluster's web console is, as `up` and `status` print it. */
-export const consoleLine = (server: string): string => `Web console: ${server}/console/ (${remedy("console")} opens it signed in)\n`;
+import { isEnabled } from "../../cluster/model/spec.ts";
+import { isDeno } from "../../platform/runtime/name.ts";
+
+/** Where a cluster's web console is, as `up` and `status` print it. Empty if there is none. */
+export const consoleLine = (cluster: ClusterFile, server = cluster.server): string =>
+  server && !isDeno && isEnabled(cluster, "console") ? `Web console: ${server}/console/ (${remedy("console")} opens it signed in)\n` : "";
