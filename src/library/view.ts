@@ -2,8 +2,7 @@ import { kindOf } from "../api/kinds/mod.ts";
 import { type KubeObject, parseApiVersion } from "../api/object.ts";
 import { StatusError } from "../api/status.ts";
 import { ApiServer } from "../apiserver/mod.ts";
-import type { StoreClient } from "../client/etcd.ts";
-import { newKeys, privatePem, publicPem } from "../platform/crypto/certificate.ts";
+import { newKeys, publicPem } from "../platform/crypto/certificate.ts";
 import { MemoryStore } from "../store/memory.ts";
 
 const viewer = { name: "viewer", groups: ["system:masters", "system:authenticated"] };
@@ -30,13 +29,31 @@ function keyOf({ apiVersion = "", kind = "", metadata }: KubeObject, definitions
   return `/registry/${collection}/${metadata.namespace ? `${metadata.namespace}/` : ""}${metadata.name}`;
 }
 
-async function fill(store: StoreClient, objects: readonly KubeObject[]): Promise<void> {
-  const definitions = objects.filter(isDefinition);
-  for (const object of objects) {
-    const { resourceVersion: _, ...metadata } = object.metadata;
-    const value = Buffer.from(JSON.stringify({ ...object, metadata }));
-    await store.txn([], [{ type: "put", key: Buffer.from(keyOf(object, definitions)), value }]);
-  }
+async function start(objects: ReadonlyMap<string, Buffer>): Promise<ApiServer> {
+  const store = new MemoryStore().client();
+  for (const [key, value] of objects) await store.txn([], [{ type: "put", key: Buffer.from(key), value }]);
+  const keys = newKeys();
+  const api = new ApiServer({
+    store,
+    listen: [],
+    tls: { cert: "", key: "", clientCa: "" },
+    serviceAccount: {
+      issuer: "https://kubernetes.default.svc",
+      // workerd cannot read the SEC 1 form.
+      signingKeyPem: String(keys.privateKey.export({ type: "pkcs8", format: "pem" })),
+      publicKeysPem: [publicPem(keys.publicKey)],
+    },
+    serviceCidr: "10.96.0.0/16",
+    // It keeps no lease of its own among the objects, and an edge function may not ask for its host's name.
+    featureGates: { APIServerIdentity: false },
+  });
+  await api.start();
+  return api;
+}
+
+function encode(object: KubeObject): Buffer {
+  const { resourceVersion: _, ...metadata } = object.metadata;
+  return Buffer.from(JSON.stringify({ ...object, metadata }));
 }
 
 /**
@@ -46,27 +63,16 @@ async function fill(store: StoreClient, objects: readonly KubeObject[]): Promise
  * @param objects as `kubectl get KINDS -A -o json` prints them in `items`
  */
 export async function view(objects: readonly KubeObject[]): Promise<(request: Request) => Promise<Response>> {
-  const store = new MemoryStore();
-  await fill(store.client(), objects);
-  const keys = newKeys();
-  const api = new ApiServer({
-    store: store.client(),
-    listen: [],
-    tls: { cert: "", key: "", clientCa: "" },
-    serviceAccount: {
-      issuer: "https://kubernetes.default.svc",
-      signingKeyPem: privatePem(keys.privateKey),
-      publicKeysPem: [publicPem(keys.publicKey)],
-    },
-    serviceCidr: "10.96.0.0/16",
-    // It keeps no lease of its own among the objects, and an edge function may not ask for its host's name.
-    featureGates: { APIServerIdentity: false },
-  });
-  await api.start();
+  const definitions = objects.filter(isDefinition);
+  const stored = new Map(objects.map((object) => [keyOf(object, definitions), encode(object)]));
+  let started: Promise<ApiServer> | undefined;
   return async ({ method, url, headers, signal }) => {
     try {
       if (method !== "GET" && method !== "HEAD") throw refusal(method);
       const { pathname, search } = new URL(url);
+      // workerd allows no timers and no random numbers before the first request.
+      started ??= start(stored);
+      const api = await started;
       return await api.fetchAs(viewer, `http://apiserver${pathname}${search}`, { method, headers, signal });
     } catch (error) {
       if (!(error instanceof StatusError)) throw error;
