@@ -7,7 +7,7 @@ import { ok } from "../../test/e2e/support/cluster.ts";
 import { prepareSuites } from "../../test/e2e/support/example-suites.ts";
 import { prepareClients } from "../../test/e2e/support/go-clients.ts";
 import { fetchReleasePackages, releaseInHistory, releases } from "../../test/e2e/support/release.ts";
-import { helm, kubectl135, onDeno, pythonClient, root } from "../../test/e2e/support/tools.ts";
+import { grpcWeb, helm, kubectl135, onDeno, pythonClient, root, workerd } from "../../test/e2e/support/tools.ts";
 import { downloadDirectory, upstream } from "../../test/e2e/support/upstream.ts";
 import { machinePackages, testPackages } from "../debian.ts";
 import type { Job } from "./plan.ts";
@@ -24,12 +24,12 @@ async function fetchUpstream(isRequired: boolean): Promise<void> {
   });
 }
 
-/** An S3 server from conda-forge, where micromamba is installed. */
-async function fetchMinio(): Promise<void> {
-  if (Bun.which("minio") || !Bun.which("micromamba")) return;
-  const dir = join(root, ".cache/tools/minio");
-  if (!existsSync(join(dir, "bin/minio")))
-    await ok(["micromamba", "create", "-y", "-p", dir, "-c", "conda-forge", "minio-server"], { timeout: 900_000 });
+/** Puts a program from conda-forge on PATH, where micromamba is installed. */
+async function fetchProgram(program: string, condaPackage: string): Promise<void> {
+  if (Bun.which(program) || !Bun.which("micromamba")) return;
+  const dir = join(root, ".cache/tools", program);
+  if (!existsSync(join(dir, "bin", program)))
+    await ok(["micromamba", "create", "-y", "-p", dir, "-c", "conda-forge", condaPackage], { timeout: 900_000 });
   process.env.PATH = `${process.env.PATH}:${join(dir, "bin")}`;
 }
 
@@ -44,9 +44,14 @@ export async function prepare(jobs: readonly Job[], isExhaustive: boolean): Prom
   helm();
   onDeno();
   if (e2e.includes("test/e2e/clients.test.ts")) pythonClient();
+  if (e2e.includes("test/e2e/edge.test.ts")) workerd();
+  if (e2e.includes("test/e2e/grpc-clients.test.ts")) {
+    grpcWeb();
+    await fetchProgram("grpcurl", "grpcurl").catch((error: Error) => console.log(`Failed to download grpcurl: ${error.message}`));
+  }
   for (const commit of Object.values(releases)) if (!unmet(await releaseInHistory(commit))) await fetchReleasePackages(commit);
   if (isExhaustive && e2e.includes("test/e2e/upstream.test.ts")) await fetchUpstream(true);
-  if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchMinio();
+  if (isExhaustive && e2e.includes("test/e2e/backup-s3.test.ts")) await fetchProgram("minio", "minio-server");
   if (isExhaustive && e2e.includes("test/e2e/example-suites.test.ts")) await prepareSuites();
   if (isExhaustive && e2e.includes("test/e2e/go-clients.test.ts")) await prepareClients();
 }

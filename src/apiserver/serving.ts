@@ -110,11 +110,13 @@ export class Serving {
   async listen({ host, port }: { host: string; port: number }): Promise<void> {
     const [app, { Listener, withConsole }] = await Promise.all([this.app(), import("./sockets.ts")]);
     const recorder = this.#recorderOf(app);
+    const origins = this.#options.corsAllowedOrigins;
     const listener = new Listener({
       host,
       port: port || Number(this.#address ? new URL(this.#address).port : 0),
       tls: this.#options.tls,
       maxStreams: this.#options.maxStreams,
+      cors: origins.length > 0 ? new (await import("./http/cors.ts")).AllowedOrigins(origins) : undefined,
       goawayChance: this.#options.goawayChance,
       requestTimeout: this.#options.requestTimeout,
       handler: withConsole(this.#options.console, (request) => app.fetch(request)),

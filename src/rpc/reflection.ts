@@ -10,7 +10,7 @@ import {
 } from "./gen/grpc/reflection/v1/reflection_pb.ts";
 import { fromBinary, toBinary } from "./model/protobuf.ts";
 import { type Service, service } from "./model/service.ts";
-import { Code } from "./model/types.ts";
+import { Code, type HandlerContext } from "./model/types.ts";
 
 type Answer = MessageInitShape<typeof ServerReflectionResponseSchema>["messageResponse"];
 
@@ -30,17 +30,22 @@ function alpha(): DescService {
   return createFileRegistry(proto, () => undefined).getService(rename(ServerReflection.typeName))!;
 }
 
-/** The services that answer questions about `services`: the protocol's v1, and v1alpha for older tools. */
-export function reflection(services: readonly DescService[]): Service[] {
+/**
+ * The services that answer questions about `services`: the protocol's v1, and v1alpha for older tools.
+ *
+ * @param admit rejects for a caller who may not ask
+ */
+export function reflection(services: readonly DescService[], admit?: (call: HandlerContext) => Promise<unknown>): Service[] {
   const older = alpha();
   const index = new Index([...services, ServerReflection, older]);
-  async function* answer(requests: AsyncIterable<ServerReflectionRequest>) {
+  async function* answer(requests: AsyncIterable<ServerReflectionRequest>, call: HandlerContext) {
+    await admit?.(call);
     for await (const request of requests) {
       const { host, messageRequest } = request;
       yield { validHost: host, originalRequest: { host, messageRequest }, messageResponse: index.answer(messageRequest) };
     }
   }
-  const impl = { serverReflectionInfo: (requests: AsyncIterable<ServerReflectionRequest>) => answer(requests) };
+  const impl = { serverReflectionInfo: answer };
   return [service(ServerReflection, impl), { desc: older, impl }];
 }
 

@@ -13,7 +13,7 @@ import { remembering } from "./model/metadata.ts";
 import type { Peer } from "./model/peer.ts";
 import { type BoundMethod, bindMethods, type Service } from "./model/service.ts";
 import type { Stream, StreamListener } from "./model/stream.ts";
-import type { Address, TlsServerOptions } from "./model/types.ts";
+import type { Address, HandlerContext, TlsServerOptions } from "./model/types.ts";
 import type { ConnectionLimits } from "./transport/connection-timeouts.ts";
 import { listen } from "./transport/server.ts";
 import type { Keepalive } from "./transport/session.ts";
@@ -33,6 +33,8 @@ export interface RpcOptions {
   compressFrom?: number;
   /** Origins whose pages may call over gRPC-Web and Connect, "*" for all. Default: none. */
   cors?: readonly string[];
+  /** Serves reflection to the callers for whom this resolves. Default: no reflection. */
+  reflection?(call: HandlerContext): Promise<unknown>;
   /** JSON at paths of its own, as grpc-gateway has it. Default: none. */
   gateway?: Gateway;
   /** Answers requests beside the services, such as of /health and /metrics. */
@@ -116,6 +118,14 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
   const cors = options.cors && new Cors(options.cors);
   const names = new Set(options.services.map(({ desc }) => desc.typeName));
   const isService = (name: string) => names.has(name);
+  let reflected: Map<string, BoundMethod> | undefined;
+  const methodAt = (path: string): BoundMethod | undefined => {
+    const bound = methods.get(path);
+    if (bound || !options.reflection || !path.startsWith("/grpc.reflection.")) return bound;
+    const described = options.services.map(({ desc }) => desc);
+    reflected ??= bindMethods(loadReflection().reflection(described, options.reflection));
+    return reflected.get(path);
+  };
   /** All but native gRPC, over either version of HTTP. */
   const web = (plain: Exchange, fields: readonly string[], end: boolean, head: RequestHead, peer: Peer): StreamListener => {
     const exchange = cors?.wrap(plain, fields) ?? plain;
@@ -128,7 +138,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
     }
     if (isWeb(head.contentType)) {
       if (head.method !== "POST") return refuse(exchange, "405");
-      const bound = methods.get(head.path);
+      const bound = methodAt(head.path);
       if (!bound) return refuse(exchange, "404");
       return serveWeb(exchange, fields, end, bound, head.contentType, peer, grpc) ?? refuse(exchange, "415");
     }
@@ -147,7 +157,7 @@ export function createRpcHandler(options: RpcOptions): RpcHandler {
       const head = requestHead(fields);
       if (!GRPC.test(head.contentType)) return web(stream, fields, end, head, peer);
       if (head.method !== "POST") return refuse(stream, "405");
-      return serveGrpc(stream, fields, end, methods.get(head.path), head.path, isService, peer, grpc);
+      return serveGrpc(stream, fields, end, methodAt(head.path), head.path, isService, peer, grpc);
     },
     request1(exchange, fields, end, peer) {
       exchange.proceed?.();
@@ -161,6 +171,10 @@ const loadGateway = () =>
   (lacksRequire
     ? createRequire(import.meta.url)("./web/gateway/call.ts")
     : require("./web/gateway/call.ts")) as typeof import("./web/gateway/call.ts");
+
+/** Also loaded late: it needs all of protobuf-es, which would add 20 ms to a start. */
+const loadReflection = () =>
+  (lacksRequire ? createRequire(import.meta.url)("./reflection.ts") : require("./reflection.ts")) as typeof import("./reflection.ts");
 
 /** google.protobuf.MethodOptions.IdempotencyLevel. */
 const NO_SIDE_EFFECTS = 1;

@@ -4,9 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findProcesses } from "../../src/cluster/processes/find.ts";
+import { groups } from "../../src/cmd/table.ts";
 import { freePorts } from "../../src/testing/ports.ts";
 import { ok, program, run, until } from "./support/cluster.ts";
-import { kubectlOnPath, onDeno } from "./support/tools.ts";
+import { kubectlOnPath, onDeno, root } from "./support/tools.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-deno-"));
 const data = join(dir, "data");
@@ -25,10 +26,12 @@ afterAll(async () => {
 });
 
 test("'deno task up' starts a control plane, and kubectl works with it", async () => {
-  await ok([deno[0]!, "task", "up", ...flags], { env, timeout: 60_000 });
+  expect(await ok([deno[0]!, "task", "up", ...flags], { env, timeout: 60_000 })).not.toContain("console");
   await kubectl("create", "deployment", "web", "--image=web", "--replicas=2");
   await until("two pods", async () => (await kubectl("get", "pods", "-o", "name")).trim().split("\n").length === 2);
-  expect(await ok([...deno, "status", `--data-dir=${data}`], { env })).toContain("kube-apiserver");
+  const status = await ok([...deno, "status", `--data-dir=${data}`], { env });
+  expect(status).toContain("kube-apiserver");
+  expect(status).not.toContain("console");
   expect(await ok([...deno, "version"])).toMatch(/^Deno 2\./m);
 });
 
@@ -56,6 +59,8 @@ test("a store answers as etcd's JSON gateway does", async () => {
       (await fetch(`${url}/v3/kv/${method}`, { method: "POST", body: JSON.stringify(body) })).json();
     await until("the store", () => ask("put", { key: btoa("a"), value: btoa("b") }));
     expect(await ask("range", { key: btoa("a") })).toMatchObject({ count: "1", kvs: [{ key: btoa("a"), value: btoa("b") }] });
+    const buf = [join(root, "node_modules/.bin/buf"), "curl", "--protocol=grpc", "--http2-prior-knowledge", "--list-services", url];
+    expect(await ok(buf)).toContain("etcdserverpb.KV");
   } finally {
     store.kill();
     await store.exited;
@@ -63,7 +68,7 @@ test("a store answers as etcd's JSON gateway does", async () => {
 });
 
 test("an edge function that may read no file serves a view of a cluster", async () => {
-  await ok([process.execPath, "build", "examples/edge/worker.ts", "--target=node", "--splitting", `--outdir=${join(dir, "edge")}`]);
+  await ok([process.execPath, "build", "examples/edge/worker.ts", "--target=node", `--outdir=${join(dir, "edge")}`]);
   const [port] = freePorts(1);
   const serving = Bun.spawn([deno[0]!, "serve", "--host=127.0.0.1", `--port=${port}`, join(dir, "edge/worker.js")], {
     stdio: ["ignore", "ignore", "ignore"],
@@ -90,4 +95,12 @@ test("what needs Bun is refused in words", async () => {
     code: 2,
     stderr: "kubun: 'kubelet' needs Bun, and this is Deno: run it with 'npm run kubun -- kubelet'\n",
   });
+});
+
+test("the manual lists exactly the commands that need Bun", async () => {
+  const rows = (await Bun.file(join(root, "docs/install.md")).text()).match(/^\| (Commands|Components) \|.*/gm)!.join();
+  const listed = [...rows.matchAll(/`(.+?)`/g)].map(([, name]) => name!);
+  const shown = groups.filter(({ title }) => !title.startsWith("Internal")).flatMap((group) => group.rows);
+  const isListed = (name: string) => listed.some((each) => `${name} `.startsWith(`${each} `));
+  expect(shown.filter(({ name, needsBun = false }) => isListed(name) !== needsBun).map(({ name }) => name)).toEqual([]);
 });

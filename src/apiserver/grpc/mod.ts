@@ -48,5 +48,6 @@ export function createCalls({ rest: handler, api, documents, timeout, port, test
     flows(rest, api.registry.resources, inside.kubeletTls),
     ...testControls(rest, testing),
   ];
-  return createRpcHandler({ services, compressFrom: GZIP_FROM });
+  // Like discovery, reflection describes the API, so it needs the same permission.
+  return createRpcHandler({ services, reflection: (call) => rest.whole(call, { path: "/api" }), compressFrom: GZIP_FROM });
 }

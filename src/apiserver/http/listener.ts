@@ -11,6 +11,7 @@ import type { StreamListener } from "../../rpc/model/stream.ts";
 import type { RpcHandler } from "../../rpc/server.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
+import type { AllowedOrigins } from "./cors.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Incoming } from "./incoming.ts";
 import type { Sink } from "./reply.ts";
@@ -37,6 +38,7 @@ export interface ListenerOptions {
   tls: { cert: string; key: string; clientCa?: string };
   handler: Handler;
   upgrade: UpgradeHandler;
+  cors?: AllowedOrigins | undefined;
   /** Answers calls of gRPC and its kin; made at the first one. Absent, they are requests like others. */
   calls?(port: Port): RpcHandler;
   /** Answers in place of a handler that takes too long; absent, the request is broken off. */
@@ -81,9 +83,11 @@ const isEarly = ({ exchange, incoming }: Underway): boolean =>
   (incoming.length ?? Number.POSITIVE_INFINITY) <= STREAM_WINDOW &&
   incoming.header("expect") === undefined;
 
+const CALL_PATH = /^\/(kubun|grpc\.reflection)\./;
+
 /** Whether a request is a call of one of kubun's own services: "/kubun.cluster.v1.Objects/Get". */
 function isCall(fields: readonly string[]): boolean {
-  for (let i = 0; i < fields.length; i += 2) if (fields[i] === ":path") return fields[i + 1]!.startsWith("/kubun.");
+  for (let i = 0; i < fields.length; i += 2) if (fields[i] === ":path") return CALL_PATH.test(fields[i + 1]!);
   return false;
 }
 
@@ -125,9 +129,13 @@ export class Listener {
         limits: { handshakeTimeout: headTimeout, maxIdle: idleTimeout },
         goawayChance,
         request: (stream, fields, end, peer) =>
-          callsOf(fields)?.request(stream, fields, end, peer) ?? this.#answer(stream, fields, end, peer),
+          this.#crossOrigin(stream, fields, end, peer) ??
+          callsOf(fields)?.request(stream, fields, end, peer) ??
+          this.#answer(stream, fields, end, peer),
         request1: (exchange, fields, end, peer) =>
-          callsOf(fields)?.request1(exchange, fields, end, peer) ?? this.#answer(exchange, fields, end, peer),
+          this.#crossOrigin(exchange, fields, end, peer) ??
+          callsOf(fields)?.request1(exchange, fields, end, peer) ??
+          this.#answer(exchange, fields, end, peer),
         upgrades: {
           takes: (protocol) => protocols.has(protocol),
           accept(socket, fields, head, peer) {
@@ -162,6 +170,15 @@ export class Listener {
     for (const end of [...this.#endings]) end();
     if (grace > 0) await Promise.all([this.#underway.idle(grace), this.#called.idle(grace)]);
     await this.#listener?.close(Math.min(grace, LAST_WORDS));
+  }
+
+  /** Answers a request from a page of an allowed origin, which is never native gRPC. Undefined for any other. */
+  #crossOrigin(plain: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener | undefined {
+    const exchange = this.#options.cors?.admit(plain, fields, isCall(fields));
+    if (!exchange) return undefined;
+    if (exchange === "answered") return { headers() {}, data() {}, failed() {} };
+    const calls = isCall(fields) ? this.#callHandler() : undefined;
+    return calls?.request1(exchange, fields, end, peer) ?? this.#answer(exchange, fields, end, peer);
   }
 
   #callHandler(): RpcHandler | undefined {

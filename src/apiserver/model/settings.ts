@@ -1,6 +1,6 @@
 // What kube-apiserver can be told, with upstream's defaults.
 import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
-import { bool, choice, duration, integer, type Option } from "../../api/options/option.ts";
+import { bool, choice, duration, integer, list, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { runtimeConfig } from "./runtime-config.ts";
 
@@ -105,6 +105,7 @@ export const apiServerOptions = {
     integer("N", 0, "maximum number of concurrent streams per HTTP/2 connection; 0 means 100", [0, 1_000_000]),
   ),
   goawayChance,
+  corsAllowedOrigins: list("REGEXPS", [], "origins whose pages may call the REST and gRPC-Web APIs, such as ^http://localhost:5173$"),
   grpcExecThroughProxy: bool(false, "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy"),
   /** As upstream has it, 0 is the default. */
   requestTimeout: { ...requestTimeout, parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback },

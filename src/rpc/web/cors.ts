@@ -14,6 +14,19 @@ const exposedHeaders = [
 /** Seconds that a browser keeps an answer to OPTIONS: Chromium's most. */
 const MAX_AGE = "7200";
 
+/** What a preflight of a call is told: any header may be metadata. */
+export function callPreflightHeaders(request: readonly string[]): string[] {
+  const asked = fieldOf(request, "access-control-request-headers");
+  const headers = asked === undefined ? [] : ["access-control-allow-headers", asked];
+  return ["access-control-allow-methods", "GET, POST", "access-control-max-age", MAX_AGE, ...headers];
+}
+
+/** Lets a page read all of a call's response headers. */
+export function callHeaders(head: readonly string[]): string[] {
+  const names = head.filter((name, i) => i % 2 === 0 && !name.startsWith(":"));
+  return ["access-control-expose-headers", [...new Set([...exposedHeaders, ...names])].join(", ")];
+}
+
 export class Cors {
   readonly #any: boolean;
   readonly #origins: ReadonlySet<string>;
@@ -35,48 +48,25 @@ export class Cors {
   preflight(fields: readonly string[]): string[] | undefined {
     const allow = this.#allow(fields);
     if (!allow || fieldOf(fields, "access-control-request-method") === undefined) return undefined;
-    const head = [":status", "204", ...allow, "access-control-allow-methods", "GET, POST", "access-control-max-age", MAX_AGE];
-    const asked = fieldOf(fields, "access-control-request-headers");
-    if (asked !== undefined) head.push("access-control-allow-headers", asked);
-    return head;
+    return [":status", "204", ...allow, ...callPreflightHeaders(fields)];
   }
 
   /** The exchange, whose answer the page may read. */
   wrap(exchange: Exchange, fields: readonly string[]): Exchange {
     const allow = this.#allow(fields);
-    return allow ? new AllowedExchange(exchange, allow) : exchange;
+    return allow ? addingHeaders(exchange, (head) => [...allow, ...callHeaders(head)]) : exchange;
   }
 }
 
-class AllowedExchange implements Exchange {
-  readonly #exchange: Exchange;
-  readonly #allow: readonly string[];
-
-  constructor(exchange: Exchange, allow: readonly string[]) {
-    this.#exchange = exchange;
-    this.#allow = allow;
-  }
-
-  sendHeaders(fields: readonly string[], end?: boolean): void {
-    if (fields[0] !== ":status") return this.#exchange.sendHeaders(fields, end);
-    const names = fields.filter((name, i) => i % 2 === 0 && !name.startsWith(":"));
-    const exposed = [...new Set([...exposedHeaders, ...names])].join(", ");
-    this.#exchange.sendHeaders([...fields, ...this.#allow, "access-control-expose-headers", exposed], end);
-  }
-
-  sendData(data: Uint8Array, end?: boolean, prefix?: Uint8Array): boolean {
-    return this.#exchange.sendData(data, end, prefix);
-  }
-
-  end(): void {
-    this.#exchange.end();
-  }
-
-  consume(bytes: number): void {
-    this.#exchange.consume(bytes);
-  }
-
-  reset(code: Parameters<Exchange["reset"]>[0]): void {
-    this.#exchange.reset(code);
-  }
-}
+/** The same exchange, with more headers in the head of its response. */
+export const addingHeaders = (exchange: Exchange, more: (head: readonly string[]) => readonly string[]): Exchange => ({
+  sendHeaders: (fields, end) => exchange.sendHeaders(fields[0] === ":status" ? [...fields, ...more(fields)] : fields, end),
+  sendData: (data, end, prefix) => exchange.sendData(data, end, prefix),
+  end: () => exchange.end(),
+  consume: (bytes) => exchange.consume(bytes),
+  reset: (code) => exchange.reset(code),
+  proceed: exchange.proceed?.bind(exchange),
+  get withheld() {
+    return exchange.withheld;
+  },
+});

@@ -40,8 +40,16 @@ const levels: Record<string, Level | ((request: never) => Level)> = {
   "/v3electionpb.Election/Resign": "itself",
 };
 
-/** gRPC's own: health and reflection tell nothing of what is stored. */
-const levelOf = (path: string) => (path.startsWith("/grpc.") ? "anybody" : (levels[path] ?? "root"));
+/** While authentication is on, throws the RpcError for a caller who is not root, or not a user. */
+export async function admit(needed: Level, call: HandlerContext, member: Member, gate: Gate): Promise<void> {
+  try {
+    const by = await gate.author(call);
+    if (needed === "root") member.state.auth.requireRoot(by);
+    else member.state.auth.requireUser(by);
+  } catch (error) {
+    throw rpcError(error);
+  }
+}
 
 type Handle = (request: never, call: HandlerContext) => unknown;
 
@@ -49,19 +57,11 @@ type Handle = (request: never, call: HandlerContext) => unknown;
 export function guarded(service: Service, member: Member, gate: Gate): Service {
   const impl: Record<string, unknown> = { ...service.impl };
   for (const method of service.desc.methods) {
-    const level = levelOf(methodPath(method));
+    const level = levels[methodPath(method)] ?? "root";
     const handle = impl[method.localName];
     if (handle === undefined || level === "itself" || level === "anybody") continue;
-    const check = async (request: unknown, call: HandlerContext) => {
-      const needed = typeof level === "function" ? level(request as never) : level;
-      try {
-        const by = await gate.author(call);
-        if (needed === "root") member.state.auth.requireRoot(by);
-        else member.state.auth.requireUser(by);
-      } catch (error) {
-        throw rpcError(error);
-      }
-    };
+    const check = (request: unknown, call: HandlerContext) =>
+      admit(typeof level === "function" ? level(request as never) : level, call, member, gate);
     impl[method.localName] = guardedMethod(method, handle, gate, check);
   }
   return { desc: service.desc, impl };

@@ -14,7 +14,7 @@ import { clusterService } from "./cluster.ts";
 import type { ServerContext } from "./context.ts";
 import { electionService } from "./election.ts";
 import { type AuthOptions, Gate } from "./gate.ts";
-import { either, guarded } from "./guard.ts";
+import { admit, either, guarded } from "./guard.ts";
 import { kvService } from "./kv.ts";
 import { permittedKv } from "./kv-auth.ts";
 import { LeaderWatch, led } from "./leadership.ts";
@@ -100,6 +100,7 @@ export async function serveEtcd(member: Member, addresses: readonly Address[], o
   const server: RpcServer = createRpcServer({
     services: [...services.map((s) => led(guarded(s, member, context.gate), member, leader)), new HealthStatus().service],
     tls: options.tls,
+    reflection: async (call) => context.gate.on && admit("user", call, member, context.gate),
     cors: connections.cors ?? ["*"],
     handshakeFailed: rejected,
     pings: { minInterval: connections.minPingInterval ?? 5000 },

@@ -19,6 +19,9 @@ export function configureApiServer(base: ApiServerBase, args: readonly string[],
     if (!modes.includes("AlwaysAllow") && !(modes.includes("Node") && modes.includes("RBAC")))
       throw new UsageError(`--authorization-mode=${modes.join()}: the cluster's components need both Node and RBAC, or AlwaysAllow`);
     if (values["audit-log-path"] === "-") throw new UsageError("--audit-log-path=-: standard output belongs to 'kubun up'; name a file");
+    // Checked now, so that the cluster does not save a pattern with which it cannot start.
+    if (settings.corsAllowedOrigins?.length)
+      new (await import("../../../apiserver/http/cors.ts")).AllowedOrigins(settings.corsAllowedOrigins);
     const { serviceAccount, enabledAdmission = [] } = base;
     const { "service-account-issuer": issuers, "service-account-key-file": keyFiles, "api-audiences": audiences } = values;
     const issuer = issuers[0] ?? serviceAccount.issuer;

@@ -32,7 +32,6 @@ export const unusedApiserverFlags: UnusedFlags = {
     "coordinated-leadership-lease-duration coordinated-leadership-renew-deadline coordinated-leadership-retry-period",
     tunes("coordinated leader election is not supported"),
   ),
-  "cors-allowed-origins": refuses("CORS is not supported; put a proxy in front"),
   "default-watch-cache-size": tunes(WATCH_CACHE),
   "watch-cache-max-events": tunes("this limit cannot be configured", "0"),
   "watch-cache-sizes": tunes(WATCH_CACHE),

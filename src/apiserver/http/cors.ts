@@ -1,0 +1,54 @@
+// --cors-allowed-origins. As upstream, it comes before authentication: a preflight has no credentials.
+import { RE2JS } from "re2js";
+import { UsageError } from "../../api/options/usage-error.ts";
+import type { Exchange } from "../../rpc/model/exchange.ts";
+import { fieldOf } from "../../rpc/web/base.ts";
+import { addingHeaders, callHeaders, callPreflightHeaders } from "../../rpc/web/cors.ts";
+
+/** kube-apiserver's values. */
+const restHeaders = Object.entries({
+  "access-control-allow-methods": "POST, GET, OPTIONS, PUT, DELETE, PATCH",
+  "access-control-allow-headers":
+    "Content-Type, Content-Length, Accept-Encoding, X-CSRF-Token, Authorization, X-Requested-With, If-Modified-Since",
+  "access-control-expose-headers": "Date",
+}).flat();
+
+/** A scheme, a host name of 253 characters and a port. */
+const MAX_ORIGIN_LENGTH = 300;
+
+function compile(pattern: string): RE2JS {
+  const invalid = (why: string) =>
+    new UsageError(`--cors-allowed-origins has an invalid regular expression ${JSON.stringify(pattern)}: ${why}`);
+  // "example.com" would also match example.com.evil.test (CVE-2022-1996).
+  if (!/\^|\/\//.test(pattern) || !/[$:]/.test(pattern))
+    throw invalid("it does not pin to start/end of host in the origin header, as //example\\.com(:|$) does");
+  try {
+    return RE2JS.compile(pattern);
+  } catch (error) {
+    throw invalid((error as Error).message);
+  }
+}
+
+export class AllowedOrigins {
+  readonly #patterns: readonly RE2JS[];
+
+  /** @throws UsageError for a pattern that kube-apiserver rejects */
+  constructor(patterns: readonly string[]) {
+    this.#patterns = patterns.map(compile);
+  }
+
+  /**
+   * For a request from an allowed origin, the exchange whose response the page may read, or "answered" after a preflight.
+   *
+   * @param isCall it is for a gRPC service, whose clients send and read more headers
+   */
+  admit(exchange: Exchange, fields: readonly string[], isCall: boolean): Exchange | "answered" | undefined {
+    const origin = fieldOf(fields, "origin");
+    if (!origin || origin.length > MAX_ORIGIN_LENGTH || !this.#patterns.some((pattern) => pattern.matcher(origin).find())) return undefined;
+    const allow = ["access-control-allow-origin", origin, "access-control-allow-credentials", "true", "vary", "origin"];
+    if (fieldOf(fields, ":method") !== "OPTIONS")
+      return addingHeaders(exchange, (head) => [...allow, ...(isCall ? callHeaders(head) : restHeaders)]);
+    exchange.sendHeaders([":status", "204", ...allow, ...(isCall ? callPreflightHeaders(fields) : restHeaders)], true);
+    return "answered";
+  }
+}
