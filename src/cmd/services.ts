@@ -106,6 +106,7 @@ export const services: readonly Service[] = [
   },
   {
     name: "calico node",
+    needsBun: true,
     service: "Calico on this node",
     summary: "Runs Calico on a node: pod routes, overlay tunnels, outgoing NAT and network policies",
     load: async () => (await import("./calico-node.ts")).default,
