@@ -28,7 +28,7 @@ describe.skipIf(lacks("grpcurl"))("grpcurl", () => {
     const anonymous = ["grpcurl", "-cacert", join(cluster.dataDir, "pki/ca.crt")];
     const user = [...anonymous, "-H", `authorization: Bearer ${token}`];
     expect(await ok([...user, address, "list"])).toContain("kubun.cluster.v1.Objects\n");
-    await ok([...user, "-proto-out-dir", cluster.dir, address, "describe"]);
+    await ok([...user, "-proto-out-dir", cluster.dir, address, "describe", "kubun.cluster.v1.Objects"]);
     expect(await Bun.file(join(cluster.dir, "kubun/cluster/v1/cluster.proto")).text()).toContain("rpc Watch");
     const request = JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", namespace: "page", name: "first" });
     expect(await ok([...user, "-d", request, address, "kubun.cluster.v1.Objects/Get"])).toContain("first");

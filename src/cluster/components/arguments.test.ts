@@ -41,7 +41,7 @@ test("every flag of a component's command either works in a cluster or is refuse
 test.each<[Partial<ClusterSpec>, string]>([
   [{ apiServerArgs: ["audit-polcy-file=a"] }, '--apiserver-arg: unknown flag "audit-polcy-file" (did you mean audit-policy-file?)'],
   [{ apiServerArgs: ["secure-port=1"] }, "--secure-port=1 is not supported: the cluster sets it; use --port"],
-  [{ apiServerArgs: ["cors-allowed-origins=a"] }, "CORS is not supported"],
+  [{ apiServerArgs: ["cors-allowed-origins=a"] }, "does not pin to start/end of host"],
   [{ apiServerArgs: ["audit-policy-file"] }, "audit-policy-file needs a value"],
   [{ apiServerArgs: ["audit-policy-file=none.yaml"] }, "none.yaml: ENOENT"],
   [{ apiServerArgs: ["audit-log-path=-"] }, "name a file"],
