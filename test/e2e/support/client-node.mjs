@@ -38,7 +38,8 @@ async function shell(script, stdin = null) {
 
 const parts = {
   async copy() {
-    await shell("cat >/tmp/node", Readable.from([payload]));
+    // containerd closes stdin once no process holds stdout, so the shell has to outlive cat.
+    await shell("cat >/tmp/node && true", Readable.from([payload]));
     for (let i = 0; i < 3; i++) assert.ok(payload.equals(await shell("cat /tmp/node")));
   },
 
