@@ -1,7 +1,7 @@
 // `kubun machines remove`
 import { adminApi, etcdMembersOf } from "../../cluster/control-plane/machines/admin.ts";
 import { deleteRecord, readRecords } from "../../cluster/control-plane/machines/records.ts";
-import { removeMember } from "../../cluster/control-plane/machines/removal.ts";
+import { removeMember, untilEndpointGone } from "../../cluster/control-plane/machines/removal.ts";
 import { nodeHomes, nodeName } from "../../cluster/model/node-layout.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
@@ -32,12 +32,18 @@ export default command({
       throw new UsageError(`the cluster has no machine named ${name}: see ${remedy("machines list")}`);
     if (member?.healthy) throw new UsageError(`the control plane on ${name} is running: run 'kubun leave' there, or stop it first`);
     using api = adminApi(dir, cluster, [cluster.server]);
+    const records = await readRecords(api);
     if (member) {
-      const etcd = etcdMembersOf(dir, await readRecords(api));
+      const etcd = etcdMembersOf(dir, records);
       if (etcd) await removeMember(etcd, name);
       await deleteRecord(api, name);
     }
     await removeNode(api, name);
+    const address = records.get(name)?.endpoint;
+    if (address)
+      await untilEndpointGone(api, address).catch(() =>
+        process.stderr.write(`warning: ${address} is still an endpoint of the kubernetes Service: make sure that ${name} is stopped\n`),
+      );
     process.stdout.write(`removed ${name}\n`);
     if (member)
       process.stdout.write("Its disk has the cluster's CA keys and Secrets: erase it, or run 'kubun leave' there if it comes back.\n");

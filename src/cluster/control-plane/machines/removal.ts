@@ -1,5 +1,8 @@
 // Takes a machine out of the control plane, for `kubun leave` and `kubun machines remove`.
 import { UsageError } from "../../../api/options/usage-error.ts";
+import { endpoints } from "../../../client/resources.ts";
+import type { ApiTransport } from "../../../client/transport.ts";
+import { waitFor } from "../../../client/wait-for.ts";
 import { remedy } from "../../model/remedy.ts";
 import type { EtcdMembers } from "./etcd-members.ts";
 import { nameOfMember } from "./learner.ts";
@@ -28,4 +31,21 @@ export async function removeMember(api: MembersApi, name: string): Promise<boole
   }
   await api.remove(member.ID);
   return true;
+}
+
+/** Milliseconds. An API server's lease lasts 15 s, and starts again when etcd elects a leader. */
+const LEASE_TIMEOUT = 45_000;
+
+/**
+ * Waits for the lease of a dead API server to expire. Until then the `kubernetes` Service leads pods
+ * to its address, and no worker can join with that address. Throws after a timeout.
+ */
+export async function untilEndpointGone(api: ApiTransport, address: string): Promise<void> {
+  await waitFor(
+    api,
+    endpoints,
+    "kubernetes",
+    ({ subsets = [] }) => !subsets.some(({ addresses }) => addresses?.some(({ ip }) => ip === address)),
+    { timeout: LEASE_TIMEOUT },
+  );
 }
