@@ -63,7 +63,8 @@ export async function runJob(job: Job, { isVerbose, args, signal }: RunOptions):
   const child = Bun.spawn(sandbox?.wrap(command, job.isOnline) ?? [...(job.tier === "unit" ? unprivileged : []), ...command], {
     cwd: root,
     // Commands that look for a cluster must not find the developer's, or another job's.
-    env: { ...process.env, KUBUN_HOME: kubunHome, ...job.env },
+    // With the default GOGC, a quarter of a kubectl command's CPU time is garbage collection.
+    env: { GOGC: "400", ...process.env, KUBUN_HOME: kubunHome, ...job.env },
     stdio: ["ignore", output, output],
     signal: AbortSignal.any([signal, AbortSignal.timeout(timeout.job * 1000)]),
     killSignal: "SIGKILL",

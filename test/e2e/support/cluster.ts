@@ -57,7 +57,8 @@ export async function until<T>(
   probe: () => Promise<T | undefined | false> | T | undefined | false,
   timeout = 60_000,
 ): Promise<T> {
-  const deadline = Date.now() + timeout;
+  const began = Date.now();
+  const deadline = began + timeout;
   let last: unknown;
   for (;;) {
     try {
@@ -71,7 +72,8 @@ export async function until<T>(
       const seen = last instanceof Error ? last.message : String(last);
       throw new Error(`gave up after ${timeout} ms waiting for ${what}; last: ${seen}\n${await diagnoses()}`);
     }
-    await Bun.sleep(50);
+    // Most probes start kubectl, and at a fixed pace would take half a CPU from what they wait for.
+    await Bun.sleep(Math.min(50 + (Date.now() - began) / 8, 750));
   }
 }
 
