@@ -62,7 +62,7 @@ async function once(): Promise<Figures> {
   const api = await cluster(node);
   const felix = new Felix({
     ...{ transport: api, nodeName: "n1", tableName: "sets-bench", podNetworks: [node.podCidr] },
-    commandPrefix: ["nsenter", `--net=/run/netns/${node.space("node")}`, "--"],
+    commandPrefix: ["nsenter", `--net=/run/netns/${node.netns("node")}`, "--"],
   });
   await felix.start();
   const applied = () => Number(/^felix_int_dataplane_apply_time_seconds_count (\d+)/m.exec(felix.metrics.text())?.[1] ?? 0);

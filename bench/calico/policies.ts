@@ -54,7 +54,7 @@ async function startFelix(node: TestNode, api: MemoryApi): Promise<Felix> {
     tableName: "felix-bench",
     podNetworks: [node.podCidr],
     // As near as a test gets to running there, where nothing stands before nft.
-    commandPrefix: ["nsenter", `--net=/run/netns/${node.space("node")}`, "--"],
+    commandPrefix: ["nsenter", `--net=/run/netns/${node.netns("node")}`, "--"],
   });
   await felix.start();
   return felix;
@@ -66,7 +66,7 @@ const applied = (felix: Felix) => Number(/^felix_int_dataplane_apply_time_second
 async function untilApplied(node: TestNode, felix: Felix, write: () => Promise<unknown>): Promise<number> {
   // Without the looks at connections that follow the change before.
   await Bun.sleep(REST);
-  const generation = () => inNamespace("net", `/run/netns/${node.space("node")}`, nftablesGeneration);
+  const generation = () => inNamespace("net", `/run/netns/${node.netns("node")}`, nftablesGeneration);
   const before = applied(felix);
   let [seen, changed] = [generation(), 0];
   const began = performance.now();

@@ -16,12 +16,12 @@ async function memoryWith(routes: number): Promise<OverlayMemory> {
   const memory = new OverlayMemory();
   memory.mtu = 1472;
   memory.offload = L.OFFLOAD_HEADER | L.OFFLOAD_SEGMENT | L.OFFLOAD_DATAGRAMS;
-  memory.own("IPv4", parseNetwork("10.0.0.0/24"));
+  memory.setOwnSubnet("IPv4", parseNetwork("10.0.0.0/24"));
   const networks = Array.from({ length: routes }, (_, i) => ({
     network: { family: "IPv4" as const, base: BigInt(NET + (i + 1) * 256), prefix: 24 },
     hop: i,
   }));
-  await memory.route(
+  await memory.setRoutes(
     networks,
     networks.map((_, i) => socketAddress(Uint8Array.of(192, 0, i >> 8, i), 8285)),
   );

@@ -46,7 +46,7 @@ export class Machine implements AsyncDisposable {
   static async make(pods: number): Promise<Machine> {
     const node = await TestNode.make(pods);
     const link = node.name.replace("kbpx-", "kbapi-");
-    await sh("ip", "link", "add", link, "type", "veth", "peer", "name", "api0", "netns", node.space("node"));
+    await sh("ip", "link", "add", link, "type", "veth", "peer", "name", "api0", "netns", node.netns("node"));
     await sh("ip", "addr", "add", `${HERE}/30`, "dev", link);
     await sh("ip", "link", "set", link, "up");
     await node.in("node", "ip", "addr", "add", `${THERE}/30`, "dev", "api0");
@@ -71,7 +71,7 @@ export class Machine implements AsyncDisposable {
 
   /** Runs a program in the node's network. */
   spawn(...command: string[]): Bun.Subprocess<"ignore", "pipe", "inherit" | "ignore"> {
-    const enter = ["nsenter", `--net=/run/netns/${this.node.space("node")}`, "--"];
+    const enter = ["nsenter", `--net=/run/netns/${this.node.netns("node")}`, "--"];
     return Bun.spawn([...enter, ...command], { stdin: "ignore", stdout: "pipe", stderr: process.env.KUBUN_DEBUG ? "inherit" : "ignore" });
   }
 

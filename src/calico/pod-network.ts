@@ -74,7 +74,7 @@ export const calicoNetwork: PodNetwork = {
   },
   hasOwnIpam: true,
   sysctls: {},
-  lacking: async () => undefined,
+  checkKernel: async () => undefined,
   links: (clusterId) => [`${prefixOf(clusterId)}*`, ...Object.values(linksOf(clusterId)), ...Object.values(wireguardOf(clusterId).links)],
   // The speakers make them.
   routes: () => [],
@@ -127,5 +127,5 @@ export const calicoNetwork: PodNetwork = {
     for (const family of ["ip", "ip6"] as const) await new Nft().delete({ family, name: tableOf(cluster.clusterId) });
   },
   // A pod's link goes with its namespace, and its address is taken back when the cluster runs again.
-  endingPrograms: new Map([["calico", async () => undefined]]),
+  teardownPrograms: new Map([["calico", async () => undefined]]),
 };

@@ -1,16 +1,16 @@
 // IP addresses as bytes, and as names below in-addr.arpa and ip6.arpa.
 import { bytesOf, parseAddress } from "../api/rules/ip.ts";
 
-/** Four or sixteen bytes; undefined for what is no address. */
+/** Returns 4 or 16 bytes, or undefined if the text is not an IP address. */
 export function addressBytes(text: string): Uint8Array | undefined {
   const address = parseAddress(text);
   return address && bytesOf(address);
 }
 
-/** The same text for the same address. */
+/** A canonical map key for an address. */
 export const reverseKey = (address: Uint8Array): string => address.join(".");
 
-/** What reverseKey says of the address that a reverse name stands for; undefined for other names. */
+/** The `reverseKey` of a reverse DNS name's address. Undefined for other names. */
 export function addressOfReverse(name: string): string | undefined {
   if (name.endsWith(".in-addr.arpa")) {
     const bytes = addressBytes(name.slice(0, -".in-addr.arpa".length).split(".").reverse().join("."));

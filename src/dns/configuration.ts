@@ -1,8 +1,7 @@
-// Where the name server has its configuration from: its options, a Corefile, or
-// a ConfigMap with one, as clusters keep it for CoreDNS.
+// Loads the DNS server's configuration from its options, a Corefile, or CoreDNS's ConfigMap.
 import { dirname, resolve } from "node:path";
 import { readTextFile } from "../platform/text-file.ts";
-import { usualCache } from "./cache.ts";
+import { defaultCacheConfig } from "./cache.ts";
 import { type Corefile, readCorefile } from "./corefile/corefile.ts";
 import { type Files, filesOfConfigMap, filesOfDisk } from "./files.ts";
 import type { ServerConfig } from "./model/config.ts";
@@ -13,8 +12,8 @@ export interface Configuration extends Corefile {
   files: Files;
 }
 
-/** Without a Corefile: the cluster's names, and resolvers for all others. */
-export function usualConfiguration(
+/** The configuration without a Corefile: serves the cluster domain, and forwards all other names. */
+export function defaultConfiguration(
   { ttl, pods, cacheTtl }: DnsSettings,
   resolvers: readonly UpstreamAddress[] | { file: string } | undefined,
 ): Configuration {
@@ -24,7 +23,7 @@ export function usualConfiguration(
     rewrites: [],
     kubernetes: { reverse: true, pods, ttl, fallthrough: ["in-addr.arpa", "ip6.arpa"] },
     forwards: [{ zone: "", except: [], to, policy: "sequential", maxConcurrent: 1000 }],
-    cache: usualCache(cacheTtl),
+    cache: defaultCacheConfig(cacheTtl),
   };
   return { servers: [server], notes: [], files: filesOfDisk("/") };
 }
@@ -40,7 +39,7 @@ const read = (text: string, files: Files, domain: string): Configuration => ({
   files,
 });
 
-/** Throws an Error in words, with the line of what can't be done. */
+/** Throws an Error with the path and line if the Corefile is invalid or unsupported. */
 export function configurationOfFile(path: string, domain: string): Configuration {
   const file = resolve(path);
   try {
@@ -50,7 +49,7 @@ export function configurationOfFile(path: string, domain: string): Configuration
   }
 }
 
-/** @param resolvConf the machine's */
+/** @param resolvConf The path of the host's resolv.conf. */
 export function configurationOfConfigMap(data: Readonly<Record<string, string>>, domain: string, resolvConf: string): Configuration {
   const text = data.Corefile;
   if (text === undefined) throw new Error("the ConfigMap has no key Corefile");

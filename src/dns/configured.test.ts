@@ -1,4 +1,4 @@
-// The name server as a Corefile has it.
+// The DNS server, configured by a Corefile.
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,12 +12,12 @@ import { ask, data, FakeUpstream, service, slice } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
-let folder: string;
+let directory: string;
 let api: MemoryApi;
 let upstreams: FakeUpstream[];
 let server: DnsServer | undefined;
 beforeEach(async () => {
-  folder = mkdtempSync(join(tmpdir(), "kubun-corefile-"));
+  directory = mkdtempSync(join(tmpdir(), "kubun-corefile-"));
   upstreams = await Promise.all([FakeUpstream.start(), FakeUpstream.start()]);
   api = new MemoryApi();
   await api.create(namespaces, { metadata: { name: "default" } });
@@ -31,12 +31,12 @@ afterEach(async () => {
   await server?.stop();
   server = undefined;
   for (const u of upstreams) u.stop();
-  rmSync(folder, { recursive: true });
+  rmSync(directory, { recursive: true });
 });
 
-/** Starts one that follows the file; returns its port. */
+/** Starts a server with the Corefile, and returns its port. */
 async function start(corefile: string, more: Partial<ConstructorParameters<typeof DnsServer>[0]> = {}): Promise<number> {
-  const path = join(folder, "Corefile");
+  const path = join(directory, "Corefile");
   writeFileSync(path, corefile);
   server = new DnsServer({
     transport: api,
@@ -50,7 +50,7 @@ async function start(corefile: string, more: Partial<ConstructorParameters<typeo
   return Number(new URL(server.address).port);
 }
 
-test("names of a stub domain are asked of its servers, others of others, and some of nobody", async () => {
+test("a stub domain is forwarded to its own servers, and excepted names are not forwarded", async () => {
   const [corp, rest] = upstreams as [FakeUpstream, FakeUpstream];
   corp.answers.set("git.corp.test A", { answers: [a("git.corp.test", "192.0.2.1")] });
   rest.answers.set("www.test A", { answers: [a("www.test", "192.0.2.2")] });
@@ -76,15 +76,15 @@ test("names of a stub domain are asked of its servers, others of others, and som
   expect(await answerOf("web.default.svc.cluster.local")).toBe("web.default.svc.cluster.local 10.96.0.7");
   expect(await answerOf("x.private.test")).toBe("SERVFAIL");
   expect(data(await ask(port, "9.2.0.192.in-addr.arpa", "PTR"))).toEqual(["printer.test", "scanner.test"]);
-  expect([corp.asked, rest.asked]).toEqual([["udp git.corp.test A"], ["udp www.test A"]]);
+  expect([corp.queries, rest.queries]).toEqual([["udp git.corp.test A"], ["udp www.test A"]]);
 });
 
-test("nobody gets a whole zone", async () => {
+test("zone transfers are refused", async () => {
   const port = await start(". {\n kubernetes cluster.local\n}");
   for (const type of ["AXFR", "IXFR"] as const) expect((await ask(port, "cluster.local", type)).rcode).toBe("REFUSED");
 });
 
-test("an answer past its end is given at once while it is asked for anew, and for as long as is said", async () => {
+test("serve_stale returns an expired response at once while refreshing it, for the configured duration", async () => {
   const [up] = upstreams as [FakeUpstream];
   up.answers.set("old.test A", { answers: [a("old.test", "192.0.2.1", 1)] });
   const port = await start(`. {\n forward . 127.0.0.1:${up.port}\n cache {\n success 1000 60 0\n serve_stale 1h immediate\n }\n}`);
@@ -96,32 +96,32 @@ test("an answer past its end is given at once while it is asked for anew, and fo
   await until("the new answer", async () => data(await ask(port, "old.test", "A"))[0] === "192.0.2.2");
 });
 
-test("servers are asked over TLS, by one connection, and only if their certificate is for the name", async () => {
+test("DNS over TLS reuses one connection, and verifies the server name", async () => {
   const pki = testPki();
   const secure = await FakeUpstream.start(undefined, undefined, pki.issue("dns"));
   upstreams.push(secure);
   for (const name of ["one.test", "two.test"]) secure.answers.set(`${name} A`, { answers: [a(name, "192.0.2.5")] });
-  writeFileSync(join(folder, "ca.pem"), pki.ca);
+  writeFileSync(join(directory, "ca.pem"), pki.ca);
   const by = (zone: string, name: string) =>
     `${zone} {\n forward . tls://127.0.0.1:${secure.port} {\n tls ca.pem\n tls_servername ${name}\n }\n}\n`;
   const port = await start(by(".", "localhost") + by("other.test", "other.test"));
   for (const name of ["one.test", "two.test"]) expect(data(await ask(port, name, "A"))).toEqual(["192.0.2.5"]);
   expect((await ask(port, "x.other.test", "A")).rcode).toBe("SERVFAIL");
-  expect(secure.asked).toEqual(["tls one.test A", "tls two.test A"]);
+  expect(secure.queries).toEqual(["tls one.test A", "tls two.test A"]);
 });
 
-test("a Corefile that changes is followed, but for one that can't be", async () => {
+test("a changed Corefile is reloaded, unless it is invalid", async () => {
   const hosts = (ip: string) => `. {\n hosts {\n ${ip} x.test\n }\n}`;
   const port = await start(hosts("192.0.2.1"));
   const is = (ip: string) => async () => data(await ask(port, "x.test", "A"))[0] === ip;
   expect(await is("192.0.2.1")()).toBe(true);
-  writeFileSync(join(folder, "Corefile"), `${hosts("192.0.2.2")}\n# longer`);
+  writeFileSync(join(directory, "Corefile"), `${hosts("192.0.2.2")}\n# longer`);
   await until("the new address", is("192.0.2.2"));
   await server!.stop();
   await expect(start(". {\n nothing\n}")).rejects.toThrow('line 2: plugin "nothing" is not supported');
 });
 
-test("a ConfigMap as CoreDNS has it counts while it is there, and an event says why one doesn't", async () => {
+test("the CoreDNS ConfigMap applies while it exists, and an invalid one gets an event", async () => {
   const port = await start("", { corefile: { namespace: "kube-system", name: "coredns" } });
   const all = resource(api, configMaps, "kube-system");
   const put = (corefile: string) => ({

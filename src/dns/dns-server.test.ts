@@ -19,10 +19,10 @@ const soa = (minimum: number) => ({
 });
 
 /** Asks until the answer is as expected, or 20 s are over; then the last answer fails the test. */
-async function eventually(look: () => Promise<unknown>, expected: unknown): Promise<void> {
+async function eventually(query: () => Promise<unknown>, expected: unknown): Promise<void> {
   const end = performance.now() + 20_000;
-  while (!Bun.deepEquals(await look(), expected) && performance.now() < end) await Bun.sleep(5);
-  expect(await look()).toEqual(expected);
+  while (!Bun.deepEquals(await query(), expected) && performance.now() < end) await Bun.sleep(5);
+  expect(await query()).toEqual(expected);
 }
 
 describe("DnsServer", () => {
@@ -61,7 +61,7 @@ describe("DnsServer", () => {
       domain: "cluster.local",
       listen: [{ host: "127.0.0.1", port: 0 }],
       upstreams: [{ host: "127.0.0.1", port: upstream.port }],
-      // As long as a busy machine may take. Who waits for one that is away waits for twice as long.
+      // Long enough for a busy machine. A query to a dead upstream takes twice this.
       upstreamTimeout: 800,
     });
     await server.start();
@@ -72,16 +72,16 @@ describe("DnsServer", () => {
     upstream?.stop();
   });
 
-  test("clients that are gone when their answer comes do no harm", async () => {
+  test("survives clients that disconnect before their response", async () => {
     upstream.silent = true;
     try {
       for (let i = 0; i < 8; i++) {
         const socket = await Bun.udpSocket({ connect: { hostname: "127.0.0.1", port }, socket: { data() {}, error() {} } });
         socket.send(packet.encode({ type: "query", id: i, questions: [{ type: "A", name: `gone${i}.test` }] }));
-        await eventually(async () => upstream.asked.includes(`udp gone${i}.test A`), true);
+        await eventually(async () => upstream.queries.includes(`udp gone${i}.test A`), true);
         socket.close();
       }
-      // Behind the answers to those, which come when the upstream's time is over.
+      // This response follows theirs, which are sent when the upstream times out.
       expect((await ask(port, "last.test", "A")).rcode).toBe("SERVFAIL");
     } finally {
       upstream.silent = false;
@@ -112,7 +112,7 @@ describe("DnsServer", () => {
     expect((await ask(port, "idle.default.svc.cluster.local", "A")).rcode).toBe("NXDOMAIN");
   });
 
-  test("gives several addresses in turn", async () => {
+  test("rotates several addresses round-robin", async () => {
     const firsts = new Set<string>();
     for (let i = 0; i < 4; i++) firsts.add(data(await ask(port, "db.default.svc.cluster.local", "A"))[0]!);
     expect(firsts.size).toBe(2);
@@ -124,7 +124,7 @@ describe("DnsServer", () => {
     expect((await ask(port, "nonsense.default.pod.cluster.local", "A")).rcode).toBe("NXDOMAIN");
   });
 
-  test("tells a name that is not there from one without such a record, both with the SOA", async () => {
+  test("distinguishes NXDOMAIN from NODATA, both with the SOA", async () => {
     const no = async (name: string, type: "A" | "AAAA" | "TXT") => {
       const m = await ask(port, name, type);
       return [m.rcode, data(m).length, m.authorities?.[0]?.type, m.flag_aa];
@@ -137,7 +137,7 @@ describe("DnsServer", () => {
     expect(await no("nowhere.svc.cluster.local", "A")).toEqual(["NXDOMAIN", 0, "SOA", true]);
   });
 
-  test("tells the version of the specification, its own name and the zone's", async () => {
+  test("serves the dns-version, NS and SOA records", async () => {
     expect(data(await ask(port, "dns-version.cluster.local", "TXT"))).toEqual(["1.1.0"]);
     expect(data(await ask(port, "cluster.local", "NS"))).toEqual(["ns.dns.cluster.local"]);
     expect(data(await ask(port, "ns.dns.cluster.local", "A"))).toEqual(["10.96.0.2"]);
@@ -172,43 +172,43 @@ describe("DnsServer", () => {
     expect((await ask(port, "99.0.96.10.in-addr.arpa", "PTR")).rcode).toBe("NXDOMAIN");
   });
 
-  test("cuts long answers for UDP, by what the client can receive, and gives all over TCP", async () => {
+  test("truncates long responses to the client's UDP size, and sends them whole over TCP", async () => {
     const plain = await ask(port, "big.default.svc.cluster.local", "A");
     expect([plain.flag_tc, data(plain).length]).toEqual([true, 29]);
     const edns = await ask(port, "big.default.svc.cluster.local", "A", { edns: 4096 });
     expect([edns.flag_tc, data(edns).length]).toEqual([false, 60]);
   });
 
-  test("passes other names on, asks once for the same name at a time, and keeps the answer", async () => {
+  test("forwards other names, merges concurrent queries, and caches the response", async () => {
     upstream.answers.set("once.test A", { answers: [a("once.test", "192.0.2.1")] });
-    const before = upstream.asked.length;
+    const before = upstream.queries.length;
     const all = await Promise.all(Array.from({ length: 5 }, () => ask(port, "once.test", "A")));
     expect(all.map((m) => data(m)[0])).toEqual(Array(5).fill("192.0.2.1"));
     expect(data(await ask(port, "ONCE.test", "A", { edns: 1232 }))).toEqual(["192.0.2.1"]);
-    expect(upstream.asked.slice(before)).toEqual(["udp once.test A"]);
+    expect(upstream.queries.slice(before)).toEqual(["udp once.test A"]);
   });
 
-  test("keeps that a name is not there for as long as the SOA says", async () => {
-    const asked = (name: string) => upstream.asked.filter((a) => a === `udp ${name} A`).length;
+  test("caches NXDOMAIN for the SOA's TTL", async () => {
+    const queryCount = (name: string) => upstream.queries.filter((a) => a === `udp ${name} A`).length;
     upstream.answers.set("none.test A", { rcode: "NXDOMAIN", authorities: [soa(60)] });
     for (let i = 0; i < 3; i++) expect((await ask(port, "none.test", "A")).rcode).toBe("NXDOMAIN");
-    expect(asked("none.test")).toBe(1);
+    expect(queryCount("none.test")).toBe(1);
     upstream.answers.set("soon.test A", { rcode: "NXDOMAIN", authorities: [soa(1)] });
     const began = performance.now();
-    await eventually(async () => [(await ask(port, "soon.test", "A")).rcode, asked("soon.test")], ["NXDOMAIN", 2]);
-    // The clock that it goes by may tick otherwise than ours.
+    await eventually(async () => [(await ask(port, "soon.test", "A")).rcode, queryCount("soon.test")], ["NXDOMAIN", 2]);
+    // The server uses another clock, so allow a small difference.
     expect(performance.now() - began).toBeGreaterThan(990);
   });
 
-  test("asks again over TCP when the answer was cut", async () => {
+  test("retries over TCP after a truncated response", async () => {
     const many = Array.from({ length: 100 }, (_, i) => a("long.test", `192.0.2.${i}`));
     upstream.answers.set("long.test A", { answers: many, truncate: true });
     expect((await ask(port, "long.test", "A", { edns: 1232 })).flag_tc).toBe(true);
     expect(data(await ask(port, "long.test", "A", { edns: 4096 })).length).toBe(100);
-    expect(upstream.asked).toContain("tcp long.test A");
+    expect(upstream.queries).toContain("tcp long.test A");
   });
 
-  test("answers from cache while the resolver is away, also past the answer's end, and says SERVFAIL for what it never knew", async () => {
+  test("serves stale responses while the upstream is down, and SERVFAIL for uncached names", async () => {
     upstream.answers.set("kept.test A", { answers: [a("kept.test", "192.0.2.9", 1)] });
     expect(data(await ask(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
     upstream.silent = true;
@@ -219,7 +219,7 @@ describe("DnsServer", () => {
       expect(data(stale)).toEqual(["192.0.2.9"]);
       expect((stale.answers![0] as { ttl: number }).ttl).toBe(30);
       expect((await ask(port, "never.test", "A")).rcode).toBe("SERVFAIL");
-      // It is known to be away by now: no waiting, which would take 1600 ms, for an answer that is there.
+      // The upstream is known to be down now, so a stale response comes without the wait of 1600 ms.
       const began = performance.now();
       expect(data(await ask(port, "kept.test", "A"))).toEqual(["192.0.2.9"]);
       expect(performance.now() - began).toBeLessThan(1500);
@@ -236,7 +236,7 @@ describe("DnsServer", () => {
         const socket = await Bun.udpSocket({ connect: { hostname: "127.0.0.1", port } });
         socket.send(bytes);
         socket.close();
-        // The server's turn: what waits for it has room for some hundred datagrams.
+        // Let the server run, because its socket buffers only a few hundred datagrams.
         await new Promise((resolve) => setImmediate(resolve));
       }),
       { numRuns: 200 },
@@ -296,7 +296,7 @@ describe("DnsServer", () => {
     expect(await run("+edns=1", "+noednsneg", "web.default.svc.cluster.local")).toContain("status: BADVERS");
   });
 
-  test("names the address that it can't have", async () => {
+  test("names the address on which it cannot listen", async () => {
     const second = new DnsServer({ transport: api, domain: "cluster.local", listen: [{ host: "127.0.0.1", port }], upstreams: [] });
     const error = await second.start().then(
       () => undefined,
@@ -306,7 +306,7 @@ describe("DnsServer", () => {
     expect(String(error)).toContain(String(port));
   });
 
-  test("counts under CoreDNS' names", () => {
+  test("exports CoreDNS's metrics", () => {
     const text = server.metrics.text();
     for (const name of [
       "coredns_dns_requests_total",

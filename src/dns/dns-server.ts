@@ -1,4 +1,4 @@
-// The shell of the name server: informers feed the zone, sockets ask it.
+// The DNS server: feeds the zone from informers, loads the configuration, and opens the listeners.
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { withDefaults } from "../api/options/settings.ts";
@@ -9,29 +9,29 @@ import { configMaps, endpointSlices, keyOf, namespaces, pods, services } from ".
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
-import { Answerer } from "./answerer.ts";
-import { makeBlock } from "./block.ts";
-import { type Configuration, configurationOfConfigMap, configurationOfFile, usualConfiguration } from "./configuration.ts";
-import { FollowedFile, LOOK_INTERVAL } from "./followed-file.ts";
+import { type Configuration, configurationOfConfigMap, configurationOfFile, defaultConfiguration } from "./configuration.ts";
+import { Handler } from "./handler.ts";
+import { type Listen, Listener } from "./listener.ts";
 import { Metrics } from "./metrics.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
+import { RELOAD_INTERVAL, ReloadingFile } from "./reloading-file.ts";
+import { newServerBlock } from "./server-block.ts";
 import { type DnsSettings, dnsOptions } from "./settings.ts";
-import { Endpoint, type Listen } from "./sockets.ts";
 import { Zone } from "./zone.ts";
 
 export interface DnsServerOptions extends Partial<DnsSettings> {
   transport: ApiTransport;
-  /** Shared with other systems of the process; its owner starts and stops it. */
+  /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;
   /** "cluster.local" */
   domain: string;
   listen: readonly Listen[];
-  /** Resolvers for all other names; or the file that lists them, which is read again when it changes. */
+  /** The upstream servers for names outside the cluster. Without them, `resolvConf` is read, and reloaded when it changes. */
   upstreams?: readonly UpstreamAddress[];
   resolvConf?: string;
-  /** Says all of that, and more, as CoreDNS reads it: a file, or the key "Corefile" of a ConfigMap while there is one. */
+  /** A Corefile, which replaces the settings above: a file, or a ConfigMap's key "Corefile" while the ConfigMap exists. */
   corefile?: { path: string } | { namespace: string; name: string };
-  /** Milliseconds for one try at one resolver; default 1500. */
+  /** The timeout of one attempt at one upstream server, in milliseconds. Default: 1500. */
   upstreamTimeout?: number;
   log?: Logger;
 }
@@ -42,13 +42,13 @@ export class DnsServer implements Component {
   readonly #options: DnsServerOptions & DnsSettings;
   readonly #informers: InformerFactory;
   readonly #zone: Zone;
-  readonly #endpoints: Endpoint[] = [];
-  readonly #undo: (() => void)[] = [];
+  readonly #listeners: Listener[] = [];
+  readonly #removeHandlers: (() => void)[] = [];
   readonly #log: Logger;
-  readonly #answerer: Answerer;
+  readonly #handler: Handler;
   readonly #events: EventRecorder;
-  #follower: ReturnType<typeof setInterval> | undefined;
-  #podsKnown: Promise<void> | undefined;
+  #reloadTimer: ReturnType<typeof setInterval> | undefined;
+  #podsSynced: Promise<void> | undefined;
   #ready = false;
   #stopped = false;
 
@@ -58,14 +58,14 @@ export class DnsServer implements Component {
     this.#log = options.log ?? logger("kube-dns");
     this.#informers = options.informers ?? new InformerFactory(options.transport, { log: this.#log });
     this.#zone = new Zone({ domain: options.domain, ttl: options.ttl, pods: options.pods });
-    this.#answerer = new Answerer(this.#zone, [], this.#log);
+    this.#handler = new Handler(this.#zone, [], this.#log);
     this.#events = new EventRecorder(options.transport, { component: "kube-dns", log: this.#log });
   }
 
   /** "dns://10.0.0.1:53": the first address it listens on, once it does. */
   get address(): string {
     const { host } = this.#options.listen[0] ?? { host: "" };
-    return `dns://${host.includes(":") ? `[${host}]` : host}:${this.#endpoints[0]?.port ?? 0}`;
+    return `dns://${host.includes(":") ? `[${host}]` : host}:${this.#listeners[0]?.port ?? 0}`;
   }
 
   async start(): Promise<void> {
@@ -78,7 +78,7 @@ export class DnsServer implements Component {
     const refresh = (key: string | undefined) => {
       if (key) this.#zone.setService(key, serviceInformer.lister.get(key), sliceInformer.lister.byIndex("service", key));
     };
-    this.#undo.push(
+    this.#removeHandlers.push(
       namespaceInformer.on({
         add: (n) => this.#zone.setNamespace(n.metadata.name!, true),
         delete: (n) => this.#zone.setNamespace(n.metadata.name!, false),
@@ -98,57 +98,57 @@ export class DnsServer implements Component {
       }),
     );
     if (this.#options.informers === undefined) this.#informers.start();
-    // An answer before all is known could say that a name is not there which is.
+    // Serving before the caches have synced could return NXDOMAIN for an existing name.
     await Promise.all([namespaceInformer.synced, serviceInformer.synced, sliceInformer.synced, this.#configure()]);
     if (this.#stopped) return;
     for (const listen of this.#options.listen) {
-      const endpoint = new Endpoint(this.#answerer, this.#zone, this.metrics, this.#log);
-      await endpoint.open(listen);
-      this.#endpoints.push(endpoint);
+      const listener = new Listener(this.#handler, this.#zone, this.metrics, this.#log);
+      await listener.open(listen);
+      this.#listeners.push(listener);
     }
     this.#ready = true;
   }
 
-  get #usual(): Configuration {
+  get #defaultConfiguration(): Configuration {
     const { upstreams, resolvConf } = this.#options;
-    return usualConfiguration(this.#options, upstreams ?? (resolvConf === undefined ? undefined : { file: resolvConf }));
+    return defaultConfiguration(this.#options, upstreams ?? (resolvConf === undefined ? undefined : { file: resolvConf }));
   }
 
-  /** Resolves with the first configuration in force. Throws for a Corefile that can't be followed. */
+  /** Applies the initial configuration, and watches for changes. Throws if a Corefile on disk is invalid. */
   async #configure(): Promise<void> {
     const { corefile, domain } = this.#options;
-    if (!corefile) return await this.#follow(this.#usual);
+    if (!corefile) return await this.#apply(this.#defaultConfiguration);
     if ("path" in corefile) {
-      const file = new FollowedFile(corefile.path);
+      const file = new ReloadingFile(corefile.path);
       let seen = file.text(Date.now());
-      await this.#follow(configurationOfFile(corefile.path, domain));
-      this.#follower = setInterval(() => {
+      await this.#apply(configurationOfFile(corefile.path, domain));
+      this.#reloadTimer = setInterval(() => {
         const text = file.text(Date.now());
         if (text === seen) return;
         seen = text;
-        void this.#change(() => configurationOfFile(corefile.path, domain));
-      }, LOOK_INTERVAL);
-      this.#follower.unref?.();
+        void this.#reload(() => configurationOfFile(corefile.path, domain));
+      }, RELOAD_INTERVAL);
+      this.#reloadTimer.unref?.();
       return;
     }
     const { namespace, name } = corefile;
     const informer = this.#informers.for(configMaps, { namespace, fieldSelector: `metadata.name=${name}` });
-    await Promise.all([this.#follow(this.#usual), informer.synced]);
+    await Promise.all([this.#apply(this.#defaultConfiguration), informer.synced]);
     const changed = (map: coreV1.ConfigMap) =>
-      this.#change(() => configurationOfConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"), map);
-    this.#undo.push(
+      this.#reload(() => configurationOfConfigMap(map.data ?? {}, domain, this.#options.resolvConf ?? "/etc/resolv.conf"), map);
+    this.#removeHandlers.push(
       informer.on({
         add: (map) => void changed(map),
         update: (_, map) => void changed(map),
-        delete: () => void this.#change(() => this.#usual),
+        delete: () => void this.#reload(() => this.#defaultConfiguration),
       }),
     );
   }
 
-  /** Follows another configuration, or keeps to the one before and says why. */
-  async #change(read: () => Configuration, map?: coreV1.ConfigMap): Promise<void> {
+  /** Keeps the previous configuration, and reports the error, if the new one is invalid. */
+  async #reload(read: () => Configuration, map?: coreV1.ConfigMap): Promise<void> {
     try {
-      await this.#follow(read());
+      await this.#apply(read());
       this.#log.info("Reloaded Corefile");
     } catch (error) {
       const { message } = error as Error;
@@ -163,11 +163,11 @@ export class DnsServer implements Component {
     }
   }
 
-  async #follow({ servers, files, notes }: Configuration): Promise<void> {
+  async #apply({ servers, files, notes }: Configuration): Promise<void> {
     for (const note of notes) this.#log.warn("Ignoring Corefile directive", { what: note });
-    const own = servers.find((s) => s.kubernetes)?.kubernetes;
-    if (own?.pods === "verified") await this.#knowPods();
-    if (own) this.#zone.configure(own);
+    const kubernetes = servers.find((s) => s.kubernetes)?.kubernetes;
+    if (kubernetes?.pods === "verified") await this.#watchPods();
+    if (kubernetes) this.#zone.configure(kubernetes);
     const context = {
       text: (path: string) => files.text(path),
       servers: (path: string, now: number) => files.servers(path, now),
@@ -175,19 +175,19 @@ export class DnsServer implements Component {
       metrics: this.metrics,
       log: this.#log,
     };
-    const blocks = servers.map((server) => makeBlock(server, context));
+    const blocks = servers.map((server) => newServerBlock(server, context));
     this.metrics.caches = blocks.flatMap(({ forwarders }) => forwarders.map(({ cache }) => cache));
-    this.#answerer.configure(blocks);
+    this.#handler.configure(blocks);
   }
 
-  /** Resolves when the zone has all pods, which are followed from then on. */
-  #knowPods(): Promise<void> {
-    if (this.#podsKnown) return this.#podsKnown;
+  /** Starts watching pods, and resolves when the zone has all of them. */
+  #watchPods(): Promise<void> {
+    if (this.#podsSynced) return this.#podsSynced;
     const informer = this.#informers.for(pods);
     const count = (pod: coreV1.Pod, by: 1 | -1) => {
       for (const { ip } of pod.status?.podIPs ?? []) if (ip) this.#zone.countPod(pod.metadata.namespace!, ip, by);
     };
-    this.#undo.push(
+    this.#removeHandlers.push(
       informer.on({
         add: (p) => count(p, 1),
         update: (before, p) => {
@@ -197,8 +197,8 @@ export class DnsServer implements Component {
         delete: (p) => count(p, -1),
       }),
     );
-    this.#podsKnown = informer.synced;
-    return this.#podsKnown;
+    this.#podsSynced = informer.synced;
+    return this.#podsSynced;
   }
 
   notReady(): string | undefined {
@@ -210,9 +210,9 @@ export class DnsServer implements Component {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
-    clearInterval(this.#follower);
-    await Promise.all(this.#endpoints.map((endpoint) => endpoint.close()));
-    for (const undo of this.#undo) undo();
+    clearInterval(this.#reloadTimer);
+    await Promise.all(this.#listeners.map((listener) => listener.close()));
+    for (const remove of this.#removeHandlers) remove();
     if (this.#options.informers === undefined) await this.#informers.stop();
     await this.#events.stop();
   }

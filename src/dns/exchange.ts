@@ -1,5 +1,4 @@
-// One question to one other server: UDP from a fresh port, TCP when the answer
-// does not fit, or TLS (RFC 5452, 7766, 7858).
+// Sends one query to an upstream server: over UDP from a fresh port, over TCP after truncation, or over TLS (RFC 5452, 7766, 7858).
 import { connectUdp } from "../platform/sockets.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
 import { Stream, StreamClosed } from "./stream.ts";
@@ -17,10 +16,10 @@ export interface Question {
 const randomId = () => crypto.getRandomValues(new Uint16Array(1))[0]!;
 const lower = (byte: number) => (byte >= 65 && byte <= 90 ? byte + 32 : byte);
 
-/** Whether a response is the one to our query. */
-function answers(response: Uint8Array, id: number, section: Uint8Array): boolean {
+/** Whether the response matches the query's ID and question. */
+function matchesQuery(response: Uint8Array, id: number, section: Uint8Array): boolean {
   if (response.length < 12 || ((response[0]! << 8) | response[1]!) !== id) return false;
-  // Of a message that it could not read a server may send the header back alone.
+  // A FORMERR response may consist of the header alone.
   if (response.length === 12) return (response[3]! & 15) === Rcode.FORMERR;
   return response.length >= 12 + section.length && section.every((byte, i) => lower(byte) === lower(response[12 + i]!));
 }
@@ -32,15 +31,15 @@ function timeout(ms: number, what: UpstreamAddress, reject: (e: Error) => void) 
 async function overUdp(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const id = randomId();
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
-  // Where the socket can't be opened or written to, nobody waits for what comes of it.
+  // Nothing awaits the promise if opening or sending fails.
   promise.catch(() => {});
   const timer = timeout(ms, to, reject);
   let socket: { close(): void } | undefined;
   try {
     const opened = await connectUdp(to, {
       data(_socket, data) {
-        // What is not ours may be a late answer or a forged one: keep listening.
-        if (answers(data, id, question.section)) resolve(new Uint8Array(data));
+        // A mismatched response may be late or forged, so keep listening.
+        if (matchesQuery(data, id, question.section)) resolve(new Uint8Array(data));
       },
       error: reject,
     });
@@ -53,39 +52,39 @@ async function overUdp(to: UpstreamAddress, question: Question, ms: number): Pro
   }
 }
 
-/** Connections that are open, for as long as anybody knows their server. */
+/** The open connection to each upstream server. */
 const streams = new WeakMap<UpstreamAddress, Stream>();
 
-/** By the connection that there is, or a new one: the server may end one at the moment that we use it. */
+/** Reuses the open connection, and retries on a new one if the server has just closed it. */
 async function overStream(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
-  const ask = async (stream: Stream) => {
-    const response = await stream.ask((id) => encodeQuery(id, question.section, question), ms);
-    if (!answers(response, (response[0]! << 8) | response[1]!, question.section))
+  const send = async (stream: Stream) => {
+    const response = await stream.query((id) => encodeQuery(id, question.section, question), ms);
+    if (!matchesQuery(response, (response[0]! << 8) | response[1]!, question.section))
       throw new Error(`${to.host}:${to.port} responded to a different query`);
     return response;
   };
   const open = streams.get(to);
   if (open?.isOpen) {
     try {
-      return await ask(open);
+      return await send(open);
     } catch (error) {
       if (!(error instanceof StreamClosed)) throw error;
     }
   }
   const stream = new Stream(to);
   streams.set(to, stream);
-  return await ask(stream);
+  return await send(stream);
 }
 
-/** What servers answer that know no EDNS (RFC 6891, section 7), such as those of old routers. */
-const withoutEdns: readonly number[] = [Rcode.FORMERR, Rcode.NOTIMP];
+/** The responses of servers without EDNS support, such as old routers (RFC 6891, section 7). */
+const noEdnsRcodes: readonly number[] = [Rcode.FORMERR, Rcode.NOTIMP];
 
 /** The server's response. Throws when none comes in `ms` milliseconds. */
 export async function exchange(to: UpstreamAddress, question: Question, ms: number): Promise<Uint8Array> {
   const isStream = to.tcp || to.tls !== undefined;
-  const ask = (how: Question) => (isStream ? overStream(to, how, ms) : overUdp(to, how, ms));
-  let response = await ask(question);
-  if (withoutEdns.includes(response[3]! & 15)) response = await ask({ ...question, plain: true });
+  const send = (how: Question) => (isStream ? overStream(to, how, ms) : overUdp(to, how, ms));
+  let response = await send(question);
+  if (noEdnsRcodes.includes(response[3]! & 15)) response = await send({ ...question, plain: true });
   if (response.length === 12) throw new Error(`${to.host}:${to.port} rejected the query as malformed`);
   return scan(response).truncated && !isStream ? overStream(to, question, ms) : response;
 }

@@ -1,21 +1,20 @@
-// The files that a Corefile names: of this machine, or of the ConfigMap that the
-// Corefile is in, whose keys a pod of CoreDNS would find in /etc/coredns.
+// The files that a Corefile refers to. They are on disk, or are keys of its ConfigMap, which a CoreDNS pod would see in /etc/coredns.
 import { readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { FollowedFile } from "./followed-file.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
-import { followResolvConf } from "./resolv-conf.ts";
+import { ReloadingFile } from "./reloading-file.ts";
+import { reloadingResolvConf } from "./resolv-conf.ts";
 
 export interface Files {
-  /** The text as it is now; empty where there is none. */
+  /** The current contents, or "" if the file does not exist. */
   text(path: string): string;
-  /** The servers that it lists, as resolv.conf does. */
+  /** Parses the file as a resolv.conf. */
   servers(path: string, now: number): readonly UpstreamAddress[];
-  /** The text of one that has to be there. Throws an Error in words. */
+  /** Throws an Error with a user-facing message if the file does not exist. */
   read(path: string): string;
-  /** Throws an Error in words for one that can never be there. */
+  /** Throws if the Corefile cannot refer to this path. */
   check(path: string): void;
-  /** Texts by path of those that a pattern of `import` names, such as "conf.d/*.conf". */
+  /** The contents of the files that match an `import` pattern, such as "conf.d/*.conf", by path. */
   matching(pattern: string): ReadonlyMap<string, string>;
 }
 
@@ -27,8 +26,8 @@ const patternOf = (glob: string) =>
       .replaceAll("?", "[^/]")}$`,
   );
 
-/** Texts that change, by path. */
-function followed(text: (path: string) => (now: number) => string): Pick<Files, "text" | "servers"> {
+/** Keeps one reloading reader per path. */
+function reloading(text: (path: string) => (now: number) => string): Pick<Files, "text" | "servers"> {
   const texts = new Map<string, (now: number) => string>();
   const lists = new Map<string, (now: number) => readonly UpstreamAddress[]>();
   const textOf = (path: string) => {
@@ -39,19 +38,19 @@ function followed(text: (path: string) => (now: number) => string): Pick<Files, 
   return {
     text: (path) => textOf(path)(Date.now()),
     servers(path, now) {
-      const list = lists.get(path) ?? followResolvConf(textOf(path));
+      const list = lists.get(path) ?? reloadingResolvConf(textOf(path));
       lists.set(path, list);
       return list(now);
     },
   };
 }
 
-/** Relative paths are those of a folder. */
-export function filesOfDisk(folder: string): Files {
-  const at = (path: string) => resolve(folder, path);
+/** Resolves relative paths against `directory`. */
+export function filesOfDisk(directory: string): Files {
+  const at = (path: string) => resolve(directory, path);
   return {
-    ...followed((path) => {
-      const file = new FollowedFile(at(path));
+    ...reloading((path) => {
+      const file = new ReloadingFile(at(path));
       return (now) => file.text(now);
     }),
     read: (path) => readFileSync(at(path), "utf8"),
@@ -62,7 +61,6 @@ export function filesOfDisk(folder: string): Files {
       try {
         names = readdirSync(dir).filter((name) => matches.test(name));
       } catch (error) {
-        // A folder that is not there has no files.
         if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
       }
       return new Map(names.sort().map((name) => [join(dir, name), readFileSync(join(dir, name), "utf8")]));
@@ -70,20 +68,23 @@ export function filesOfDisk(folder: string): Files {
   };
 }
 
-const FOLDER = "/etc/coredns/";
+const CONFIG_DIRECTORY = "/etc/coredns/";
 const RESOLV_CONF = "/etc/resolv.conf";
 
-/** @param resolvConf the machine's, which a pod gets as its own */
+/** @param resolvConf The host's resolv.conf, which a CoreDNS pod would inherit. */
 export function filesOfConfigMap(data: Readonly<Record<string, string>>, resolvConf: string): Files {
-  const keyOf = (path: string) => (path.startsWith("/") ? (path.startsWith(FOLDER) ? path.slice(FOLDER.length) : undefined) : path);
-  const machine = new FollowedFile(resolvConf);
+  const keyOf = (path: string) =>
+    path.startsWith("/") ? (path.startsWith(CONFIG_DIRECTORY) ? path.slice(CONFIG_DIRECTORY.length) : undefined) : path;
+  const machine = new ReloadingFile(resolvConf);
   const check = (path: string) => {
-    // A pod's own hosts file has no names of note.
+    // /etc/hosts counts as empty, because a pod's has no useful entries.
     if (path !== RESOLV_CONF && path !== "/etc/hosts" && keyOf(path) === undefined)
-      throw new Error(`${path} cannot be read by a Corefile in a ConfigMap: add it to the ConfigMap and refer to it as ${FOLDER}KEY`);
+      throw new Error(
+        `${path} cannot be read by a Corefile in a ConfigMap: add it to the ConfigMap and refer to it as ${CONFIG_DIRECTORY}KEY`,
+      );
   };
   return {
-    ...followed((path) => (now) => (path === RESOLV_CONF ? machine.text(now) : (data[keyOf(path) ?? ""] ?? ""))),
+    ...reloading((path) => (now) => (path === RESOLV_CONF ? machine.text(now) : (data[keyOf(path) ?? ""] ?? ""))),
     check,
     read(path) {
       check(path);

@@ -1,22 +1,22 @@
-// Questions about names that are not the cluster's go to the node's resolvers,
-// each asked once at a time; answers are kept, and outlive the resolvers' absence.
+// The forward and cache plugins: sends queries to upstream servers, merges identical concurrent queries, and serves
+// stale responses while the servers are down.
 import type { Logger } from "../platform/log.ts";
-import { AnswerCache, type Cached } from "./cache.ts";
+import { AnswerCache, type CacheEntry } from "./cache.ts";
 import { exchange, type Question } from "./exchange.ts";
 import type { Metrics } from "./metrics.ts";
 import type { CacheConfig, ForwardConfig } from "./model/config.ts";
 import type { UpstreamAddress } from "./model/upstream.ts";
-import { Resolvers } from "./resolvers.ts";
+import { Upstreams } from "./upstreams.ts";
 import { Rcode } from "./wire.ts";
 
 export interface ForwarderOptions {
-  /** The resolvers to ask, in order; asked for at each question. */
+  /** Returns the upstream servers in order. Called for each query. */
   upstreams(now: number): readonly UpstreamAddress[];
   cache: CacheConfig;
   policy?: ForwardConfig["policy"];
-  /** Questions under way at the same time; more are refused. */
+  /** Queries beyond this many in flight are refused. */
   maxConcurrent: number;
-  /** Milliseconds for one try at one resolver; default 1500. */
+  /** The timeout of one attempt at one upstream server, in milliseconds. Default: 1500. */
   timeout?: number;
   metrics: Metrics;
   now?: () => number;
@@ -25,20 +25,20 @@ export interface ForwarderOptions {
 
 const ROUNDS = 2;
 
-export type Outcome = { cached: Cached; stale: boolean; hit: boolean } | { rcode: number };
+export type Outcome = { cached: CacheEntry; stale: boolean; hit: boolean } | { rcode: number };
 
 export class Forwarder {
   readonly #options: ForwarderOptions;
   readonly #cache: AnswerCache;
   readonly #now: () => number;
-  readonly #resolvers: Resolvers;
-  readonly #asking = new Map<string, Promise<Cached | undefined>>();
+  readonly #upstreams: Upstreams;
+  readonly #inFlight = new Map<string, Promise<CacheEntry | undefined>>();
 
   constructor(options: ForwarderOptions) {
     this.#options = options;
     this.#cache = new AnswerCache(options.cache);
     this.#now = options.now ?? Date.now;
-    this.#resolvers = new Resolvers({
+    this.#upstreams = new Upstreams({
       list: options.upstreams,
       policy: options.policy,
       changed: () => this.#cache.expire(this.#now()),
@@ -51,85 +51,86 @@ export class Forwarder {
     return this.#cache;
   }
 
-  /** An answer that holds still; undefined when it has to be asked for. */
-  cached(key: string): Cached | undefined {
-    this.#resolvers.look();
+  /** Returns the cache entry if it has not expired. */
+  cached(key: string): CacheEntry | undefined {
+    this.#upstreams.refresh();
     return this.#cache.get(key, this.#now());
   }
 
-  /** `key` names the question about `name` without its letters' case. */
+  /** `key` is the query's case-insensitive cache key. */
   async resolve(key: string, name: string, question: Question): Promise<Outcome> {
     const { metrics, maxConcurrent, cache } = this.#options;
     const fresh = this.cached(key);
     if (fresh) {
       metrics.hit(fresh.negative);
-      if (this.#cache.use(fresh, this.#now()) && this.#asking.size < maxConcurrent) void this.#once(key, name, question);
+      if (this.#cache.shouldPrefetch(fresh, this.#now()) && this.#inFlight.size < maxConcurrent)
+        void this.#singleFlight(key, name, question);
       return { cached: fresh, stale: false, hit: true };
     }
     metrics.missed();
     const stale = this.#cache.get(key, this.#now(), true);
-    if (!this.#asking.has(key) && this.#asking.size >= maxConcurrent) {
+    if (!this.#inFlight.has(key) && this.#inFlight.size >= maxConcurrent) {
       metrics.rejected();
       return stale ? this.#serveStale(stale) : { rcode: Rcode.REFUSED };
     }
-    const asking = this.#once(key, name, question);
+    const pending = this.#singleFlight(key, name, question);
     if (!stale) {
-      const cached = await asking;
+      const cached = await pending;
       return cached ? { cached, stale: false, hit: false } : { rcode: Rcode.SERVFAIL };
     }
-    // With all of them away there is nothing to wait for; the question goes out all the same.
-    const patience = this.#resolvers.allAway() ? 0 : (cache.stale?.patience ?? 0);
-    if (patience === 0) return this.#serveStale(stale);
-    const answer = await Promise.race([asking, ...(patience === Number.POSITIVE_INFINITY ? [] : [after(patience)])]);
-    return answer && !failed(answer) ? { cached: answer, stale: false, hit: false } : this.#serveStale(stale);
+    // If all upstream servers are down, serve the stale entry at once. The query still refreshes it.
+    const timeout = this.#upstreams.allDown() ? 0 : (cache.stale?.clientTimeout ?? 0);
+    if (timeout === 0) return this.#serveStale(stale);
+    const answer = await Promise.race([pending, ...(timeout === Number.POSITIVE_INFINITY ? [] : [sleep(timeout)])]);
+    return answer && !isFailure(answer) ? { cached: answer, stale: false, hit: false } : this.#serveStale(stale);
   }
 
-  #serveStale(cached: Cached): Outcome {
+  #serveStale(cached: CacheEntry): Outcome {
     this.#options.metrics.servedStale();
     return { cached, stale: true, hit: true };
   }
 
-  /** The same question that is under way already, or a new one. */
-  #once(key: string, name: string, question: Question): Promise<Cached | undefined> {
-    let asking = this.#asking.get(key);
-    if (!asking) {
-      asking = this.#ask(key, name, question).finally(() => this.#asking.delete(key));
-      this.#asking.set(key, asking);
+  /** Joins an identical query in flight, or starts one. */
+  #singleFlight(key: string, name: string, question: Question): Promise<CacheEntry | undefined> {
+    let pending = this.#inFlight.get(key);
+    if (!pending) {
+      pending = this.#queryUpstreams(key, name, question).finally(() => this.#inFlight.delete(key));
+      this.#inFlight.set(key, pending);
     }
-    return asking;
+    return pending;
   }
 
-  async #ask(key: string, name: string, question: Question): Promise<Cached | undefined> {
-    let refusal: Uint8Array | undefined;
+  async #queryUpstreams(key: string, name: string, question: Question): Promise<CacheEntry | undefined> {
+    let failure: Uint8Array | undefined;
     for (let round = 0; round < ROUNDS; round++) {
-      for (const upstream of this.#resolvers.inOrder()) {
+      for (const upstream of this.#upstreams.inOrder()) {
         const began = performance.now();
         try {
           const response = await exchange(upstream, question, this.#options.timeout ?? 1500);
           this.#options.metrics.forwarded(`${upstream.host}:${upstream.port}`, performance.now() - began);
-          this.#resolvers.answered(upstream);
+          this.#upstreams.answered(upstream);
           const rcode = response[3]! & 15;
           // Another resolver may do better than one that failed or refused.
           if (rcode === Rcode.NOERROR || rcode === Rcode.NXDOMAIN) return this.#cache.put(key, name, response, this.#now());
-          refusal = response;
+          failure = response;
         } catch (error) {
           this.#options.metrics.upstreamFailed(`${upstream.host}:${upstream.port}`);
-          this.#resolvers.failed(upstream, error);
+          this.#upstreams.failed(upstream, error);
         }
       }
-      if (refusal) break;
+      if (failure) break;
     }
-    return refusal && this.#cache.put(key, name, refusal, this.#now());
+    return failure && this.#cache.put(key, name, failure, this.#now());
   }
 
-  /** Whether a resolver asks what we asked it. */
+  /** Whether the name is a loop detection probe that has come back. */
   isLoop(name: string): boolean {
-    return this.#resolvers.isLoop(name);
+    return this.#upstreams.isLoop(name);
   }
 }
 
-const failed = (cached: Cached) => {
+const isFailure = (cached: CacheEntry) => {
   const rcode = cached.message[3]! & 15;
   return rcode !== Rcode.NOERROR && rcode !== Rcode.NXDOMAIN;
 };
-const after = (ms: number) => new Promise<undefined>((resolve) => setTimeout(resolve, ms));
+const sleep = (ms: number) => new Promise<undefined>((resolve) => setTimeout(resolve, ms));

@@ -1,4 +1,4 @@
-// Names from a file such as /etc/hosts (hosts(5)), and from lines like its.
+// The hosts plugin: serves names from a hosts(5) file and from inline entries.
 import { addressBytes, addressOfReverse, reverseKey } from "./addresses.ts";
 import { type HostsConfig, isWithin } from "./model/config.ts";
 import { Rcode, type RecordData, RecordType, type Reply } from "./wire.ts";
@@ -10,7 +10,7 @@ interface Names {
   names: Map<string, string[]>;
 }
 
-/** Lines that make no sense are passed over, as glibc does. */
+/** Skips malformed lines, as glibc does. */
 export function parseHosts(text: string): Names {
   const found: Names = { addresses: new Map(), names: new Map() };
   for (const line of text.split("\n")) {
@@ -38,7 +38,7 @@ export class Hosts {
     this.#read = read;
   }
 
-  /** The answer; undefined where the question goes on to others. */
+  /** Returns undefined to pass the query to the next plugin. */
   answer(name: string, type: number): Reply | undefined {
     const { zones, ttl, reverse, fallthrough } = this.#config;
     this.#refresh();
@@ -57,7 +57,7 @@ export class Hosts {
       const wanted = type === RecordType.A ? 4 : type === RecordType.AAAA ? 16 : 0;
       return reply(addresses.filter((a) => a.length === wanted).map((address) => ({ type: wanted === 4 ? "A" : "AAAA", address })));
     }
-    // Without an SOA there is no way to say that a name is not there.
+    // NXDOMAIN would need an SOA, which this plugin lacks.
     return isWithin(name, fallthrough) ? undefined : { rcode: Rcode.SERVFAIL, authoritative: false, answers: [] };
   }
 

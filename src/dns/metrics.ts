@@ -1,4 +1,4 @@
-// The name server's metrics, under CoreDNS' names.
+// The DNS server's metrics, under CoreDNS's names.
 import { bucketOf, exponentialBounds, type Histogram, MetricSet } from "../platform/metrics.ts";
 import { processMetrics } from "../platform/process-metrics.ts";
 import type { Answer } from "./model/answer.ts";
@@ -64,13 +64,13 @@ export class Metrics {
     "coredns_forward_max_concurrent_rejects_total",
     "Counter of the number of queries rejected because the concurrent queries were at maximum.",
   );
-  /** Answers since the last look, by kind, which other threads count too. */
+  /** The responses since the last scrape, by kind. The UDP thread also writes to these. */
   readonly counts = newCounts(MAX_KINDS);
   readonly #kinds = new Map<string, Kind>();
   /** The caches of the current configuration. */
   caches: readonly { readonly sizes: { success: number; denial: number } }[] = [];
 
-  /** The place of an answer's kind among the counts. */
+  /** The index of the response's kind in `counts`. */
   kindOf(proto: "udp" | "tcp", query: Uint8Array, { type: code, rcode, bytes }: Answer): number {
     const [type, dnssecOk] = [typeName(code), isDnssecOk(query)];
     const [queryBucket, responseBucket] = [bucketOf(sizeBounds, query.length), bucketOf(sizeBounds, bytes.length)];

@@ -1,7 +1,7 @@
 // The node's own resolvers, from resolv.conf(5).
 import { parseUpstream, type UpstreamAddress } from "./model/upstream.ts";
 
-/** Name servers in the order of the file. Lines that make no sense are passed over, as glibc does. */
+/** Returns the nameserver entries in order. Skips malformed lines, as glibc does. */
 export function parseResolvConf(text: string): UpstreamAddress[] {
   const found: UpstreamAddress[] = [];
   let tcp = false;
@@ -18,8 +18,8 @@ export function parseResolvConf(text: string): UpstreamAddress[] {
   return tcp ? found.map((upstream) => ({ ...upstream, tcp })) : found;
 }
 
-/** Of a text that changes: the same array while it is the same. */
-export function followResolvConf(text: (now: number) => string): (now: number) => readonly UpstreamAddress[] {
+/** Parses a changing file, and returns the same array while it is unchanged. */
+export function reloadingResolvConf(text: (now: number) => string): (now: number) => readonly UpstreamAddress[] {
   let seen: string | undefined;
   let servers: readonly UpstreamAddress[] = [];
   return (now) => {

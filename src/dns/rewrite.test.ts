@@ -37,19 +37,19 @@ test.each([
     "ftp.service.us-west-1.consul",
     "ftp-us-west-1.coredns.rocks",
   ],
-])("%s: %s is asked as %s, and answered for %s", (rule, asked, name, told) => {
-  const found = rewrite(rulesOf(rule), asked, A);
+])("%s: %s is rewritten to %s, and answered as %s", (rule, queried, name, answered) => {
+  const found = rewrite(rulesOf(rule), queried, A);
   expect(found?.name).toBe(name);
-  if (found) expect(found.restore(a(found.name)).name).toBe(told!);
+  if (found) expect(found.restore(a(found.name)).name).toBe(answered!);
 });
 
-test("names that answers lead to are changed too, where that is asked for", () => {
+test("names in record data are rewritten too, if the rule says so", () => {
   const rule = "name suffix .arpa .arpa answer auto answer value (.*)\\.service\\.consul\\. {1}.coredns.rocks.";
   const found = rewrite(rulesOf(rule), "30.30.30.10.in-addr.arpa", 12)!;
   expect(found.restore(cname(found.name, "ftp.service.consul")).data).toMatchObject({ target: "ftp.coredns.rocks" });
 });
 
-test("rules follow each other by continue, and answers take the way back", () => {
+test("continue chains rules, and responses are rewritten in reverse order", () => {
   const rules = rulesOf(
     "continue name a.test b.test",
     "continue ttl b.test 30-100",

@@ -1,24 +1,23 @@
-// Questions that are asked under another name, and answers that hide it, by the
-// rules of CoreDNS' plugin. A core.
+// The rewrite plugin: rewrites a query's name or type, and reverts that in the response.
 import type { NameMatch, RewriteRule } from "./model/config.ts";
 import type { RecordData, ResourceRecord } from "./wire.ts";
 
 export interface Rewritten {
   name: string;
   type: number;
-  /** A record of the answer as the client is told it. */
+  /** Rewrites a record of the response for the client. */
   restore(record: ResourceRecord): ResourceRecord;
 }
 
 type Change = (record: ResourceRecord) => ResourceRecord;
 
-/** What the groups of a match found, in a text's "{1}", "{2}", … */
-const filled = (to: string, groups: RegExpExecArray) => to.replace(/\{(\d+)\}/g, (all, n) => groups[Number(n)] ?? all);
+/** Replaces "{1}", "{2}", … with the capture groups. */
+const expandGroups = (to: string, groups: RegExpExecArray) => to.replace(/\{(\d+)\}/g, (all, n) => groups[Number(n)] ?? all);
 
 function renamed(match: NameMatch, to: string, name: string): string | undefined {
   if (match.kind === "regex") {
     const groups = match.pattern.exec(name);
-    return groups ? filled(to, groups) : undefined;
+    return groups ? expandGroups(to, groups) : undefined;
   }
   const { kind, text } = match;
   if (kind === "exact") return name === text ? to : undefined;
@@ -31,12 +30,12 @@ const dotted = (name: string) => `${name}.`;
 const undotted = (name: string) => name.replace(/\.$/, "");
 
 /** Changes the name of a record. */
-const ofName =
+const rewriteName =
   (change: (name: string) => string): Change =>
   (record) => ({ ...record, name: undotted(change(dotted(record.name))) });
 
 /** Changes the first name in a record's data. */
-const ofValue =
+const rewriteValue =
   (change: (name: string) => string): Change =>
   (record) => {
     const to = (name: string) => undotted(change(dotted(name)));
@@ -51,44 +50,44 @@ const ofValue =
     return { ...record, data: next };
   };
 
-/** The question that is asked in place of this one; undefined where no rule is for it. */
+/** Returns the rewritten query, or undefined if no rule matches. */
 export function rewrite(rules: readonly RewriteRule[], name: string, type: number): Rewritten | undefined {
-  let [now, nowType] = [dotted(name), type];
+  let [currentName, currentType] = [dotted(name), type];
   const changes: Change[] = [];
   let matched = false;
-  for (const { goesOn, rewrite: rule } of rules) {
+  for (const { continues, rewrite: rule } of rules) {
     if (rule.field === "type") {
-      if (nowType !== rule.from) continue;
-      nowType = rule.to;
+      if (currentType !== rule.from) continue;
+      currentType = rule.to;
     } else {
-      const to = rule.field === "name" ? rule.to : now;
-      const next = renamed(rule.match, to, now);
+      const to = rule.field === "name" ? rule.to : currentName;
+      const next = renamed(rule.match, to, currentName);
       if (next === undefined) continue;
       if (rule.field === "ttl") changes.push((r) => ({ ...r, ttl: Math.min(rule.max, Math.max(rule.min, r.ttl)) }));
       else {
         const { match } = rule;
-        const before = now;
-        now = next;
+        const before = currentName;
+        currentName = next;
         if (rule.auto) {
-          // Names below the new one as well; of a suffix whatever ends with the new one.
+          // Also revert subdomains of the new name or, for a suffix rule, any name with the new suffix.
           const isSuffix = match.kind === "suffix";
           const [from, back] = isSuffix ? [rule.to, match.text] : [next, before];
           const revert = (text: string) =>
             text === from || text.endsWith(isSuffix ? from : `.${from}`) ? text.slice(0, text.length - from.length) + back : text;
-          changes.push(ofName(revert), ofValue(revert));
+          changes.push(rewriteName(revert), rewriteValue(revert));
         }
         for (const { of, pattern, to } of rule.answers) {
           const change = (text: string) => {
             const groups = pattern.exec(text);
-            return groups ? filled(to, groups) : text;
+            return groups ? expandGroups(to, groups) : text;
           };
-          changes.push(of === "name" ? ofName(change) : ofValue(change));
+          changes.push(of === "name" ? rewriteName(change) : rewriteValue(change));
         }
       }
     }
     matched = true;
-    if (!goesOn) break;
+    if (!continues) break;
   }
   if (!matched) return undefined;
-  return { name: undotted(now), type: nowType, restore: (record) => changes.reduceRight((r, change) => change(r), record) };
+  return { name: undotted(currentName), type: currentType, restore: (record) => changes.reduceRight((r, change) => change(r), record) };
 }

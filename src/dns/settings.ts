@@ -1,11 +1,11 @@
-// What the name server can be told.
+// The DNS server's options.
 import { choice, integer } from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
 
 export const dnsOptions = {
   ttl: integer("SECONDS", 5, "TTL in seconds of the cluster's DNS records", [0, 3600]),
   cacheTtl: integer("SECONDS", 30, "maximum time in seconds to cache responses from upstream DNS servers", [0, 86_400]),
-  /** Who verifies has to know all pods. */
+  /** "verified" makes the server watch all pods. */
   pods: choice(
     ["insecure", "verified"],
     "insecure",

@@ -1,13 +1,12 @@
-// A connection to another name server, over TCP or TLS, for many questions at a
-// time (RFC 7766, 7858).
+// A pipelined TCP or TLS connection to an upstream server (RFC 7766, 7858).
 import { connectTcp, connectTls, type TcpHandler, type TcpSocket } from "../platform/sockets.ts";
 import { flush, framed } from "./frames.ts";
-import { nameOf, type UpstreamAddress } from "./model/upstream.ts";
+import { type UpstreamAddress, upstreamName } from "./model/upstream.ts";
 
-/** Seconds without a message after which it ends. */
-const IDLE = 10;
+/** Seconds. */
+const IDLE_TIMEOUT = 10;
 
-/** The server has ended the connection, and may take another. */
+/** The server closed the connection. A new one may succeed. */
 export class StreamClosed extends Error {}
 
 interface Waiting {
@@ -24,10 +23,10 @@ export class Stream {
   #isOpen = true;
 
   constructor(to: UpstreamAddress) {
-    this.#name = nameOf(to);
+    this.#name = upstreamName(to);
     const { promise, resolve, reject } = Promise.withResolvers<TcpSocket<undefined>>();
     this.#ready = promise;
-    // Who asks hears of it.
+    // `query` reports the error to its caller.
     promise.catch(() => {});
     const end = (error: Error) => {
       this.#isOpen = false;
@@ -37,14 +36,14 @@ export class Stream {
     };
     const handler: TcpHandler<undefined> = {
       open: (socket) => {
-        // A question under way has a timer, which holds the process.
+        // The timer of a pending query keeps the process alive.
         socket.unref();
-        socket.timeout(IDLE);
+        socket.timeout(IDLE_TIMEOUT);
         resolve(socket);
       },
       data: (socket, data) => {
-        socket.timeout(IDLE);
-        this.#take(data);
+        socket.timeout(IDLE_TIMEOUT);
+        this.#receive(data);
       },
       drain: (socket) => flush(socket, this.#unsent),
       timeout: (socket) => socket.end(),
@@ -60,8 +59,8 @@ export class Stream {
     return this.#isOpen;
   }
 
-  /** The answer to a question that `encode` writes with an id of its own. Throws when none comes in `ms` milliseconds. */
-  async ask(encode: (id: number) => Uint8Array, ms: number): Promise<Uint8Array> {
+  /** Sends the query that `encode` builds for an unused ID. Throws after `ms` milliseconds without a response. */
+  async query(encode: (id: number) => Uint8Array, ms: number): Promise<Uint8Array> {
     let id: number;
     do id = crypto.getRandomValues(new Uint16Array(1))[0]!;
     while (this.#waiting.has(id));
@@ -80,7 +79,7 @@ export class Stream {
     }
   }
 
-  #take(data: Buffer): void {
+  #receive(data: Buffer): void {
     this.#received = this.#received.length === 0 ? Buffer.from(data) : Buffer.concat([this.#received, data]);
     while (this.#received.length >= 2) {
       const end = 2 + this.#received.readUInt16BE(0);

@@ -1,5 +1,4 @@
-// What tests of the name server share: objects, a resolver that can go away, and
-// a client.
+// Test helpers: objects, a fake upstream server, and a client.
 import packet, { type Answer, type Packet, type RecordType } from "dns-packet";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
@@ -34,12 +33,12 @@ export function slice(
 /** A resolver on a free port of a loopback address; `answers` by "name TYPE". */
 export class FakeUpstream {
   readonly answers = new Map<string, { rcode?: string; answers?: Answer[]; authorities?: Answer[]; truncate?: boolean }>();
-  /** Questions that came, in order: "udp name TYPE". */
-  readonly asked: string[] = [];
+  /** The received queries, as "udp name TYPE". */
+  readonly queries: string[] = [];
   /** Does not answer while set. */
   silent = false;
-  /** Knows no EDNS, as old routers. */
-  old = false;
+  /** Rejects EDNS, as old routers do. */
+  rejectsEdns = false;
   #udp!: Bun.udp.Socket<"buffer">;
   #tcp!: Bun.TCPSocketListener<undefined>;
   port = 0;
@@ -65,7 +64,7 @@ export class FakeUpstream {
           const answer = this.#answer(data, "udp");
           if (answer) socket.send(answer, from, address);
         },
-        // A client that did not wait.
+        // The client may have closed its socket.
         error: () => {},
       },
     });
@@ -89,10 +88,10 @@ export class FakeUpstream {
   #answer(message: Buffer, proto: "udp" | "tcp" | "tls"): Buffer | undefined {
     const query = packet.decode(message);
     const { name, type } = query.questions![0]!;
-    if (type !== "HINFO" && name !== ".") this.asked.push(`${proto} ${name} ${type}`);
+    if (type !== "HINFO" && name !== ".") this.queries.push(`${proto} ${name} ${type}`);
     if (this.silent) return undefined;
     // RFC 1035 lets a server that can't read a message send the header back.
-    if (this.old && query.additionals!.length > 0)
+    if (this.rejectsEdns && query.additionals!.length > 0)
       return Buffer.concat([message.subarray(0, 2), Buffer.of(0x81, 0x81, 0, 0, 0, 0, 0, 0, 0, 0)]);
     const found = this.answers.get(`${name} ${type}`) ?? { rcode: "NXDOMAIN" };
     const truncated = found.truncate && proto === "udp";
@@ -118,7 +117,7 @@ export class FakeUpstream {
   }
 }
 
-/** Passes questions on to another port of loopback, and its answers back. */
+/** Relays queries to another loopback port. */
 export class Relay {
   #udp!: Bun.udp.Socket<"buffer">;
 
@@ -130,7 +129,7 @@ export class Relay {
       hostname: "127.0.0.1",
       socket: {
         data: (socket, message, port, address) => void relay.#pass(message, (answer) => socket.send(answer, port, address)),
-        // A client that did not wait.
+        // The client may have closed its socket.
         error: () => {},
       },
     });

@@ -1,4 +1,4 @@
-// A response as records whose names can be changed (RFC 1035, 2782, 3403, 6672).
+// Decodes a response into records, so that their names can be rewritten (RFC 1035, 2782, 3403, 6672).
 import {
   type RecordData,
   RecordType,
@@ -12,7 +12,7 @@ import {
   WireError,
 } from "./wire.ts";
 
-/** Where record types have names: the bytes before, and how many names. */
+/** For each record type with names in its RDATA: their offset and number. */
 const withNames: Readonly<Record<number, readonly [before: number, names: number]>> = {
   2: [0, 1], // NS
   5: [0, 1], // CNAME
@@ -24,11 +24,11 @@ const withNames: Readonly<Record<number, readonly [before: number, names: number
 };
 const NAPTR = 35;
 
-/** The data's bytes, with names apart from what is around them. */
+/** Splits RDATA into names and the bytes around them. */
 function partsOf(b: Uint8Array, { type, dataAt, end }: ScannedRecord): (Uint8Array | string)[] {
   let [before, names] = withNames[type] ?? [end - dataAt, 0];
   if (type === NAPTR) {
-    // Order, preference, and three texts with their lengths.
+    // Skip the order, the preference and three character-strings.
     let at = dataAt + 4;
     for (let i = 0; i < 3; i++) at += 1 + (b[at] ?? 0);
     [before, names] = [at - dataAt, 1];

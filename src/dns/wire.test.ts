@@ -1,5 +1,4 @@
-// Messages that somebody has damaged: read, or refused as such; and whatever was
-// read of another server's answer can be passed on.
+// Fuzzes the parser: a corrupted message is either parsed or rejected, and a parsed response can be relayed.
 import { expect, test } from "bun:test";
 import * as dns from "dns-packet";
 import { rounds, seeded } from "../testing/seed.ts";
@@ -29,19 +28,19 @@ const query = dns.encode({
 function damaged(message: Uint8Array, random: () => number): Uint8Array {
   const at = () => Math.floor(random() * message.length);
   const out = Uint8Array.from(message);
-  // Pointers are what leads elsewhere, so there are many.
+  // Favor compression pointers, which are the riskiest bytes.
   for (let n = 1 + Math.floor(random() * 4); n > 0; n--) out[at()] = random() < 0.3 ? 0xc0 : Math.floor(random() * 256);
   return random() < 0.2 ? out.subarray(0, Math.max(12, at())) : out;
 }
 
-test("a damaged query is answered, or refused as one", () => {
+test("a corrupted query is answered, or rejected as malformed", () => {
   const random = seeded();
   let refused = 0;
   for (let round = 0; round < tries; round++) {
     const bytes = damaged(query, random);
     try {
-      const asked = parseQuery(bytes);
-      const reply = encodeReply(asked, { rcode: 0, authoritative: true, answers: [] }, 512);
+      const parsedQuery = parseQuery(bytes);
+      const reply = encodeReply(parsedQuery, { rcode: 0, authoritative: true, answers: [] }, 512);
       expect(reply.length).toBeLessThanOrEqual(512);
     } catch (error) {
       refused++;
@@ -51,15 +50,15 @@ test("a damaged query is answered, or refused as one", () => {
   expect(refused).toBeGreaterThan(tries / 10);
 });
 
-test("a damaged answer of another server is refused, or can be passed on", () => {
+test("a corrupted upstream response is rejected, or can be relayed", () => {
   const random = seeded();
-  const asked = parseQuery(Buffer.concat([Buffer.from("000101000001000000000000", "hex"), encodeQuestion(NAME, 1)]));
+  const parsedQuery = parseQuery(Buffer.concat([Buffer.from("000101000001000000000000", "hex"), encodeQuestion(NAME, 1)]));
   let refused = 0;
   for (let round = 0; round < tries; round++) {
     const bytes = damaged(response, random);
     try {
       const reply = unpack(bytes);
-      const passed = unpack(encodeReply(asked, reply, 65_535));
+      const passed = unpack(encodeReply(parsedQuery, reply, 65_535));
       expect(passed.answers.length).toBe(reply.answers.length);
     } catch (error) {
       refused++;

@@ -52,7 +52,7 @@ export function putU32(b: Uint8Array, at: number, value: number): void {
   putU16(b, at + 2, value & 0xffff);
 }
 
-/** Where a name ends that begins at `at`. Throws a WireError past the end of the message. */
+/** Returns the offset after the name at `at`. Throws a WireError past the end of the message. */
 export function skipName(b: Uint8Array, at: number): number {
   for (;;) {
     const length = b[at];
@@ -94,7 +94,7 @@ export interface Query {
   opcode: number;
   recursionDesired: boolean;
   checkingDisabled: boolean;
-  /** The question section as it came, so that its letters' case goes back (0x20). */
+  /** The raw question section, so that the response preserves its case (DNS 0x20). */
   question: Uint8Array;
   /** What the client can receive over UDP; undefined without EDNS. */
   edns: { size: number; version: number; dnssecOk: boolean; hasOptions: boolean } | undefined;
@@ -145,7 +145,7 @@ export type RecordData =
   | { type: "CNAME" | "PTR" | "NS"; target: string }
   | { type: "SRV"; priority: number; weight: number; port: number; target: string }
   | { type: "TXT"; text: string }
-  /** Of another server: bytes, and names between them. */
+  /** An upstream server's record of any other type, as names and opaque bytes. */
   | { type: "OTHER"; code: number; parts: readonly (Uint8Array | string)[] }
   | {
       type: "SOA";
@@ -188,7 +188,7 @@ const scratch = new Uint8Array(65_535);
 /** Writes records with compressed names into the scratch space. */
 class Writer {
   readonly #limit: number;
-  /** Where a name, or the rest of one, stands already. */
+  /** The offset of each name and suffix that is already written. */
   readonly #names = new Map<string, number>();
   at: number;
 
@@ -288,7 +288,7 @@ class Writer {
   }
 }
 
-/** At most so many bytes without compression. */
+/** An upper bound for the size of the RDATA. */
 function sizeOf(d: RecordData): number {
   switch (d.type) {
     case "A":
@@ -308,8 +308,8 @@ function sizeOf(d: RecordData): number {
 }
 
 /**
- * The answer to a query in at most `limit` bytes. What does not fit of the
- * answers sets TC; additional records are left out without a word.
+ * Encodes a response in at most `limit` bytes. Omitting an answer or authority record sets TC, but omitting an
+ * additional record does not.
  */
 export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Array {
   const room = limit - (query.edns ? OPT_BYTES : 0);
@@ -339,7 +339,7 @@ export function encodeReply(query: Query, reply: Reply, limit: number): Uint8Arr
 const flagsOf = (query: Query, rcode: number, more: number) =>
   QR | RA | more | (query.recursionDesired ? RD : 0) | (query.checkingDisabled ? CD : 0) | (rcode & 15);
 
-/** An answer to what could not even be read: the header alone. */
+/** The header-only response to a query that could not be parsed. */
 export function encodeError(b: Uint8Array, rcode: number): Uint8Array {
   const out = new Uint8Array(12);
   out.set(b.subarray(0, 2));
@@ -347,7 +347,7 @@ export function encodeError(b: Uint8Array, rcode: number): Uint8Array {
   return out;
 }
 
-/** A query of our own, with EDNS. */
+/** Encodes a query to an upstream server, with EDNS unless `plain` is set. */
 export function encodeQuery(
   id: number,
   question: Uint8Array,
@@ -420,21 +420,21 @@ export function scan(b: Uint8Array): Scanned {
   return { id: u16(b, 0), rcode: flags & 15, truncated: (flags & TC) !== 0, questionEnd, records };
 }
 
-/** The response without its OPT record, which speaks of one hop only. */
+/** Removes the OPT record, which is hop-by-hop. */
 export function withoutOpt(b: Uint8Array, scanned: Scanned): Uint8Array {
   const opt = scanned.records.find((r) => r.type === RecordType.OPT);
   if (!opt) return b;
   const out = new Uint8Array(b.length - (opt.end - opt.start));
   out.set(b.subarray(0, opt.start));
-  // Only records of the additional section follow, and names there never point behind it but at what came before.
+  // Only additional records follow, and their compression pointers refer to names before the OPT.
   out.set(b.subarray(opt.end), opt.start);
   putU16(out, 10, u16(b, 10) - 1);
   return out;
 }
 
 /**
- * Another server's response (without OPT) as the answer to this query: its id,
- * flags and letters, and TTLs as told; with TC when it exceeds `limit` bytes.
+ * Adapts an upstream response without OPT to this query's ID, flags and case, and sets the given TTLs. Sets TC if it
+ * exceeds `limit` bytes.
  */
 export function relay(query: Query, b: Uint8Array, ttls: readonly (readonly [at: number, ttl: number])[], limit: number): Uint8Array {
   const rcode = u16(b, 2) & 15;

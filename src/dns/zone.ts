@@ -1,5 +1,4 @@
-// The cluster's names and what they stand for (Kubernetes DNS-based service
-// discovery 1.1.0). A core: objects in, records out.
+// The cluster's DNS records, derived from Services, EndpointSlices and pods (Kubernetes DNS-Based Service Discovery 1.1.0).
 
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
@@ -14,7 +13,7 @@ export interface ZoneOptions extends Pick<KubernetesConfig, "ttl" | "pods"> {
 }
 
 interface EndpointRecord {
-  /** The label of its own name below the service's. */
+  /** The endpoint's label below the Service's name. */
   hostname: string;
   address: Uint8Array;
   ports: readonly { name: string; protocol: string; port: number }[];
@@ -37,7 +36,7 @@ type Found = { records: RecordSet[] } | "no such name";
 interface RecordSet {
   data: RecordData;
   /** Records about the target, for the additional section. */
-  about?: readonly ResourceRecord[];
+  additionals?: readonly ResourceRecord[];
 }
 
 const VERSION = "1.1.0";
@@ -85,7 +84,7 @@ export class Zone {
     this.generation++;
   }
 
-  /** A service with its slices, or its end. */
+  /** Updates a Service's records, or removes them if `service` is undefined. */
   setService(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[]): void {
     const before = this.#services.get(key);
     for (const address of before?.reverse ?? []) {
@@ -104,7 +103,7 @@ export class Zone {
     for (const [address, name] of own) this.#reverse.set(address, (this.#reverse.get(address) ?? new Map<string, string>()).set(key, name));
   }
 
-  /** A pod's address comes (1) or goes (-1); only used where pods are verified. */
+  /** Adds (1) or removes (-1) a pod's address, for "pods verified". */
   countPod(namespace: string, ip: string, by: 1 | -1): void {
     const bytes = addressBytes(ip);
     if (!bytes) return;
@@ -133,12 +132,12 @@ export class Zone {
     };
   }
 
-  /** Whether the name is ours to answer. */
+  /** Whether the name is in the cluster domain. */
   owns(name: string): boolean {
     return name === this.domain || name.endsWith(`.${this.domain}`);
   }
 
-  /** The answer for a name of the zone; `external` is set where the rest is to be found elsewhere. */
+  /** Looks up a name in the zone. `external` is the CNAME target of an ExternalName Service. */
   lookup(name: string, type: number): Reply & { external?: string } {
     const labels = name === this.domain ? [] : name.slice(0, -this.domain.length - 1).split(".");
     const service = this.#externalService(labels);
@@ -150,16 +149,16 @@ export class Zone {
     if (found === "no such name") return { rcode: Rcode.NXDOMAIN, authoritative: true, answers: [], authorities: [this.#soa()] };
     const wanted = found.records.filter((r) => type === RecordType.ANY || codeOf(r.data) === type);
     if (wanted.length === 0) return { rcode: Rcode.NOERROR, authoritative: true, answers: [], authorities: [this.#soa()] };
-    const about = new Map(wanted.flatMap((r) => r.about ?? []).map((r) => [`${r.name} ${JSON.stringify(r.data)}`, r]));
+    const additionals = new Map(wanted.flatMap((r) => r.additionals ?? []).map((r) => [`${r.name} ${JSON.stringify(r.data)}`, r]));
     return {
       rcode: Rcode.NOERROR,
       authoritative: true,
       answers: wanted.map((r) => ({ name, ttl: this.ttl, data: r.data })),
-      additionals: [...about.values()],
+      additionals: [...additionals.values()],
     };
   }
 
-  /** The answer for a name below in-addr.arpa or ip6.arpa; undefined where the address is none of ours. */
+  /** Looks up a name below in-addr.arpa or ip6.arpa. Returns undefined for an unknown address. */
   reverse(name: string, type: number): Reply | undefined {
     const key = addressOfReverse(name);
     const names = key === undefined ? undefined : this.#reverse.get(key);
@@ -194,7 +193,7 @@ export class Zone {
         return { records: [{ data: this.#soa().data }, { data: { type: "NS", target: `ns.dns.${this.domain}` } }] };
       case 1:
         if (last === "dns-version") return { records: [{ data: { type: "TXT", text: VERSION } }] };
-        // Names that only have others below them are there, and stand for nothing.
+        // Empty non-terminals exist, but have no records.
         return last === "svc" || last === "pod" || last === "dns" ? { records: [] } : "no such name";
       case 2:
         if (last === "dns") return labels[0] === "ns" ? this.#nameServer() : "no such name";
@@ -227,7 +226,7 @@ export class Zone {
       return { records: type === RecordType.SRV ? this.#srv(service, () => true) : records };
     }
     if (labels.length === 4) {
-      // _tcp has the ports' names below it; anything else is an endpoint.
+      // A label such as _tcp is an empty non-terminal. Any other label is an endpoint's hostname.
       if (labels[0]!.startsWith("_")) {
         const protocol = labels[0]!.slice(1);
         return portsOf(service).some((p) => p.protocol === protocol) ? { records: [] } : "no such name";
@@ -256,7 +255,7 @@ export class Zone {
     const weight = Math.max(1, Math.floor(MAX_SRV_WEIGHT / Math.max(1, found.length)));
     return found.map(({ target, port, addresses }) => ({
       data: { type: "SRV", priority: 0, weight, port, target },
-      about: addresses.map((a) => ({ name: target, ttl: this.ttl, data: addressRecord(a) })),
+      additionals: addresses.map((a) => ({ name: target, ttl: this.ttl, data: addressRecord(a) })),
     }));
   }
 }
@@ -267,7 +266,7 @@ function unique(addresses: readonly Uint8Array[]): Uint8Array[] {
   return [...new Map(addresses.map((a) => [reverseKey(a), a])).values()];
 }
 
-/** Endpoints that are ready; one without a host name goes by its address. */
+/** Returns the ready endpoints. An endpoint without a hostname is named after its address. */
 function endpointRecords(slice: discoveryV1.EndpointSlice): EndpointRecord[] {
   const ports = (slice.ports ?? []).map((p) => ({ name: p.name ?? "", protocol: (p.protocol ?? "TCP").toLowerCase(), port: p.port ?? 0 }));
   return (slice.endpoints ?? [])

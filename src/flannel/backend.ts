@@ -1,4 +1,4 @@
-// Which backend a configuration names.
+// Creates the backend that the network configuration selects.
 import type { Family } from "../api/rules/ip.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { HostGateway } from "./host-gw.ts";
@@ -6,7 +6,7 @@ import type { Backend, ExternalInterface, LeaseAttributes, NetworkConfig } from 
 import { Udp } from "./udp/udp.ts";
 import { Vxlan } from "./vxlan/vxlan.ts";
 
-/** Names of devices, instead of upstream's. That of udp is the first, for both families. */
+/** Overrides upstream's device names. The udp backend uses the IPv4 name for both families. */
 export type BackendNames = Partial<Record<Family, string>>;
 
 export interface BackendOptions {
@@ -15,17 +15,17 @@ export interface BackendOptions {
   ip: IpRoute;
   /** The network namespace that `ip` works in, if not this process' own. */
   netns?: string;
-  /** What others know of this host from before. */
-  remembered: Partial<LeaseAttributes>;
+  /** This host's lease attributes from its previous run. */
+  stored: Partial<LeaseAttributes>;
   names?: BackendNames;
   wireguardKeyFile?: string | undefined;
 }
 
-export async function makeBackend({ config, external, ip, netns, remembered, names, wireguardKeyFile }: BackendOptions): Promise<Backend> {
+export async function makeBackend({ config, external, ip, netns, stored, names, wireguardKeyFile }: BackendOptions): Promise<Backend> {
   const { backend } = config;
   switch (backend.type) {
     case "vxlan":
-      return Vxlan.make({ config: { ...config, backend }, external, ip, remembered, ...(names ? { devices: names } : {}) });
+      return Vxlan.make({ config: { ...config, backend }, external, ip, stored, ...(names ? { devices: names } : {}) });
     case "wireguard": {
       const { WireGuard } = await import("./wireguard.ts");
       return new WireGuard({ config: { ...config, backend }, external, ip, netns, devices: names, keyFile: wireguardKeyFile });

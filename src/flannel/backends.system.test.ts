@@ -1,4 +1,4 @@
-// Each backend with each family, by daemons that have their subnets from Kubernetes.
+// Tests each backend with each IP family, with subnets from Node objects.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,7 +28,7 @@ describe.skipIf(lacks(...hosts, "nft"))("flannel on Kubernetes' nodes", () => {
   const families = { IPv6: [6], "dual stack": [4, 6] } as const;
   for (const backend of ["vxlan", "host-gw", "udp"])
     for (const [name, versions] of Object.entries(families))
-      test(`${backend} connects pods of three hosts over ${name}, and what is lost comes back`, async () => {
+      test(`${backend} connects pods of three hosts over ${name}, and restores deleted routes`, async () => {
         const has = (version: 4 | 6) => (versions as readonly number[]).includes(version);
         const api = new MemoryApi();
         const netConf = JSON.stringify({
@@ -55,7 +55,7 @@ describe.skipIf(lacks(...hosts, "nft"))("flannel on Kubernetes' nodes", () => {
             "ip route flush root 10.244.0.0/16 proto 107; ip -6 route flush root fd44::/16 proto 107; ip link delete flannel.1; ip link delete flannel0; true",
           );
           await connected();
-          // Only what the configuration has.
+          // Only the configured families have routes.
           const routes = await hosts[1]!.run("sh", "-c", "ip route show proto 107; ip -6 route show proto 107");
           expect([routes.includes("10.244."), routes.includes("fd44:")]).toEqual([has(4), has(6)]);
         } finally {

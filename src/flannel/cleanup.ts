@@ -1,4 +1,4 @@
-// Undoes what the daemon did to its host, which pods need for as long as there are any.
+// Removes the daemon's devices, routes and rules. Stopping it leaves them in place, because running pods need them.
 import { rmSync } from "node:fs";
 import { dirname } from "node:path";
 import { formatNetwork } from "../api/rules/ip.ts";
@@ -8,17 +8,17 @@ import { Host } from "./host.ts";
 import { upstreamTables } from "./masquerade.ts";
 import { readSubnetFile } from "./subnets/subnet-file.ts";
 
-/** Devices that the backends make where nobody names others. */
-const DEVICE = /^flannel(-wg)?(-v6)?[.\d]*$/;
+/** The backends' default device names. */
+const DEFAULT_DEVICE_PATTERN = /^flannel(-wg)?(-v6)?[.\d]*$/;
 
-/** @param subnetFile where the daemon has told of its network */
+/** @param subnetFile The daemon's subnet.env. */
 export async function cleanup(subnetFile: string): Promise<void> {
   const host = new Host();
   const { network, ipv6Network } = readSubnetFile(subnetFile);
   const networks = [network, ipv6Network].filter((n) => n !== undefined);
-  await host.leave(networks);
+  await host.deleteRoutes(networks);
   const [links] = await host.ip.list<{ ifname: string }>("ip", ["link show"]);
-  const own = links!.rows.filter(({ ifname }) => DEVICE.test(ifname));
+  const own = links!.rows.filter(({ ifname }) => DEFAULT_DEVICE_PATTERN.test(ifname));
   await host.ip.must(
     "ip",
     own.map(({ ifname }) => `link del ${ifname}`),

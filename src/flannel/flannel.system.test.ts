@@ -72,16 +72,16 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     );
   });
 
-  test("what somebody removes comes back by itself", async () => {
+  test("kernel state that another program removes is restored", async () => {
     const store = await configured(vxlan);
-    // Only events tell of what happens.
+    // The long resync period leaves only netlink events to trigger repairs.
     await using _ = await startAll(store, { resyncPeriod: 3_600_000 });
     await connected();
     const [a, b] = hosts as [TestHost, TestHost];
     const listings = ["ip route", "ip -6 route", "ip neighbour show nud permanent", "bridge fdb show dev flannel.1", "nft list ruleset"];
     const tables = async () => {
       const text = await a.run("sh", "-c", `${listings.join("; ")}; ip -o -d link show type vxlan`);
-      // Links have new numbers when they are made anew.
+      // A recreated link has a new index.
       return text
         .replaceAll(/^\d+: /gm, "")
         .split("\n")
@@ -113,7 +113,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     );
     await until("it is reached at another address", () => a.reaches(b));
     expect(await a.run("bridge", "fdb", "show", "dev", "flannel.1")).toContain("dst 10.9.0.77");
-    // IPv6 loses its address by this.
+    // Taking the link down removes its IPv6 address.
     await b.run("sh", "-ec", "ip link set eth0 down; ip link set eth0 up; ip route add default via 10.9.0.254");
     await until("it is reached over IPv4 alone", () => a.reaches(b));
     await network.unplug(b);
@@ -122,7 +122,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     await until("it is back", async () => (await a.reaches(b)) && (await b.reaches(a, 6)));
   }, 30_000);
 
-  test("a lease that ends takes the routes to its subnet away, and a store that is away takes nothing", async () => {
+  test("an expired lease removes its routes, but an etcd outage removes none", async () => {
     const store = await configured(vxlan);
     await using _ = await startAll(store);
     await connected();
@@ -140,7 +140,7 @@ describe.skipIf(lacks(...hosts))("flannel", () => {
     expect(running.get(a)!.notReady()).toBeUndefined();
   }, 30_000);
 
-  test("the host's own firewall is opened where it stops pods, and left alone with EnableNFTables", async () => {
+  test("the host's firewall is opened where it blocks pods, and left alone with EnableNFTables", async () => {
     const [host] = hosts as [TestHost];
     await host.run("nft", "add table ip filter; add chain ip filter FORWARD { type filter hook forward priority filter; policy drop; }");
     const firewall = () => host.run("nft", "list", "table", "ip", "filter");

@@ -1,10 +1,10 @@
-// The daemon of a host: it finds the interface, takes a subnet, tells pods' CNI
-// of it, and keeps the ways to other hosts' subnets as the leases have them.
+// The flanneld daemon: selects the external interface, acquires a subnet lease, writes subnet.env, and keeps the routes
+// to other hosts in line with their leases.
 import { type Settings, withDefaults } from "../api/options/settings.ts";
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
 import { type Clock, realClock, wait } from "../client/clock.ts";
-import { KeptTables } from "../network/kept-tables.ts";
 import { Resync } from "../network/resync.ts";
+import { StaticTables } from "../network/static-tables.ts";
 import type { Component } from "../platform/component.ts";
 import { endLostConnections } from "../platform/linux/lost-connections.ts";
 import { type Logger, logger } from "../platform/log.ts";
@@ -24,28 +24,28 @@ export interface FlannelOptions extends Partial<Settings<typeof flannelOptions>>
   subnetFile: string;
   /** The private key of the wireguard backend, created if it is missing. Default: "/run/flannel/wgkey". */
   wireguardKeyFile?: string | undefined;
-  /** What becomes of packets on their way. Default: forward, and masquerade nothing. With false somebody else sees to it. */
+  /** Forwarding and masquerading rules. The default is to forward without masquerading. With false, the caller manages both. */
   traffic?: Partial<TrafficOptions> | false;
-  /** Whether packets for pods that this host doesn't have end here, where no bridge has the subnet. */
+  /** Whether to add a blackhole route for the host's own subnet. */
   blackhole?: boolean;
   /** Names of devices and tables, where several networks share a host. */
   names?: { devices?: BackendNames; tables?: TableNames };
-  /** The file of a network namespace that the host is, instead of this process' own. */
+  /** The path of a network namespace to work in, instead of the process's own. */
   netns?: string;
   clock?: Clock;
   log?: Logger;
 }
 
 /** Milliseconds between attempts to join the network again. */
-const RETRY = 1000;
+const RETRY_DELAY = 1000;
 
-/** One stay in the network: it lasts as long as the interface and the lease do. */
-interface Stay {
+/** One registration with the network. It ends when the interface changes or the lease is lost. */
+interface Session {
   external: ExternalInterface;
   backend: Backend;
   own: Lease;
-  traffic: KeptTables;
-  /** Those that the host's firewall has to let through. With EnableNFTables none, for then flannel keeps to its own tables. */
+  traffic: StaticTables;
+  /** The CIDRs to accept in the host's firewall. Empty with EnableNFTables, where flannel uses only its own tables. */
   opened: readonly Network[];
 }
 
@@ -67,11 +67,11 @@ export class Flannel implements Component {
     "Number of failed syncs of kernel routes and packet filter rules.",
   );
   readonly #stopping = new AbortController();
-  #trouble: string | undefined = "waiting for the network configuration";
+  #notReadyReason: string | undefined = "waiting for the network configuration";
   #backend: Backend | undefined;
-  #living: Promise<void> = Promise.resolve();
-  /** What the last attempt at a part of the kernel could not do. */
-  readonly #wrong = new Map<string, string>();
+  #running: Promise<void> = Promise.resolve();
+  /** The last sync error of each part (routes, nftables, firewall). */
+  readonly #lastErrors = new Map<string, string>();
 
   constructor(options: FlannelOptions) {
     this.#options = options;
@@ -81,17 +81,17 @@ export class Flannel implements Component {
     this.#host = new Host(options.netns);
   }
 
-  /** Resolves once pods have a subnet; rejects where no waiting would help. */
+  /** Resolves once the host has its subnet. Rejects on errors that a retry cannot fix. */
   async start(): Promise<void> {
     this.#log.info("Fetching network config");
     const config = await this.#options.subnets.networkConfig(this.#stopping.signal);
     this.#log.info("Found network config", { backend: config.backend.type });
-    const first = await this.#enter(config);
-    this.#living = this.#live(config, first);
+    const first = await this.#registerNetwork(config);
+    this.#running = this.#run(config, first);
   }
 
   notReady(): string | undefined {
-    return this.#trouble ?? this.#options.subnets.notReady();
+    return this.#notReadyReason ?? this.#options.subnets.notReady();
   }
 
   /** In Prometheus' format. */
@@ -99,41 +99,41 @@ export class Flannel implements Component {
     return this.#metrics.text() + (this.#backend?.metrics?.() ?? "");
   }
 
-  /** What the kernel does for pods goes on. */
+  /** Routes and devices stay in the kernel, so that pods remain connected. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#living;
-    this.#trouble = "stopped";
+    await this.#running;
+    this.#notReadyReason = "stopped";
   }
 
-  /** Stays in the network, and enters it again after whatever ends a stay. */
-  async #live(config: NetworkConfig, first: Stay): Promise<void> {
+  /** Runs sessions until the daemon stops, registering again whenever one ends. */
+  async #run(config: NetworkConfig, first: Session): Promise<void> {
     const { signal } = this.#stopping;
-    let stay: Stay | undefined = first;
-    // Once in any case, for a daemon that is stopped while it starts has a stay to end.
+    let session: Session | undefined = first;
+    // Run at least once, so that the first session is cleaned up even if the daemon was stopped during its start.
     do {
       try {
-        // It may be what ended the stay before.
-        if (!stay) config = await this.#options.subnets.networkConfig(signal);
-        stay ??= await this.#enter(config);
-        await this.#follow(stay);
+        // A change of the configuration may have ended the previous session.
+        if (!session) config = await this.#options.subnets.networkConfig(signal);
+        session ??= await this.#registerNetwork(config);
+        await this.#runSession(session);
       } catch (error) {
         if (signal.aborted) break;
         const why = (error as Error).message;
-        if (this.#trouble !== why) this.#log.error("Failed to join the flannel network; will retry", error);
-        this.#trouble = why;
-        await wait(this.#clock, RETRY, signal);
+        if (this.#notReadyReason !== why) this.#log.error("Failed to join the flannel network; will retry", error);
+        this.#notReadyReason = why;
+        await wait(this.#clock, RETRY_DELAY, signal);
       }
-      stay = undefined;
+      session = undefined;
     } while (!signal.aborted);
   }
 
-  /** Finds the interface, takes the subnet, and tells of it. */
-  async #enter(config: NetworkConfig): Promise<Stay> {
+  /** Selects the interface, acquires the lease, and writes subnet.env. */
+  async #registerNetwork(config: NetworkConfig): Promise<Session> {
     const { subnets, subnetFile, names, netns, wireguardKeyFile } = this.#options;
     const { signal } = this.#stopping;
-    const remembered = await subnets.remembered(signal);
-    const { publicIP, publicIPv6 } = remembered;
+    const stored = await subnets.storedAttributes(signal);
+    const { publicIP, publicIPv6 } = stored;
     const ranges = [config.ipv4, config.ipv6].filter((range) => range !== undefined);
     const external = await this.#host.findInterface(
       { ...this.#options.interface, ...(publicIP ? { publicIP } : {}), ...(publicIPv6 ? { publicIPv6 } : {}) },
@@ -141,22 +141,22 @@ export class Flannel implements Component {
     );
     this.#log.info("Using interface", { ...external });
     const backend = await makeBackend({
-      ...{ config, external, ip: this.#host.ip, remembered, wireguardKeyFile },
+      ...{ config, external, ip: this.#host.ip, stored, wireguardKeyFile },
       ...(netns === undefined ? {} : { netns }),
       ...(names?.devices ? { names: names.devices } : {}),
     });
     try {
-      const own = await subnets.acquire(config, backend.attributes, signal);
+      const own = await subnets.acquireLease(config, backend.attributes, signal);
       await backend.join(own);
       const tables = this.#traffic ? trafficTables(config, own, this.#traffic, names?.tables) : [];
-      const traffic = new KeptTables(this.#host.nft, this.#host.tablesGeneration, tables);
+      const traffic = new StaticTables(this.#host.nft, this.#host.tablesGeneration, tables);
       await traffic.ensure();
       const networks = ranges.map((range) => range.network);
       const opened = this.#traffic?.forward && !config.enableNFTables ? networks : [];
       await this.#openFirewall(opened);
-      await this.#host.leave(this.#formerly(networks));
+      await this.#host.deleteRoutes(this.#staleNetworks(networks));
       writeSubnetFile(subnetFile, config, own, backend.mtu, this.#traffic?.masquerade ?? false);
-      this.#trouble = undefined;
+      this.#notReadyReason = undefined;
       return { external, backend, own, traffic, opened };
     } catch (error) {
       await backend.stop();
@@ -164,52 +164,52 @@ export class Flannel implements Component {
     }
   }
 
-  /** Networks that the host was in before, as its subnet.env says, and is no longer. */
-  #formerly(now: readonly Network[]): Network[] {
+  /** The networks in the previous subnet.env that are no longer configured. */
+  #staleNetworks(now: readonly Network[]): Network[] {
     const { network, ipv6Network } = readSubnetFile(this.#options.subnetFile);
     const names = now.map(formatNetwork);
     return [network, ipv6Network].filter((n) => n !== undefined).filter((n) => !names.includes(formatNetwork(n)));
   }
 
-  /** Until the interface is another, the lease is lost, or the daemon stops. */
-  async #follow(stay: Stay): Promise<void> {
+  /** Syncs the kernel until the interface changes, the lease is lost, or the daemon stops. */
+  async #runSession(session: Session): Promise<void> {
     const ending = new AbortController();
     const signal = AbortSignal.any([this.#stopping.signal, ending.signal]);
-    this.#backend = stay.backend;
+    this.#backend = session.backend;
     let others: readonly Lease[] | undefined;
     using events = this.#host.routeEvents();
-    const look = async () => {
-      if (await this.#host.stillHas(stay.external)) {
-        const subnets = [stay.own.ipv4, stay.own.ipv6].filter((subnet) => subnet !== undefined);
-        const ended = this.#options.blackhole ? await this.#host.endStrays(subnets) : [];
-        return others ? [...ended, ...(await stay.backend.apply(others))] : ended;
+    const syncRoutes = async () => {
+      if (await this.#host.isInterfaceUnchanged(session.external)) {
+        const subnets = [session.own.ipv4, session.own.ipv6].filter((subnet) => subnet !== undefined);
+        const blackholes = this.#options.blackhole ? await this.#host.addBlackholeRoutes(subnets) : [];
+        return others ? [...blackholes, ...(await session.backend.apply(others))] : blackholes;
       }
-      this.#log.warn("External interface changed; selecting it again", { interface: stay.external.name });
-      // To the store, or the apiserver, which have to hear of it.
+      this.#log.warn("External interface changed; selecting it again", { interface: session.external.name });
+      // Connections to etcd or the API server may use the old address, and the new one must be published.
       endLostConnections();
       ending.abort();
       return [];
     };
     const common = { clock: this.#clock, period: withDefaults(flannelOptions, this.#options).resyncPeriod };
-    const ways = new Resync({ ...common, changed: () => events.changed() }, () => this.#keep("routes", look), signal);
+    const routes = new Resync({ ...common, changed: () => events.changed() }, () => this.#syncPart("routes", syncRoutes), signal);
     const tables = new Resync(
-      { ...common, changed: () => stay.traffic.changed() },
+      { ...common, changed: () => session.traffic.changed() },
       async () => {
-        await this.#keep("nftables", () => stay.traffic.ensure());
-        await this.#openFirewall(stay.opened);
+        await this.#syncPart("nftables", () => session.traffic.ensure());
+        await this.#openFirewall(session.opened);
       },
       signal,
     );
-    const kept = Promise.all([ways.ended, tables.ended]);
-    // The kernel does not tell of changes any more.
-    kept.catch(() => ending.abort());
+    const loops = Promise.all([routes.ended, tables.ended]);
+    // If a resync loop fails, changes in the kernel would go unnoticed.
+    loops.catch(() => ending.abort());
     try {
-      await this.#options.subnets.follow(
-        stay.own,
+      await this.#options.subnets.watchLeases(
+        session.own,
         (leases) => {
           others = leases;
           this.#hosts.set(leases.length);
-          ways.now();
+          routes.now();
         },
         signal,
       );
@@ -217,32 +217,32 @@ export class Flannel implements Component {
       ending.abort();
       this.#backend = undefined;
       try {
-        await kept;
+        await loops;
       } finally {
-        await stay.backend.stop();
+        await session.backend.stop();
       }
     }
   }
 
-  /** Hosts whose firewall can't be changed may have let pods through already, so that is no reason to stay away. */
+  /** A failure is not fatal, because the firewall may already accept pod traffic. */
   #openFirewall(networks: readonly Network[]): Promise<void> {
-    return this.#keep("firewall", () => this.#host.openFirewall(networks));
+    return this.#syncPart("firewall", () => this.#host.openFirewall(networks));
   }
 
-  /** Brings a part of the kernel to what it has to have, and tells of it, of what is wrong only once. */
-  async #keep(part: string, bring: () => Promise<string[]>): Promise<void> {
+  /** Runs one sync, records its metrics, and logs each distinct error once. */
+  async #syncPart(part: string, sync: () => Promise<string[]>): Promise<void> {
     let why: string | undefined;
     try {
-      const done = await bring();
+      const done = await sync();
       this.#changes.inc(done.length, { part });
       if (done.length > 0) this.#log.info(`Updated kernel ${part}`, { changes: done.length });
       for (const what of done) this.#log.info(what, {}, 1);
     } catch (error) {
       why = (error as Error).message;
       this.#failures.inc(1, { part });
-      if (why !== this.#wrong.get(part)) this.#log.error(`Failed to sync kernel ${part}`, error);
+      if (why !== this.#lastErrors.get(part)) this.#log.error(`Failed to sync kernel ${part}`, error);
     }
-    if (why === undefined) this.#wrong.delete(part);
-    else this.#wrong.set(part, why);
+    if (why === undefined) this.#lastErrors.delete(part);
+    else this.#lastErrors.set(part, why);
   }
 }

@@ -46,7 +46,7 @@ describe.skipIf(lacks(...hosts))("host-gw", () => {
     expect(await reached()).toEqual([true, true, true, true]);
   });
 
-  test("a host behind a router is refused in words, and the others are reached", async () => {
+  test("a host behind a router is reported, and the others are still reached", async () => {
     const [a, b, , far] = hosts as [TestHost, TestHost, TestHost, TestHost];
     const { apply } = await join([a, b, far]);
     await expect(apply()).rejects.toThrow(

@@ -1,6 +1,6 @@
-// The host-gw backend: a plain route to each host on the same link, whose packets nothing stands around.
+// The host-gw backend: a plain route to each host on the same link, without encapsulation.
 import { formatNetwork, type Network } from "../api/rules/ip.ts";
-import { carryOut, linksTo } from "../network/host.ts";
+import { linksTo, runCommands } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, type Route, routeChanges } from "../network/kernel/routes.ts";
 import { peersOf } from "./model/peers.ts";
@@ -19,16 +19,16 @@ export class HostGateway implements Backend {
   readonly #options: HostGatewayOptions;
   readonly #networks: readonly Network[];
 
-  /** Throws an Error where other hosts would reach this one at another address than its own. */
+  /** Throws if the public address differs from the interface's, as it does behind NAT. */
   constructor(options: HostGatewayOptions) {
     const { config, external } = options;
-    for (const [open, own] of [
+    for (const [publicAddress, localAddress] of [
       [config.ipv4 && external.publicIP, external.address],
       [config.ipv6 && external.publicIPv6, external.addressV6],
     ])
-      if (open !== undefined && open !== own)
+      if (publicAddress !== undefined && publicAddress !== localAddress)
         throw new Error(
-          `the public address ${open} differs from that of ${external.name}, ${own}: host-gw does not work across NAT; use vxlan`,
+          `the public address ${publicAddress} differs from that of ${external.name}, ${localAddress}: host-gw does not work across NAT; use vxlan`,
         );
     this.#options = options;
     this.#networks = [config.ipv4, config.ipv6].flatMap((range) => (range ? [range.network] : []));
@@ -40,32 +40,32 @@ export class HostGateway implements Backend {
     };
   }
 
-  /** A host needs nothing of its own for others to route to it. */
+  /** This backend needs no device. */
   async join(): Promise<void> {}
 
   async apply(others: readonly Lease[]): Promise<string[]> {
     const { ip, external } = this.#options;
-    const wrong: string[] = [];
-    const peers = this.#networks.flatMap(({ family }) => peersOf(others, family, "host-gw", wrong));
+    const errors: string[] = [];
+    const peers = this.#networks.flatMap(({ family }) => peersOf(others, family, "host-gw", errors));
     const links = await linksTo(
       ip,
       peers.map((p) => p.host),
     );
     const wanted = peers.flatMap(({ subnet, host }): Route[] => {
       if (links.get(host) === external.name) return [{ subnet, via: host, dev: external.name, onlink: false }];
-      wrong.push(
+      errors.push(
         `no route to ${formatNetwork(subnet)}: its host ${host} is not on the link of ${external.name}, which host-gw requires; use vxlan with DirectRouting`,
       );
       return [];
     });
     const [routes] = await ip.list<ListedRoute>("ip", ["route show table all"]);
-    const done = await carryOut(
+    const done = await runCommands(
       ip,
       "ip",
       routeChanges(wanted, routes!.rows, { protocol: PROTOCOL, networks: this.#networks, devices: [] }),
-      wrong,
+      errors,
     );
-    if (wrong.length > 0) throw new Error(wrong.join("; "));
+    if (errors.length > 0) throw new Error(errors.join("; "));
     return done;
   }
 

@@ -1,5 +1,4 @@
-// What the daemon asks of its host's kernel, whatever the backend: which
-// interface leads to other hosts, and what becomes of packets that no backend carries.
+// The kernel operations that all backends share: interface selection, blackhole routes and the firewall.
 
 import { type Family, formatNetwork, type Network } from "../api/rules/ip.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
@@ -9,18 +8,18 @@ import { Nft } from "../network/nft.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { RouteEvents } from "../platform/linux/route-events.ts";
-import { chooseInterface, type InterfaceChoice, isStill, type ListedInterface } from "./interface.ts";
+import { chooseInterface, type InterfaceChoice, isUnchanged, type ListedInterface } from "./interface.ts";
 import { PROTOCOL } from "./model/protocol.ts";
 import type { ExternalInterface } from "./model/types.ts";
 
 export class Host {
   readonly ip: IpRoute;
   readonly nft: Nft;
-  /** What comes before programs that work in the host's network. */
+  /** The command prefix that enters the network namespace. */
   readonly #prefix: readonly string[];
   readonly #netns: string | undefined;
 
-  /** @param netns the file of a network namespace, instead of this process' own */
+  /** @param netns The path of a network namespace to work in, instead of the process's own. */
   constructor(netns?: string) {
     this.#netns = netns;
     this.#prefix = netns === undefined ? [] : ["nsenter", `--net=${netns}`];
@@ -30,48 +29,48 @@ export class Host {
 
   /** Throws an Error that says what was looked for, and what there is. */
   async findInterface(choice: InterfaceChoice, families: readonly Family[]): Promise<ExternalInterface> {
-    const asked = ["address show", "route show table all", ...(choice.canReach ? [`route get ${canonical(choice.canReach)}`] : [])];
-    const [interfaces, routes, way] = await this.ip.list("ip", asked);
-    const wayThere = way?.rows[0] as ListedRoute | undefined;
+    const commands = ["address show", "route show table all", ...(choice.canReach ? [`route get ${canonical(choice.canReach)}`] : [])];
+    const [interfaces, routes, routeGet] = await this.ip.list("ip", commands);
+    const canReachRoute = routeGet?.rows[0] as ListedRoute | undefined;
     return chooseInterface(choice, families, {
       interfaces: interfaces!.rows as ListedInterface[],
       routes: routes!.rows as ListedRoute[],
-      ...(wayThere ? { wayThere } : {}),
+      ...(canReachRoute ? { canReachRoute } : {}),
     });
   }
 
-  /** Whether the interface still is what others were told. */
-  async stillHas(external: ExternalInterface): Promise<boolean> {
+  /** Whether the external interface still has its index, MTU and addresses. */
+  async isInterfaceUnchanged(external: ExternalInterface): Promise<boolean> {
     const [found] = await this.ip.list<ListedInterface>("ip", [`address show dev ${external.name}`]);
-    return found!.rows.some((link) => isStill(link, external));
+    return found!.rows.some((link) => isUnchanged(link, external));
   }
 
-  /** Takes flannel's routes into these networks away. */
-  async leave(networks: readonly Network[]): Promise<void> {
+  /** Deletes flannel's routes into these networks. */
+  async deleteRoutes(networks: readonly Network[]): Promise<void> {
     if (networks.length > 0)
       await this.ip.apply("ip", routeChanges([], await this.#routes(), { protocol: PROTOCOL, networks, devices: [] }));
   }
 
-  /** Has packets end here that are for addresses of these subnets which nothing has. Returns what was done. */
-  async endStrays(subnets: readonly Network[]): Promise<string[]> {
+  /** Drops packets for unassigned addresses of these subnets. Returns the commands that it ran. */
+  async addBlackholeRoutes(subnets: readonly Network[]): Promise<string[]> {
     const commands = blackholeChanges(subnets, await this.#routes());
     await this.ip.must("ip", commands);
     return commands;
   }
 
-  /** Has the host's own firewall let packets from and to these networks through. Returns the chains that it changed. */
+  /** Accepts traffic from and to these networks in the host's firewall. Returns the changed chains. */
   async openFirewall(networks: readonly Network[]): Promise<string[]> {
     const names = networks.map(formatNetwork);
-    // Several networks on a host have rules of their own.
+    // Each network on the host tags its rules separately.
     return names.length === 0 ? [] : new Firewall(`flannel-${names[0]}`, this.#prefix).open(names);
   }
 
-  /** Tells of changes from now on. */
+  /** Subscribes to netlink route events. */
   routeEvents(): RouteEvents {
     return this.#inside(() => new RouteEvents());
   }
 
-  /** Another number whenever a table of nftables has changed. */
+  /** Changes whenever any nftables table does. */
   readonly tablesGeneration = (): number | undefined => this.#inside(nftablesGeneration);
 
   async #routes(): Promise<ListedRoute[]> {

@@ -3,11 +3,11 @@ import type { Family } from "../api/rules/ip.ts";
 import type { ListedRoute } from "../network/kernel/routes.ts";
 import {
   chooseInterface,
+  type HostNetworkState,
   type InterfaceChoice,
-  isStill,
+  isUnchanged,
   type ListedAddress,
   type ListedInterface,
-  type Surroundings,
 } from "./interface.ts";
 
 const address = (local: string, more: Partial<ListedAddress> = {}): ListedAddress => ({
@@ -26,7 +26,7 @@ const route = (dev: string, family: Family, gateway: string): ListedRoute => ({
 });
 
 /** A host as `ip -json -details` lists it. */
-const host: Surroundings = {
+const host: HostNetworkState = {
   interfaces: [
     link(1, "lo", address("127.0.0.1", { scope: "host" }), address("::1", { scope: "host" })),
     link(
@@ -57,8 +57,8 @@ const chosen = (choice: InterfaceChoice, families: Family[] = ["IPv4"], around =
   }
 };
 
-describe("the interface to other hosts", () => {
-  test("is that of the default route, at its most lasting address", () => {
+describe("the external interface", () => {
+  test("is that of the default route, with its most stable address", () => {
     expect(chosen({})).toBe("eth0 192.168.1.6 192.168.1.6");
     expect(chosen({}, ["IPv6"])).toBe("eth0 fd01::5 fd01::5");
     expect(chosen({}, ["IPv4", "IPv6"])).toBe("eth0 192.168.1.6 fd01::5 192.168.1.6 fd01::5");
@@ -69,7 +69,7 @@ describe("the interface to other hosts", () => {
     expect(chosen({}, ["IPv4"], { ...host, routes: [] })).toContain("failed to get default interface: unable to find default route");
   });
 
-  test("is the first that is there of those that are named, or have an address", () => {
+  test("is the first existing one among the given names and addresses", () => {
     expect(chosen({ names: ["eth1"] })).toBe("eth1 10.0.0.5 10.0.0.5");
     expect(chosen({ names: ["wlan0", "10.0.0.5", "eth0"] })).toBe("eth1 10.0.0.5 10.0.0.5");
     expect(chosen({ names: ["192.168.1.5"] })).toBe("eth0 192.168.1.5 192.168.1.5");
@@ -81,7 +81,7 @@ describe("the interface to other hosts", () => {
     for (const name of ["lo", "eth2"]) expect(chosen({ names: [name] })).toBe(`failed to find IPv4 address for interface ${name}`);
   });
 
-  test("is found by a pattern for addresses, or else for names, where none that is named is there", () => {
+  test("is matched by a pattern on addresses, then on names, if no given name exists", () => {
     expect(chosen({ names: ["wlan0"], patterns: ["^10\\."] })).toBe("eth1 10.0.0.5 10.0.0.5");
     expect(chosen({ patterns: ["1$", "(?i)^ETH1"] })).toBe("eth1 10.0.0.5 10.0.0.5");
     // With both families one pattern has to fit an address of each.
@@ -92,23 +92,23 @@ describe("the interface to other hosts", () => {
     expect(chosen({ patterns: ["("] })).toContain("could not compile the IP address regex '('");
   });
 
-  test("is the one that leads to an address, at the address that it is reached from", () => {
+  test("is the one with the route to an address, and uses that route's source address", () => {
     const wayThere = { ...route("eth0", "IPv4", "192.168.1.1"), dst: "203.0.113.9", prefsrc: "192.168.1.5" };
-    expect(chosen({ canReach: "203.0.113.9" }, ["IPv4"], { ...host, wayThere })).toBe("eth0 192.168.1.5 192.168.1.5");
+    expect(chosen({ canReach: "203.0.113.9" }, ["IPv4"], { ...host, canReachRoute: wayThere })).toBe("eth0 192.168.1.5 192.168.1.5");
     expect(chosen({ canReach: "203.0.113.9" })).toContain("couldn't lookup route to 203.0.113.9");
   });
 
-  test("is told to others by its public address, which finds it where nothing else does", () => {
+  test("advertises the public IP, which also selects it if nothing else does", () => {
     expect(chosen({ names: ["eth1"], publicIP: "203.0.113.7" })).toBe("eth1 10.0.0.5 203.0.113.7");
     expect(chosen({ publicIP: "10.0.0.5" })).toBe("eth1 10.0.0.5 10.0.0.5");
     expect(chosen({ publicIP: "203.0.113.7" })).toContain("no interface with given IP found");
     expect(chosen({ names: ["eth1"], publicIP: "fd02::5" })).toBe("invalid public IP address: fd02::5");
   });
 
-  test("is looked for anew when its addresses are others, and not while one family's is away", () => {
+  test("is selected again when its addresses change, but not when one family's is briefly missing", () => {
     const external = { name: "eth0", index: 2, mtu: 1500, address: "10.0.0.1", addressV6: "fd00::1" };
     const [v4, v6, local] = [address("10.0.0.1"), address("fd00::1"), address("fe80::1", { scope: "link" })];
-    const still = (...addresses: ListedAddress[]) => isStill(link(2, "eth0", ...addresses), external);
+    const still = (...addresses: ListedAddress[]) => isUnchanged(link(2, "eth0", ...addresses), external);
     expect([still(v4, v6, local), still(v4, local), still(v6), still(v4, v6, address("10.0.0.2"))]).toEqual([true, true, true, true]);
     expect([still(local), still(), still(v4, address("fd00::2"), local), still(address("10.0.0.2"), v6)]).toEqual([
       false,
@@ -116,7 +116,7 @@ describe("the interface to other hosts", () => {
       false,
       false,
     ]);
-    expect(isStill(link(3, "eth0", v4, v6), external)).toBe(false);
-    expect(isStill({ ...link(2, "eth0", v4, v6), mtu: 9000 }, external)).toBe(false);
+    expect(isUnchanged(link(3, "eth0", v4, v6), external)).toBe(false);
+    expect(isUnchanged({ ...link(2, "eth0", v4, v6), mtu: 9000 }, external)).toBe(false);
   });
 });

@@ -1,6 +1,5 @@
-// Which interface packets to other hosts take, chosen as upstream chooses it
-// (pkg/ipmatch): names or addresses first, then patterns, then the way to an
-// address, and without any of these the default route. A core.
+// Selects the external interface as upstream does (pkg/ipmatch): by name or address, then by pattern, then by the route
+// to an address, and otherwise by the default route.
 import { contains, type Family, formatAddress, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 import { canonical, type ListedRoute } from "../network/kernel/routes.ts";
 import type { ExternalInterface } from "./model/types.ts";
@@ -10,9 +9,9 @@ export interface InterfaceChoice {
   names?: readonly string[];
   /** Regular expressions for addresses, and then for names. */
   patterns?: readonly string[];
-  /** An address: the interface that the kernel would send by. */
+  /** Selects the interface of the route to this address. */
   canReach?: string;
-  /** Where other hosts reach this one, if not at the interface's address. Alone, the interface that has it is taken. */
+  /** The address to advertise instead of the interface's. Without other criteria, it also selects the interface. */
   publicIP?: string;
   publicIPv6?: string;
 }
@@ -36,19 +35,19 @@ export interface ListedAddress {
   temporary?: boolean;
 }
 
-export interface Surroundings {
+export interface HostNetworkState {
   interfaces: readonly ListedInterface[];
-  /** Of all tables. */
+  /** The routes of all tables. */
   routes: readonly ListedRoute[];
-  /** The kernel's way to `canReach`. */
-  wayThere?: ListedRoute & { prefsrc?: string };
+  /** The kernel's route to `canReach`. */
+  canReachRoute?: ListedRoute & { prefsrc?: string };
 }
 
 const loopback = [parseNetwork("127.0.0.0/8"), parseNetwork("::1/128")];
 const linkLocal = [parseNetwork("169.254.0.0/16"), parseNetwork("fe80::/10")];
 const within = (networks: typeof loopback, ip: string) => networks.some((n) => contains(n, parseAddress(ip)!));
 
-/** An interface's addresses of a family, the most lasting and farthest reaching first. */
+/** An interface's addresses of one family: global before link-local, and static before dynamic. */
 export function usableAddresses({ addr_info }: ListedInterface, family: Family): string[] {
   const rank = (a: ListedAddress) => Number(within(linkLocal, a.local)) * 4 + Number(a.dynamic === true) * 2 + Number(a.temporary === true);
   return addr_info
@@ -58,27 +57,27 @@ export function usableAddresses({ addr_info }: ListedInterface, family: Family):
 }
 
 /**
- * Whether a link still is the interface that was chosen. One family's address may
- * be away, as those of IPv6 are after the link was down, if no other has its place.
+ * Whether a link still matches the selected interface. One family's address may be missing, as IPv6's is after a link
+ * flap, unless another has replaced it.
  */
-export function isStill(link: ListedInterface, external: ExternalInterface): boolean {
+export function isUnchanged(link: ListedInterface, external: ExternalInterface): boolean {
   const own = [
     { family: "IPv4" as const, address: external.address },
     { family: "IPv6" as const, address: external.addressV6 },
   ].filter(({ address }) => address !== undefined);
-  const away = own.filter(({ address }) => !link.addr_info.some((a) => a.local === address));
-  const replaced = away.some(({ family }) => usableAddresses(link, family).some((ip) => !within(linkLocal, ip)));
-  return link.ifindex === external.index && link.mtu === external.mtu && away.length < own.length && !replaced;
+  const missing = own.filter(({ address }) => !link.addr_info.some((a) => a.local === address));
+  const replaced = missing.some(({ family }) => usableAddresses(link, family).some((ip) => !within(linkLocal, ip)));
+  return link.ifindex === external.index && link.mtu === external.mtu && missing.length < own.length && !replaced;
 }
 
-/** An interface, with the addresses that the choice itself has settled. */
-interface Found {
+/** An interface, and any addresses that the criteria have already selected. */
+interface Match {
   link: ListedInterface;
   address?: string;
   addressV6?: string;
 }
 
-/** A regular expression as Go writes it, whose flags may stand at its beginning. */
+/** Compiles a Go regular expression, which may start with inline flags. */
 function pattern(text: string): RegExp {
   const [, flags = "", rest = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
   try {
@@ -88,20 +87,20 @@ function pattern(text: string): RegExp {
   }
 }
 
-const described = (interfaces: readonly ListedInterface[], family: Family) =>
+const describeInterfaces = (interfaces: readonly ListedInterface[], family: Family) =>
   interfaces.map((i) => `${i.ifname}:[${usableAddresses(i, family).join(" ")}]`).join(", ");
 
 class Chooser {
   readonly #families: readonly Family[];
-  readonly #around: Surroundings;
-  constructor(families: readonly Family[], around: Surroundings) {
+  readonly #state: HostNetworkState;
+  constructor(families: readonly Family[], state: HostNetworkState) {
     this.#families = families;
-    this.#around = around;
+    this.#state = state;
   }
 
-  byNameOrAddress(name: string): Found {
+  byNameOrAddress(name: string): Match {
     const address = parseAddress(name);
-    const link = this.#around.interfaces.find((i) =>
+    const link = this.#state.interfaces.find((i) =>
       address ? i.addr_info.some((a) => canonical(a.local) === formatAddress(address)) : i.ifname === name,
     );
     if (!link)
@@ -110,9 +109,9 @@ class Chooser {
     return address.family === "IPv4" ? { link, address: formatAddress(address) } : { link, addressV6: formatAddress(address) };
   }
 
-  byPattern(text: string): Found {
+  byPattern(text: string): Match {
     const matching = pattern(text);
-    for (const link of this.#around.interfaces) {
+    for (const link of this.#state.interfaces) {
       const [first, second] = this.#families.map((family) => ({
         family,
         ip: usableAddresses(link, family).find((ip) => matching.test(ip)),
@@ -123,25 +122,25 @@ class Chooser {
       const [address, addressV6] = [of("IPv4"), of("IPv6")];
       return { link, ...(address ? { address } : {}), ...(addressV6 ? { addressV6 } : {}) };
     }
-    const link = this.#around.interfaces.find((i) => matching.test(i.ifname));
+    const link = this.#state.interfaces.find((i) => matching.test(i.ifname));
     if (link) return { link };
     throw new Error(
-      `could not match pattern ${text} to any of the available network interfaces (${described(this.#around.interfaces, this.#families[0]!)})`,
+      `could not match pattern ${text} to any of the available network interfaces (${describeInterfaces(this.#state.interfaces, this.#families[0]!)})`,
     );
   }
 
-  byWay(canReach: string): Found {
-    const { wayThere, interfaces } = this.#around;
-    const link = interfaces.find((i) => i.ifname === wayThere?.dev);
+  byRoute(canReach: string): Match {
+    const { canReachRoute, interfaces } = this.#state;
+    const link = interfaces.find((i) => i.ifname === canReachRoute?.dev);
     if (!link) throw new Error(`couldn't lookup route to ${canReach}`);
-    const source = wayThere?.prefsrc;
+    const source = canReachRoute?.prefsrc;
     if (source === undefined) return { link };
     return source.includes(":") ? { link, addressV6: source } : { link, address: source };
   }
 
-  byDefaultRoute(): Found {
+  byDefaultRoute(): Match {
     const devices = this.#families.map((family) => {
-      const route = this.#around.routes.find(
+      const route = this.#state.routes.find(
         (r) => r.table === "main" && r.type === "unicast" && r.dst === "default" && (r.pref !== undefined) === (family === "IPv6"),
       );
       const dev = route?.dev ?? route?.nexthops?.[0]?.dev;
@@ -150,27 +149,25 @@ class Chooser {
     });
     const [first, second = first] = devices;
     if (first !== second) throw new Error(`v6 default route interface ${second} must be the same with v4 default route interface ${first}`);
-    const link = this.#around.interfaces.find((i) => i.ifname === first);
+    const link = this.#state.interfaces.find((i) => i.ifname === first);
     if (!link) throw new Error(`no such network interface: ${first}`);
     return { link };
   }
 }
 
 /**
- * Finds the interface.
- *
- * @param families those that the network has
- * @throws Error that says what was looked for, and what there is
+ * @param families The network's IP families.
+ * @throws Error that lists the criteria and the available interfaces
  */
-export function chooseInterface(choice: InterfaceChoice, families: readonly Family[], around: Surroundings): ExternalInterface {
-  const { link, ...settled } = find(choice, new Chooser(families, around));
+export function chooseInterface(choice: InterfaceChoice, families: readonly Family[], state: HostNetworkState): ExternalInterface {
+  const { link, ...settled } = find(choice, new Chooser(families, state));
   const external: ExternalInterface = { name: link.ifname, index: link.ifindex, mtu: link.mtu };
   for (const family of families) {
-    const [own, open] = family === "IPv4" ? (["address", "publicIP"] as const) : (["addressV6", "publicIPv6"] as const);
+    const [own, advertised] = family === "IPv4" ? (["address", "publicIP"] as const) : (["addressV6", "publicIPv6"] as const);
     const address = settled[own] ?? usableAddresses(link, family)[0];
     if (address === undefined) throw new Error(`failed to find ${family} address for interface ${link.ifname}`);
     external[own] = address;
-    external[open] = publicAddress(choice[open], family) ?? address;
+    external[advertised] = publicAddress(choice[advertised], family) ?? address;
   }
   return external;
 }
@@ -182,22 +179,22 @@ function publicAddress(text: string | undefined, family: Family): string | undef
   return formatAddress(address);
 }
 
-function find(choice: InterfaceChoice, chooser: Chooser): Found {
+function find(choice: InterfaceChoice, chooser: Chooser): Match {
   const { names = [], patterns = [], canReach, publicIP, publicIPv6 } = choice;
   const tries = [
     ...names.map((name) => () => chooser.byNameOrAddress(name)),
     ...patterns.map((text) => () => chooser.byPattern(text)),
-    ...(canReach ? [() => chooser.byWay(canReach)] : []),
+    ...(canReach ? [() => chooser.byRoute(canReach)] : []),
   ];
-  const open = publicIP || publicIPv6;
-  if (tries.length === 0) tries.push(() => (open ? chooser.byNameOrAddress(open) : chooser.byDefaultRoute()));
-  const why: string[] = [];
+  const advertised = publicIP || publicIPv6;
+  if (tries.length === 0) tries.push(() => (advertised ? chooser.byNameOrAddress(advertised) : chooser.byDefaultRoute()));
+  const errors: string[] = [];
   for (const attempt of tries) {
     try {
       return attempt();
     } catch (error) {
-      why.push((error as Error).message);
+      errors.push((error as Error).message);
     }
   }
-  throw new Error(`no usable interface found: ${why.join("; ")}`);
+  throw new Error(`no usable interface found: ${errors.join("; ")}`);
 }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
-import { KeptTables } from "../network/kept-tables.ts";
 import { Nft } from "../network/nft.ts";
+import { StaticTables } from "../network/static-tables.ts";
 import { hosts, lacks } from "../testing/needs.ts";
 import { trafficTables } from "./masquerade.ts";
 import { connect, dualStack, type TestHost, TestNetwork } from "./testing.ts";
@@ -15,7 +15,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("masquerade", () => {
   beforeAll(async () => {
     network = await TestNetwork.make([0, 1]);
     hosts = network.hosts as [TestHost, TestHost];
-    // Tells who asks.
+    // Responds with the client's address.
     const code = `Bun.serve({ port: 80, hostname: "::", fetch: (r, s) => new Response(s.requestIP(r).address.replace("::ffff:", "")) }); console.log("up")`;
     for (const netns of [network.netns, hosts[0].podNetns, hosts[1].podNetns]) {
       const server = Bun.spawn(["nsenter", `--net=${netns}`, process.execPath, "-e", code], { stdout: "pipe", stderr: "inherit" });
@@ -26,7 +26,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("masquerade", () => {
     await apply();
     for (const [i, host] of hosts.entries()) {
       const tables = trafficTables(config, leases[i]!, { masquerade: true, randomPorts: true, forward: true });
-      const traffic = new KeptTables(new Nft(host.prefix), () => undefined, tables);
+      const traffic = new StaticTables(new Nft(host.prefix), () => undefined, tables);
       expect(await traffic.ensure()).toEqual(["table ip flannel-ipv4", "table ip6 flannel-ipv6"]);
       expect(await traffic.ensure()).toEqual([]);
     }
@@ -37,11 +37,11 @@ describe.skipIf(lacks(...hosts, "nft", "curl"))("masquerade", () => {
     await TestNetwork.disposeAll();
   });
 
-  test("pods are themselves to each other, and their host to the rest of the world", async () => {
+  test("pods see each other's addresses, and the outside sees their host's", async () => {
     const [a, b] = hosts;
-    // The world reaches pods of the first host, and over it those of the second, by routes of its own.
+    // The router reaches the first host's pods, and through that host the second's.
     await network.router("route add 10.244.0.0/16 via 10.9.0.1", "route add fd44::/16 via fd09::1");
-    // A pod of a third host is behind the first for the second, as where hosts hang on a bridge of another.
+    // The second host reaches a third host's pod through the first, as when hosts are attached to another's bridge.
     await network.router("address add 10.244.3.10/32 dev lo");
     await b.run("ip", "route", "add", "10.244.3.0/24", "via", "10.244.1.0", "dev", "flannel.1", "onlink");
     const outside = (url: string) => network.run("curl", "-sS", "--max-time", "5", url);

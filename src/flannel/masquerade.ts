@@ -1,17 +1,16 @@
-// Flannel's own tables of nftables: pods talk to each other from their own
-// addresses, and to the rest of the world from their host's. What each rule is for
-// is upstream's (pkg/trafficmngr). A core.
+// Flannel's nftables tables: traffic between pods keeps its source address, and traffic that leaves the pod network is
+// masqueraded. The rules follow upstream's (pkg/trafficmngr).
 import { type Family, formatNetwork, type Network } from "../api/rules/ip.ts";
 import type { NftBase, NftTableId } from "../network/table.ts";
 import { subnetOf } from "./model/peers.ts";
 import type { Lease, NetworkConfig } from "./model/types.ts";
 
 export interface TrafficOptions {
-  /** Whether what leaves the pods' network gets the host's address. */
+  /** Whether to masquerade traffic that leaves the pod network. */
   masquerade: boolean;
-  /** Whether ports of masqueraded connections are chance, so that two never take the same one at once. */
+  /** Whether to use `fully-random`, which avoids races for a source port. */
   randomPorts: boolean;
-  /** Whether the host's own firewall is told to let packets from and to pods through, where it would stop them. */
+  /** Whether to accept pod traffic in the host's firewall. */
   forward: boolean;
 }
 
@@ -19,13 +18,13 @@ export type TableNames = Record<Family, string>;
 export const upstreamTables: TableNames = { IPv4: "flannel-ipv4", IPv6: "flannel-ipv6" };
 
 const multicast: Record<Family, string> = { IPv4: "224.0.0.0/4", IPv6: "ff00::/8" };
-/** Kube-proxy masquerades what has this bit in its mark, and twice would be wrong. */
+/** kube-proxy masquerades packets with this mark, and they must not be masqueraded twice. */
 const MARKED = "meta mark & 0x4000 == 0x4000";
 
 function chains(network: Network, subnet: Network, { masquerade, randomPorts }: TrafficOptions): NftBase["chains"] {
   const [all, own] = [formatNetwork(network), formatNetwork(subnet)];
   const ip = network.family === "IPv4" ? "ip" : "ip6";
-  const away = `masquerade${randomPorts ? " fully-random" : ""}`;
+  const masqueradeRule = `masquerade${randomPorts ? " fully-random" : ""}`;
   return [
     ...(masquerade
       ? [
@@ -34,13 +33,13 @@ function chains(network: Network, subnet: Network, { masquerade, randomPorts }: 
             hook: "nat hook postrouting priority srcnat",
             rules: [
               `${MARKED} return`,
-              // Also those of other hosts, whose packets come by where these hang on a bridge of this one.
+              // This includes traffic between other hosts' pods, if those hosts are attached to this one's bridge.
               `${ip} saddr ${all} ${ip} daddr ${all} return`,
-              // A pod of this host sees who asks it.
+              // A local pod sees the external client's address.
               `${ip} saddr != ${all} ${ip} daddr ${own} return`,
-              `${ip} saddr ${all} ${ip} daddr != ${multicast[network.family]} ${away}`,
-              // The answer of another host's pod has to come back through this host.
-              `${ip} saddr != ${all} ${ip} daddr ${all} ${away}`,
+              `${ip} saddr ${all} ${ip} daddr != ${multicast[network.family]} ${masqueradeRule}`,
+              // Replies from another host's pod must return through this host.
+              `${ip} saddr != ${all} ${ip} daddr ${all} ${masqueradeRule}`,
             ],
           },
         ]

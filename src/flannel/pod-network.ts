@@ -1,7 +1,5 @@
-// Flannel as a cluster's pod network: each node's daemon takes the node's
-// podCIDR for its subnet, and pods hang on a bridge as large as its backend lets
-// their packets be. All that it makes carries the cluster's id, so that another
-// flannel of the machine is left alone.
+// Flannel as a cluster's pod network: each node's subnet is its podCIDR, and pods attach to a bridge with the backend's
+// MTU. Devices and tables carry the cluster's ID, so that they do not conflict with another flannel on the machine.
 
 import { closeSync, existsSync, openSync } from "node:fs";
 import { join } from "node:path";
@@ -20,26 +18,25 @@ import { NodeSubnetManager, readSubnetFile } from "./subnets/mod.ts";
 
 type BackendType = BackendConfig["type"];
 
-/** The devices of backends that wrap packets. */
+/** The tunnel device names. */
 const devicesOf = (clusterId: string) => ({ IPv4: `kf-${clusterId}`, IPv6: `kf6-${clusterId}` });
 
 const tablesOf = (clusterId: string): TableNames => ({ IPv4: `kubun-flannel-${clusterId}`, IPv6: `kubun-flannel-v6-${clusterId}` });
 
 /**
- * The kernel takes one device of a number and port, and flannel's usual number is
- * 1. Upstream's flanneld, which may be on another node, needs one of seven digits
- * for its device flannel.VNI: names have at most 15 characters.
+ * The kernel allows one device per VNI and port, so avoid flannel's default of 1. Upstream's flanneld, which may run on
+ * another node, needs at most seven digits to fit flannel.VNI into 15 characters.
  */
 const vniOf = (clusterId: string) => 2 + (Number.parseInt(clusterId, 16) % 9_999_998);
 
-/** What the kernel has to have for a backend, and the module that has it. */
-const needs: Record<BackendType, { what: string; module: string; look(): Promise<string | undefined> } | undefined> = {
-  vxlan: { what: "vxlan devices", module: "vxlan", look: () => tryDevice("vxlan id 1 dstport 4789") },
-  wireguard: { what: "WireGuard devices", module: "wireguard", look: () => tryDevice("wireguard") },
+/** The kernel feature that each backend needs, and its module. */
+const requirements: Record<BackendType, { what: string; module: string; probe(): Promise<string | undefined> } | undefined> = {
+  vxlan: { what: "vxlan devices", module: "vxlan", probe: () => tryDevice("vxlan id 1 dstport 4789") },
+  wireguard: { what: "WireGuard devices", module: "wireguard", probe: () => tryDevice("wireguard") },
   udp: {
     what: "TUN devices",
     module: "tun",
-    look: async () => {
+    probe: async () => {
       try {
         closeSync(openSync("/dev/net/tun", "r+"));
         return undefined;
@@ -62,7 +59,7 @@ const betweenMachines: Record<BackendType, BetweenMachines> = {
   },
 };
 
-/** After encryption was switched off. The routes through them go with them. */
+/** Runs after encryption is disabled. Deleting the devices also deletes their routes. */
 async function removeWireGuardDevices(clusterId: string): Promise<void> {
   const ip = new IpRoute();
   const [links] = await ip.list<{ ifname: string }>("ip", ["link show type wireguard"]);
@@ -78,12 +75,14 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
     betweenMachines: betweenMachines[backend],
     sysctls: bridge.sysctls,
     links: (clusterId) => (backend === "host-gw" ? [] : Object.values(devicesOf(clusterId))),
-    // The daemon makes them.
+    // The daemon adds the routes.
     routes: () => [],
-    async lacking() {
-      const need = needs[backend];
-      const why = await need?.look();
-      return need && why !== undefined ? `the kernel has no ${need.what} (${why}): try 'modprobe ${need.module}'` : undefined;
+    async checkKernel() {
+      const requirement = requirements[backend];
+      const why = await requirement?.probe();
+      return requirement && why !== undefined
+        ? `the kernel has no ${requirement.what} (${why}): try 'modprobe ${requirement.module}'`
+        : undefined;
     },
     async join(node) {
       await prepareBridge(node);
@@ -108,8 +107,9 @@ export function flannelNetwork(backend: BackendType): PodNetwork {
           subnetFile,
           wireguardKeyFile: node.wireguardKeyFile,
           names: { devices: devicesOf(clusterId), tables: tablesOf(clusterId) },
-          // The proxy masquerades what leaves the cluster, and opens firewalls. It takes hosts for a part of the cluster; their
-          // packets have another way than pods', and where both are mixed the answer would come from where nobody was asked.
+          // kube-proxy opens the firewall and masquerades egress, but treats hosts as part of the cluster. Flannel must
+          // masquerade between hosts and pods, because replies would otherwise take another path and arrive from an
+          // unexpected address.
           traffic: { masquerade: true, forward: false },
         });
       return {

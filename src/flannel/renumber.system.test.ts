@@ -10,7 +10,7 @@ import { EtcdSubnetManager } from "./subnets/mod.ts";
 import { PREFIX, put, remove, subnets } from "./subnets/testing.ts";
 import { TestNetwork } from "./testing.ts";
 
-test.skipIf(lacks(...hosts))("hosts move to another network when the configuration has one and their leases are taken away", async () => {
+test.skipIf(lacks(...hosts))("hosts move to a newly configured network when their leases are deleted", async () => {
   await using network = await TestNetwork.make([0]);
   const dir = mkdtempSync(join(tmpdir(), "kubun-renumber-"));
   const store = new MemoryStore();

@@ -29,7 +29,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
     await component.start();
   };
 
-  /** The node, and a pod that is ready, of a host. */
+  /** Creates the host's Node and a ready pod. */
   const register = async ({ n, subnets }: TestHost) => {
     const podCIDRs = [subnets.ipv4, subnets.ipv6].map(formatNetwork);
     await resource(api, nodes).create({ metadata: { name: `host-${n}` }, spec: { podCIDR: podCIDRs[0]!, podCIDRs } });
@@ -84,7 +84,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
   });
 
   for (const backend of ["vxlan", "host-gw", "udp"])
-    test(`pods of three hosts reach a Service of both families over ${backend}, and each other's pods see who asks`, async () => {
+    test(`pods of three hosts reach a dual-stack Service over ${backend}, and other pods see the client's address`, async () => {
       const Backend = { Type: backend };
       const netConf = JSON.stringify({
         Network: "10.244.0.0/16",
@@ -109,7 +109,7 @@ describe.skipIf(lacks(...hosts, "nft", "curl", "conntrack"))("Services between h
           for (const ip of spec.clusterIPs!) {
             const isV6 = ip.includes(":");
             const [own, gateway] = isV6 ? [`fd44:${host.n}::10`, `fd44:${host.n}::1`] : [`10.244.${host.n}.10`, `10.244.${host.n}.1`];
-            // A pod that reaches itself gets its answer by way of its host.
+            // Hairpin traffic is masqueraded to the host's address.
             const expected = network.hosts.map(({ n }) => `pod-${n} ${n === host.n ? gateway : own}`);
             const seen = new Set<string>();
             const end = performance.now() + 20_000;

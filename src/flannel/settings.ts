@@ -1,4 +1,4 @@
-// What flanneld can be told of its work in the kernel, with its defaults.
+// flanneld's options for syncing the kernel.
 import { integer, type Option } from "../api/options/option.ts";
 
 const SECOND = 1000;

@@ -42,7 +42,7 @@ export class TestHost {
   pod(...command: string[]): Promise<string> {
     return mustRun(["nsenter", `--net=${this.podNetns}`, ...command]);
   }
-  /** Whether a packet from this pod to that of another host, and the answer, come through. */
+  /** Whether this host's pod can ping the other host's pod. */
   async reaches(other: TestHost, family: 4 | 6 = 4): Promise<boolean> {
     const to = family === 4 ? `10.244.${other.n}.10` : `fd44:${other.n}::10`;
     const ping = ["busybox", family === 4 ? "ping" : "ping6", "-c", "1", "-W", "1", to];
@@ -67,32 +67,29 @@ export const dualStack = <B extends BackendConfig>(backend: B) => ({
   backend,
 });
 
-/** Joins hosts by their backends, with leases that nobody has to keep. */
+/** Connects the hosts' backends with static leases. */
 export async function connect(hosts: readonly TestHost[], make: (host: TestHost) => Backend | Promise<Backend>) {
   const backends = await Promise.all(hosts.map(make));
   const leases = hosts.map((h, i): Lease => ({ ...h.subnets, attributes: backends[i]!.attributes }));
   await Promise.all(backends.map((b, i) => b.join(leases[i]!)));
   return {
     leases,
-    /** What each host had to do. */
+    /** Returns each host's changes. */
     apply: () => Promise.all(backends.map((b, i) => b.apply(leases.filter((_, j) => i !== j)))),
   };
 }
 
-/**
- * Hosts on links: all of one link reach each other there, those of others over a
- * router, which forwards packets between hosts and knows no pods.
- */
+/** Hosts on the same link reach each other directly. A router, which has no routes to pods, connects the links. */
 export class TestNetwork implements AsyncDisposable {
   readonly hosts: readonly TestHost[];
   readonly #name = `kbfl-${randomBytes(3).toString("hex")}`;
-  readonly #spaces: string[] = [];
+  readonly #namespaces: string[] = [];
 
   private constructor(links: readonly number[]) {
     this.hosts = links.map((link, i) => new TestHost(this.#name, i + 1, link));
   }
 
-  /** Each with how far its set-up is, which a test may have given up waiting for. */
+  /** Each network with its setup, which may still be running after a test's timeout. */
   static readonly #made = new Map<TestNetwork, Promise<void>>();
 
   /** @param links the link of each host: [0, 0, 1] are two neighbours, and one behind the router */
@@ -109,7 +106,7 @@ export class TestNetwork implements AsyncDisposable {
     return network;
   }
 
-  /** Takes away all that there are, also half of one. */
+  /** Removes all networks, including partly created ones. */
   static async disposeAll(): Promise<void> {
     for (const network of [...TestNetwork.#made.keys()]) await network[Symbol.asyncDispose]();
   }
@@ -157,7 +154,7 @@ export class TestNetwork implements AsyncDisposable {
     await batch(
       router,
       [...new Set(links)].flatMap((l) => [
-        // With an address of its own the bridge keeps it, whatever links it has.
+        // An explicit MAC address does not change as ports are added and removed.
         `link add br${l} address 02:00:00:00:00:f${l} type bridge`,
         `address add 10.9.${l}.254/24 dev br${l}`,
         `address add fd09:${l}::fe/64 dev br${l} nodad`,
@@ -166,12 +163,12 @@ export class TestNetwork implements AsyncDisposable {
     );
     for (const host of this.hosts) {
       const { n } = host;
-      const [space, pod] = [`${router}-${n}`, `${router}-${n}p`];
-      await this.#add(space);
+      const [netns, pod] = [`${router}-${n}`, `${router}-${n}p`];
+      await this.#add(netns);
       await this.#add(pod);
-      await forward(space);
+      await forward(netns);
       await this.plug(host);
-      await batch(space, [
+      await batch(netns, [
         `link add cni0 type veth peer name eth0 netns ${pod}`,
         `address add 10.244.${n}.1/24 dev cni0`,
         `address add fd44:${n}::1/64 dev cni0 nodad`,
@@ -187,24 +184,24 @@ export class TestNetwork implements AsyncDisposable {
     }
   }
 
-  async #add(space: string): Promise<void> {
-    await mustRun(["ip", "netns", "add", space]);
-    this.#spaces.push(space);
-    await batch(space, ["link set lo up"]);
+  async #add(netns: string): Promise<void> {
+    await mustRun(["ip", "netns", "add", netns]);
+    this.#namespaces.push(netns);
+    await batch(netns, ["link set lo up"]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await TestNetwork.#made.get(this)?.catch(() => {});
     TestNetwork.#made.delete(this);
-    for (const space of this.#spaces) await run(["ip", "netns", "delete", space]);
+    for (const netns of this.#namespaces) await run(["ip", "netns", "delete", netns]);
   }
 }
 
-const batch = (space: string, commands: readonly string[]) =>
-  mustRun(["ip", "-n", space, "-batch", "-"], { input: `${commands.join("\n")}\n` });
+const batch = (netns: string, commands: readonly string[]) =>
+  mustRun(["ip", "-n", netns, "-batch", "-"], { input: `${commands.join("\n")}\n` });
 
-/** Forwards packets. Addresses are there at once, as on a host that has long been up. */
-const forward = (space: string) => {
+/** Enables forwarding, and disables duplicate address detection so that addresses are usable at once. */
+const forward = (netns: string) => {
   const settings = {
     "ipv4/ip_forward": 1,
     "ipv6/conf/all/forwarding": 1,
@@ -212,5 +209,5 @@ const forward = (space: string) => {
     "ipv6/conf/default/accept_dad": 0,
   };
   const script = Object.entries(settings).map(([key, value]) => `echo ${value} > /proc/sys/net/${key}`);
-  return mustRun(["ip", "netns", "exec", space, "sh", "-ec", script.join("; ")]);
+  return mustRun(["ip", "netns", "exec", netns, "sh", "-ec", script.join("; ")]);
 };

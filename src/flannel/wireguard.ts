@@ -1,6 +1,6 @@
 // The wireguard backend: the kernel encrypts packets for the host whose subnet has their destination.
 import { contains, type Family, formatNetwork, type Network, parseAddress, parseNetwork } from "../api/rules/ip.ts";
-import { carryOut } from "../network/host.ts";
+import { runCommands } from "../network/host.ts";
 import type { IpRoute } from "../network/iproute.ts";
 import { type ListedRoute, routeChanges } from "../network/kernel/routes.ts";
 import { WireGuardDevice } from "../network/wireguard/device.ts";
@@ -12,7 +12,7 @@ import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes,
 
 /** Bytes of the IPv6, UDP and WireGuard headers; flanneld subtracts them over IPv4 too. */
 const OVERHEAD = 80;
-/** After every other route to the network. */
+/** Gives the route the lowest priority. */
 const LAST_METRIC = 4_294_967_294;
 /** The devices of flanneld's other backends, whose routes would carry packets in clear text. */
 const CLEAR_TEXT_DEVICE = /^flannel(-v6)?[.\d]+$/;
@@ -84,7 +84,7 @@ export class WireGuard implements Backend {
   /** @param others undefined while they are unknown, so that a restart keeps the sessions */
   async #sync(others: readonly Lease[] | undefined): Promise<string[]> {
     const { ip } = this.#options;
-    const wrong: string[] = [];
+    const errors: string[] = [];
     const networks = this.#tunnels.flatMap((tunnel) => tunnel.networks);
     const [listed] = await ip.list<ListedRoute>("ip", ["route show table all"]);
     // Without the device, packets for other hosts' pods must not follow the default route.
@@ -92,15 +92,15 @@ export class WireGuard implements Backend {
       .map(formatNetwork)
       .filter((cidr) => !listed!.rows.some(({ dst, metric }) => dst === cidr && metric === LAST_METRIC))
       .map((cidr) => `route replace unreachable ${cidr} metric ${LAST_METRIC} protocol ${PROTOCOL}`);
-    const done = await carryOut(ip, "ip", guards, wrong);
+    const done = await runCommands(ip, "ip", guards, errors);
     for (const tunnel of this.#tunnels) {
       const subnets = tunnel.networks.flatMap(({ family }) => subnetOf(this.#own!, family) ?? []);
-      const peers = others && this.#peers(tunnel, others, wrong);
+      const peers = others && this.#peers(tunnel, others, errors);
       try {
         done.push(...(await tunnel.device.sync({ privateKey: this.#privateKey, port: tunnel.port, mtu: this.mtu, subnets, peers })));
       } catch (error) {
-        // The routes of another backend have to go all the same.
-        wrong.push((error as Error).message);
+        // Continue, because the routes of a previous backend must still be deleted.
+        errors.push((error as Error).message);
       }
     }
     const [routes] = done.length > 0 ? await ip.list<ListedRoute>("ip", ["route show table all"]) : [listed];
@@ -109,12 +109,12 @@ export class WireGuard implements Backend {
       ...wanted.map(({ dev }) => dev),
       ...routes!.rows.flatMap(({ dev = "" }) => (CLEAR_TEXT_DEVICE.test(dev) ? [dev] : [])),
     ];
-    done.push(...(await carryOut(ip, "ip", routeChanges(wanted, routes!.rows, { protocol: PROTOCOL, networks, devices }), wrong)));
-    if (wrong.length > 0) throw new Error(wrong.join("; "));
+    done.push(...(await runCommands(ip, "ip", routeChanges(wanted, routes!.rows, { protocol: PROTOCOL, networks, devices }), errors)));
+    if (errors.length > 0) throw new Error(errors.join("; "));
     return done;
   }
 
-  #peers(tunnel: Tunnel, leases: readonly Lease[], wrong: string[]): WireGuardPeer[] {
+  #peers(tunnel: Tunnel, leases: readonly Lease[], errors: string[]): WireGuardPeer[] {
     const { psk, keepalive, mode } = this.#options.config.backend;
     const peers = new Map<string, WireGuardPeer>();
     for (const lease of leases) {
@@ -130,7 +130,7 @@ export class WireGuard implements Backend {
       const hasPort = typeof Port === "number" && Number.isInteger(Port) && Port > 0 && Port < 65_536;
       const port = hasPort && (mode === "separate" || subnets[0]!.family === "IPv4") ? Port : tunnel.port;
       const host = this.#outerFamily(subnets[0]!.family, lease.attributes) === "IPv4" ? publicIP : publicIPv6;
-      const skip = (why: string) => wrong.push(`no route to ${allowedIPs.join(" and ")}: ${why}`);
+      const skip = (why: string) => errors.push(`no route to ${allowedIPs.join(" and ")}: ${why}`);
       if (backendType !== "wireguard") skip(`its host uses the backend ${backendType}, and this host uses wireguard`);
       else if (typeof publicKey !== "string" || !KEY.test(publicKey)) skip("its lease has no valid PublicKey");
       else if (peers.has(publicKey) || publicKey === publicKeyOf(this.#privateKey)) skip("another host has the same WireGuard key");

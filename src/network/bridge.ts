@@ -1,5 +1,5 @@
-// The network of a cluster whose hosts share a link: pods of a node hang on its
-// bridge, and hosts have routes to each other's pods. Between machines those lead through an overlay.
+// The default pod network: pods attach to their node's bridge, and hosts on one link route to each other's pods.
+// Traffic between machines uses a VXLAN overlay.
 
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
@@ -9,10 +9,10 @@ import { IpRoute } from "./iproute.ts";
 import { OVERLAY_PORT, overlayLink, overlayOverhead, removeOverlay, syncOverlay } from "./machine-overlay.ts";
 import { type NetworkNode, overUdp, type PodNetwork } from "./pod-network.ts";
 
-/** On each node. The machine has the first node's address there, too, and makes it before there is a pod. */
+/** Each node has this bridge. On the machine it also holds the first node's address, and exists before any pod. */
 export const bridgeName = (clusterId: string) => `kb-${clusterId}`;
 
-/** Tells our routes from those of others, and lets every other route to the same network win. */
+/** Identifies kubun's routes, and lets any other route to the same CIDR win. */
 const METRIC = 4278198272;
 
 interface Route {
@@ -21,17 +21,17 @@ interface Route {
 }
 
 /** Commands that delete the unreachable routes of a cluster's nodes. */
-async function leaving(ip: IpRoute, clusterPodCidr: string): Promise<string[]> {
+async function deleteUnreachableRoutes(ip: IpRoute, clusterPodCidr: string): Promise<string[]> {
   const [routes] = await ip.list<Route>("ip", [`route show table all type unreachable root ${clusterPodCidr}`]);
   return routes!.rows.filter((r) => r.metric === METRIC).map((r) => `route del unreachable ${r.dst} metric ${METRIC}`);
 }
 
 export interface BridgeOptions extends Pick<NetworkNode, "clusterId" | "podCidr" | "podCidrV6" | "ipamDir"> {
-  /** Of pods. */
+  /** The pods' MTU. */
   mtu?: number;
 }
 
-/** Connects pods to the node's bridge, with addresses of the node's share. */
+/** Attaches pods to the node's bridge, with addresses from its pod CIDR. */
 export const bridgePlugin = ({ clusterId, podCidr, podCidrV6, ipamDir, mtu }: BridgeOptions): CniPlugin => ({
   type: "bridge",
   bridge: bridgeName(clusterId),
@@ -46,7 +46,7 @@ export const bridgePlugin = ({ clusterId, podCidr, podCidrV6, ipamDir, mtu }: Br
   },
 });
 
-/** Prepares a host for pods on its bridge. Packets for pods that are gone end there, instead of following the default route. */
+/** Adds an unreachable route, so that packets for deleted pods do not follow the default route. */
 export async function prepareBridge({
   podCidr,
   clusterPodCidr,
@@ -54,15 +54,15 @@ export async function prepareBridge({
 }: Pick<NetworkNode, "podCidr" | "clusterPodCidr" | "ipamDir">): Promise<void> {
   mkdirSync(dirname(ipamDir), { recursive: true });
   const ip = new IpRoute();
-  // Earlier versions refused those of nodes that are not there, too.
-  await ip.must("ip", [...(await leaving(ip, clusterPodCidr)), `route replace unreachable ${podCidr} metric ${METRIC}`]);
+  // Earlier versions also added unreachable routes for absent nodes.
+  await ip.must("ip", [...(await deleteUnreachableRoutes(ip, clusterPodCidr)), `route replace unreachable ${podCidr} metric ${METRIC}`]);
 }
 
 export const bridge: PodNetwork = {
   // Replies between two pods of one bridge must pass conntrack, which rewrites service addresses.
   sysctls: { "net/bridge/bridge-nf-call-iptables": "1" },
   betweenMachines: { ...overUdp(OVERLAY_PORT), links: (clusterId) => [overlayLink(clusterId)] },
-  lacking: async () => undefined,
+  checkKernel: async () => undefined,
   links: () => [],
   routes: (others) => others.map(({ podCidr, address }) => ({ to: podCidr, via: address })),
   async join(node) {
@@ -74,6 +74,6 @@ export const bridge: PodNetwork = {
   async remove({ clusterId, clusterPodCidr }) {
     await removeOverlay(clusterId);
     const ip = new IpRoute();
-    await ip.apply("ip", await leaving(ip, clusterPodCidr));
+    await ip.apply("ip", await deleteUnreachableRoutes(ip, clusterPodCidr));
   },
 };

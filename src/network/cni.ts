@@ -1,4 +1,4 @@
-// Configuration lists of CNI, by which a runtime connects pods (containernetworking/cni SPEC).
+// CNI network configuration lists and plugin calls (containernetworking/cni SPEC).
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { writeAtomic } from "../platform/files.ts";
@@ -24,7 +24,7 @@ export interface CniResult {
   dns?: { nameservers?: string[]; search?: string[] };
 }
 
-/** What a plugin is told, whether it is a program or runs in the runtime's process. */
+/** The parameters of a call to an executable or in-process plugin. */
 export interface CniCall {
   command: "ADD" | "DEL" | "CHECK";
   containerId: string;
@@ -37,13 +37,13 @@ export interface CniCall {
   config: CniPlugin & { cniVersion?: string; name?: string; prevResult?: CniResult | undefined };
 }
 
-/** A plugin without a process of its own. Throws an Error whose message says what is wrong. */
+/** An in-process plugin. */
 export type CniProgram = (call: CniCall) => Promise<CniResult | undefined>;
 
-/** By the type that a configuration names. */
+/** In-process plugins by their `type`. */
 export type CniPrograms = ReadonlyMap<string, CniProgram>;
 
-/** Runtimes take the first file by name; a folder has one cluster's. */
+/** Runtimes use the first file in name order. Each cluster has its own directory. */
 const FILE = "10-kubun.conflist";
 
 export function writeCniConfig(confDir: string, plugins: readonly CniPlugin[]): void {

@@ -1,4 +1,4 @@
-// Changes of a table of nftables, in the words of the nft program. A core.
+// Renders changes to an nftables table as nft commands.
 
 export type NftFamily = "ip" | "ip6" | "inet" | "arp" | "bridge" | "netdev";
 
@@ -7,16 +7,16 @@ export interface NftTableId {
   name: string;
 }
 
-/** What a table has whatever its owners want. */
+/** The static part of a table. */
 export interface NftBase {
   /** Definitions by name: "{ type ipv4_addr; }". */
   sets?: Readonly<Record<string, string>>;
   maps?: Readonly<Record<string, string>>;
-  /** In the order that rules refer to each other. `hook` is that of a base chain: "filter hook forward priority filter". */
+  /** A chain must come after the chains that it refers to. A base chain has a `hook`, such as "filter hook forward priority filter". */
   chains: readonly { name: string; hook?: string; rules: readonly string[] }[];
 }
 
-/** A set, chain or element that becomes another: its definition, its rules as lines, or its value. Undefined where there is none. */
+/** A change of a set's definition, a chain's rules or an element's value. Undefined means absent. */
 export interface Change {
   name: string;
   before: string | undefined;
@@ -26,32 +26,32 @@ export interface Change {
 export interface Changes {
   sets: readonly Change[];
   chains: readonly Change[];
-  /** By name of the set or map, a space, and the key. */
+  /** Named "SET KEY". */
   elements: readonly Change[];
 }
 
-/** What comes into a set or map, or leaves it. */
+/** Elements to add to or delete from one set or map. */
 export interface SetChange {
   verb: "add" | "delete";
   table: NftTableId;
   set: string;
-  /** The set's. */
+  /** The set's definition. */
   definition: string;
-  /** Keys and values; a value is empty for an element of a set, and for one that leaves. */
+  /** The value is empty for set elements and for deletions. */
   elements: readonly (readonly [key: string, value: string])[];
 }
 
-/** A transaction in steps, of which packets notice one alone, unless the table's owner lets them notice more. */
-export interface NftParts {
-  /** They make a table that is not there yet. Where it is, `before` says so by failing, and the whole has to be one transaction. */
+/** A transaction split into stages. Only one stage affects traffic, unless the table is `nonAtomic`. */
+export interface NftStages {
+  /** Whether the stages create the table. If it exists, `before` fails, and the caller must use a single transaction. */
   fresh: boolean;
-  /** Makes sets and chains that nothing leads to yet. */
+  /** Creates sets and chains that nothing refers to yet. */
   before: string;
-  /** Elements of such sets, which may come piece by piece. */
+  /** The elements of those sets, which may be added in several batches. */
   filling: readonly SetChange[];
-  /** Those that packets notice, all at once. */
+  /** The element changes that affect traffic, which must be atomic. */
   elements: readonly SetChange[];
-  /** Changes rules, and takes away what nothing leads to any more. */
+  /** Changes rules, and deletes unreferenced sets and chains. */
   after: string;
 }
 
@@ -59,7 +59,7 @@ const textOf = (lines: readonly string[]) => lines.map((line) => `${line}\n`).jo
 const nameOf = ({ family, name }: NftTableId) => `${family} ${name}`;
 export const setOf = (element: string) => element.slice(0, element.indexOf(" "));
 
-/** The sets, maps and chains of a table, without its owners' pieces. */
+/** The commands that create a table's base. */
 function baseOf(t: string, { sets = {}, maps = {}, chains }: NftBase): string[] {
   return [
     ...Object.entries(sets).map(([name, definition]) => `add set ${t} ${name} ${definition}`),
@@ -71,21 +71,23 @@ function baseOf(t: string, { sets = {}, maps = {}, chains }: NftBase): string[] 
   ];
 }
 
-/** Makes the table anew, whether or not there is one. */
+/** Creates or replaces the table. */
 export function baseCommands(table: NftTableId, base: NftBase): string {
   const t = nameOf(table);
   // "add" first: deleting what is not there is an error.
   return textOf([`add table ${t}`, `delete table ${t}`, `add table ${t}`, ...baseOf(t, base)]);
 }
 
-/** How many elements a command has: nft takes many at once quicker than one by one, and a line of any length has its end. */
-const BATCH = 500;
+/** Batches are faster than single elements, but the line length is limited. */
+const ELEMENTS_PER_COMMAND = 500;
 
 export const elementCommands = (changes: readonly SetChange[]): string =>
   textOf(
     changes.flatMap(({ verb, table, set, elements }) =>
-      Array.from({ length: Math.ceil(elements.length / BATCH) }, (_, i) => {
-        const some = elements.slice(i * BATCH, (i + 1) * BATCH).map(([key, value]) => (value ? `${key} : ${value}` : key));
+      Array.from({ length: Math.ceil(elements.length / ELEMENTS_PER_COMMAND) }, (_, i) => {
+        const some = elements
+          .slice(i * ELEMENTS_PER_COMMAND, (i + 1) * ELEMENTS_PER_COMMAND)
+          .map(([key, value]) => (value ? `${key} : ${value}` : key));
         return `${verb} element ${nameOf(table)} ${set} { ${some.join(", ")} }`;
       }),
     ),
@@ -94,7 +96,7 @@ export const elementCommands = (changes: readonly SetChange[]): string =>
 const isGone = (c: Change) => c.after === undefined;
 const isNew = (c: Change) => c.before === undefined;
 
-/** In the order that references need: sets, chains, rules. */
+/** Adds sets, then chains, then rules, so that references resolve. */
 function additions(t: string, sets: readonly Change[], chains: readonly Change[]): string {
   return textOf([
     ...sets.map((c) => `add set ${t} ${c.name} ${c.after}`),
@@ -103,7 +105,7 @@ function additions(t: string, sets: readonly Change[], chains: readonly Change[]
   ]);
 }
 
-/** Of what nothing refers to any more. */
+/** Deletes sets and chains that are no longer referenced. */
 const removals = (t: string, sets: readonly Change[], chains: readonly Change[]): string =>
   textOf([
     ...chains.map((c) => `flush chain ${t} ${c.name}`),
@@ -111,7 +113,7 @@ const removals = (t: string, sets: readonly Change[], chains: readonly Change[])
     ...sets.map((c) => `delete set ${t} ${c.name}`),
   ]);
 
-/** @param definitionOf a set by its name */
+/** Groups element changes by set. */
 export function setChanges(table: NftTableId, { sets, elements }: Changes, definitionOf: (set: string) => string): SetChange[] {
   const goneSets = new Set(sets.filter(isGone).map((c) => c.name));
   const grouped = (verb: SetChange["verb"], some: readonly Change[]): SetChange[] => {
@@ -126,7 +128,7 @@ export function setChanges(table: NftTableId, { sets, elements }: Changes, defin
     return Array.from(bySet, ([set, all]) => ({ verb, table, set, definition: definitionOf(set), elements: all }));
   };
   return [
-    // Those of a set that goes, go with it.
+    // Deleting a set also deletes its elements.
     ...grouped(
       "delete",
       elements.filter((c) => !isNew(c) && !goneSets.has(setOf(c.name))),
@@ -138,7 +140,7 @@ export function setChanges(table: NftTableId, { sets, elements }: Changes, defin
   ];
 }
 
-/** All as one transaction. */
+/** Renders all changes as one transaction. */
 export function commandsOf(table: NftTableId, { sets, chains }: Changes, elements: readonly SetChange[]): string {
   const t = nameOf(table);
   const wanted = (changes: readonly Change[]) => changes.filter((c) => !isGone(c));
@@ -146,20 +148,20 @@ export function commandsOf(table: NftTableId, { sets, chains }: Changes, element
 }
 
 /**
- * The same in steps; undefined where packets would notice two of them.
- * @param apart they may: first elements that change, then rules
+ * Splits the changes into stages. Returns undefined if two stages would affect traffic, unless `nonAtomic` allows
+ * elements to change before rules.
  */
-export function partsOf(
+export function stagesOf(
   table: NftTableId,
   { sets, chains }: Changes,
   elements: readonly SetChange[],
-  apart: boolean,
-): NftParts | undefined {
+  nonAtomic: boolean,
+): NftStages | undefined {
   const t = nameOf(table);
   const [newSets, newChains] = [sets.filter(isNew), chains.filter(isNew)];
   const changed = chains.filter((c) => !isNew(c) && !isGone(c));
   const unseen = new Set(newSets.map((c) => c.name));
-  if (!apart && changed.length > 0 && elements.some((c) => !unseen.has(c.set))) return undefined;
+  if (!nonAtomic && changed.length > 0 && elements.some((c) => !unseen.has(c.set))) return undefined;
   return {
     fresh: false,
     before: additions(t, newSets, newChains),
@@ -169,8 +171,8 @@ export function partsOf(
   };
 }
 
-/** A table that is not there yet: packets come to it when the chains with hooks do. */
-export function freshParts(table: NftTableId, base: NftBase, changes: Changes, elements: readonly SetChange[]): NftParts {
+/** The stages that create a table. The base chains come last, so that it sees no traffic until it is complete. */
+export function creationStages(table: NftTableId, base: NftBase, changes: Changes, elements: readonly SetChange[]): NftStages {
   const t = nameOf(table);
   const has = (hook: boolean) => base.chains.filter((chain) => (chain.hook !== undefined) === hook);
   return {

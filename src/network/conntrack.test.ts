@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { parseFlow } from "./conntrack.ts";
 
-test("a tracked flow tells the client, what it sent to and where it went", () => {
+test("a conntrack entry has the client, the original destination and the backend", () => {
   const line =
     "udp      17 28 src=10.244.0.5 dst=10.96.0.10 sport=41000 dport=53 src=10.244.0.9 dst=10.244.0.5 sport=5353 dport=41000 mark=0 use=1";
   expect(parseFlow(line)).toEqual({

@@ -1,4 +1,4 @@
-// The connections that the kernel keeps track of, by the conntrack program.
+// Lists and deletes conntrack entries.
 import { bytesOf, type Family, parseAddress } from "../api/rules/ip.ts";
 import { deleteFlows, type FlowTuple } from "../platform/linux/delete-flows.ts";
 import type { Logger } from "../platform/log.ts";
@@ -10,13 +10,13 @@ export interface TrackedFlow {
   protocol: string;
   source: string;
   sourcePort: number;
-  /** What the client sent to. */
+  /** The original destination. */
   destination: string;
   destinationPort: number;
-  /** Where it went. */
+  /** The destination after DNAT. */
   backend: string;
   backendPort: number;
-  /** Both ends have said that it is over. */
+  /** Both ends have closed the connection. */
   ended?: true;
   /** Its handshake is complete and neither end has closed it; for UDP, the kernel has seen a stream in both directions. */
   established?: true;
@@ -41,10 +41,10 @@ export function parseFlow(line: string): TrackedFlow | undefined {
 }
 
 /** IP's numbers of the protocols that have ports. */
-const numbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17, dccp: 33, sctp: 132, udplite: 136 };
+const protocolNumbers: Readonly<Record<string, number>> = { tcp: 6, udp: 17, dccp: 33, sctp: 132, udplite: 136 };
 
 function tupleOf({ protocol, source, destination, sourcePort, destinationPort }: TrackedFlow): FlowTuple[] {
-  const [from, to, number] = [parseAddress(source), parseAddress(destination), numbers[protocol]];
+  const [from, to, number] = [parseAddress(source), parseAddress(destination), protocolNumbers[protocol]];
   if (!from || !to || number === undefined) return [];
   return [{ protocol: number, source: bytesOf(from), destination: bytesOf(to), sourcePort, destinationPort }];
 }
@@ -52,14 +52,14 @@ function tupleOf({ protocol, source, destination, sourcePort, destinationPort }:
 export class Conntrack {
   readonly #prefix: readonly string[];
   readonly #log: Logger;
-  /** What goes on for want of the program. */
-  readonly #without: string;
+  /** Describes the consequence of a missing conntrack program, for the warning. */
+  readonly #consequence: string;
   #missing = false;
 
-  constructor(prefix: readonly string[], log: Logger, without: string) {
+  constructor(prefix: readonly string[], log: Logger, consequence: string) {
     this.#prefix = prefix;
     this.#log = log;
-    this.#without = without;
+    this.#consequence = consequence;
   }
 
   /** The flows of a family, or of one protocol of it. */
@@ -71,7 +71,7 @@ export class Conntrack {
   /** Does nothing for those that are gone. */
   async delete(family: Family, flows: readonly TrackedFlow[]): Promise<void> {
     if (flows.length === 0) return;
-    // The program runs elsewhere, and takes its time.
+    // With a command prefix, netlink cannot be used directly, so run the slower program.
     if (this.#prefix.length > 0)
       for (const { protocol, source, sourcePort, destination, destinationPort } of flows) {
         const ends = ["-s", source, "--sport", String(sourcePort), "-d", destination, "--dport", String(destinationPort)];
@@ -88,7 +88,7 @@ export class Conntrack {
     } catch (e) {
       if ((e as NodeJS.ErrnoException).code !== "ENOENT") throw e;
       this.#missing = true;
-      this.#log.warn(`conntrack is not installed, so ${this.#without}: install the conntrack package`);
+      this.#log.warn(`conntrack is not installed, so ${this.#consequence}: install the conntrack package`);
       return "";
     }
   }

@@ -1,8 +1,8 @@
-// Changes of sets and maps as the kernel takes them (linux/netfilter/nf_tables.h),
-// which costs what changes; the nft program reads all elements of a table first. A core.
+// Encodes set and map changes as netlink messages (linux/netfilter/nf_tables.h). Their cost depends only on the change,
+// whereas nft first reads all of a table's elements.
 import type { NftMessage, NftRefusal } from "../platform/linux/nft-batch.ts";
 import type { NftFamily, SetChange } from "./commands.ts";
-import { bytesOfParts, endsOf, type SetType, setTypeOf } from "./set-type.ts";
+import { encodeFields, intervalBounds, type SetType, setTypeOf } from "./set-type.ts";
 
 const NEW_ELEMENTS = 12;
 const DELETE_ELEMENTS = 14;
@@ -22,10 +22,10 @@ const INTERVAL_END = 1;
 const verdicts: Readonly<Record<string, number>> = { drop: 0, accept: 1, continue: -1, return: -5 };
 const jumps: Readonly<Record<string, number>> = { jump: -3, goto: -4 };
 
-/** An attribute's length has 16 bits; the longest elements have addresses of IPv6 and name a chain in 255 bytes. */
-const PER_MESSAGE = 150;
+/** An attribute's length has 16 bits, which must fit elements with IPv6 addresses and 255-byte chain names. */
+const ELEMENTS_PER_MESSAGE = 150;
 
-/** Writes attributes, nested ones too, one behind the other. */
+/** A writer for nested netlink attributes. */
 class Attributes {
   #buffer = Buffer.allocUnsafe(1024);
   #length = 0;
@@ -34,7 +34,7 @@ class Attributes {
     this.#append(Uint8Array.of(family, 0, 0, 0));
   }
 
-  /** Bytes behind what there is, filled up to a multiple of four. */
+  /** Appends bytes, padded to a multiple of four. */
   #append(bytes: Uint8Array): void {
     for (const byte of bytes) this.#buffer[this.#length++] = byte;
     while (this.#length % 4 !== 0) this.#buffer[this.#length++] = 0;
@@ -57,7 +57,7 @@ class Attributes {
     this.put(type, Buffer.from(`${text}\0`));
   }
 
-  /** In the network's order, as nftables has its numbers. */
+  /** nftables uses network byte order. */
   number(type: number, value: number): void {
     const bytes = Buffer.allocUnsafe(4);
     bytes.writeInt32BE(value, 0);
@@ -80,7 +80,7 @@ class Attributes {
   }
 }
 
-/** What an element has for a value; undefined where only nft knows how to write it. */
+/** Returns a writer for an element's value, or undefined if this encoder does not support it. */
 function valueWriter(type: SetType, text: string): ((into: Attributes) => void) | undefined {
   if (type.value === "verdict") {
     const [word = "", chain] = text.split(" ");
@@ -92,20 +92,20 @@ function valueWriter(type: SetType, text: string): ((into: Attributes) => void) 
         if (chain !== undefined) into.text(Verdict.chain, chain);
       });
   }
-  const bytes = type.value && bytesOfParts(type.value, text);
+  const bytes = type.value && encodeFields(type.value, text);
   return bytes && ((into) => into.put(Value.bytes, bytes));
 }
 
-/** Writes one element; false where only nft knows how. */
-function element(into: Attributes, type: SetType, key: string, value: string): boolean {
-  const [first, next] = (type.interval ? endsOf(type.interval, key) : [bytesOfParts(type.key, key)]) ?? [];
-  const has = value === "" ? undefined : valueWriter(type, value);
-  if (!first || (value !== "" && !has)) return false;
+/** Returns false if this encoder does not support the element. */
+function writeElement(into: Attributes, type: SetType, key: string, value: string): boolean {
+  const [first, next] = (type.interval ? intervalBounds(type.interval, key) : [encodeFields(type.key, key)]) ?? [];
+  const writeValue = value === "" ? undefined : valueWriter(type, value);
+  if (!first || (value !== "" && !writeValue)) return false;
   into.nest(ELEMENT, () => {
     into.nest(Element.key, () => into.put(Value.bytes, first));
-    if (has) into.nest(Element.value, () => has(into));
+    if (writeValue) into.nest(Element.value, () => writeValue(into));
   });
-  // An interval is a key where it begins, and another one where it has ended.
+  // An interval is two elements: its first key, and the key after its last.
   if (next)
     into.nest(ELEMENT, () => {
       into.nest(Element.key, () => into.put(Value.bytes, next));
@@ -116,29 +116,29 @@ function element(into: Attributes, type: SetType, key: string, value: string): b
 
 export interface ElementMessage extends NftMessage {
   readonly change: SetChange;
-  /** The change's first element that it has. */
+  /** The index in `change` of this message's first element. */
   readonly from: number;
-  /** Where each of its elements begins. */
+  /** The byte offset of each element. */
   readonly starts: readonly number[];
 }
 
-/** Undefined where a set or an element is of a kind that only the nft program knows how to write. */
+/** Returns undefined if any set or element is unsupported, and needs the nft program. */
 export function elementMessages(changes: readonly SetChange[]): ElementMessage[] | undefined {
   const messages: ElementMessage[] = [];
   for (const change of changes) {
     const { verb, table, set, definition, elements } = change;
     const type = setTypeOf(definition);
     if (!type) return undefined;
-    for (let from = 0; from < elements.length; from += PER_MESSAGE) {
+    for (let from = 0; from < elements.length; from += ELEMENTS_PER_MESSAGE) {
       const attributes = new Attributes(families[table.family]);
       attributes.text(List.table, table.name);
       attributes.text(List.set, set);
       const starts: number[] = [];
       let known = true;
       attributes.nest(List.elements, () => {
-        for (const [key, value] of elements.slice(from, from + PER_MESSAGE)) {
+        for (const [key, value] of elements.slice(from, from + ELEMENTS_PER_MESSAGE)) {
           starts.push(attributes.length);
-          known &&= element(attributes, type, key, value);
+          known &&= writeElement(attributes, type, key, value);
         }
       });
       if (!known) return undefined;
@@ -154,22 +154,22 @@ export function elementMessages(changes: readonly SetChange[]): ElementMessage[]
   return messages;
 }
 
-/** By errno: what no other way of asking would change. */
-const refusals: Readonly<Record<number, string>> = {
+/** The errnos with which the nft program would fail too. */
+const permanentErrors: Readonly<Record<number, string>> = {
   2: "no such element, set or chain",
   16: "it already exists with a different value",
   17: "it already exists with a different value",
   23: "the set is full",
 };
 
-/** What the kernel has refused, and why; undefined where it may be for how it was asked. */
-export function inWords(messages: readonly ElementMessage[], { errno, message, offset }: NftRefusal): string | undefined {
-  const why = refusals[errno];
-  const about = message === undefined ? undefined : messages[message];
-  if (why === undefined || !about) return why;
-  const { change, from, starts } = about;
+/** Describes the kernel's error. Returns undefined if retrying with the nft program may succeed. */
+export function describeError(messages: readonly ElementMessage[], { errno, message, offset }: NftRefusal): string | undefined {
+  const why = permanentErrors[errno];
+  const failed = message === undefined ? undefined : messages[message];
+  if (why === undefined || !failed) return why;
+  const { change, from, starts } = failed;
   const { verb, table, set, elements } = change;
-  // It names an attribute only within the element that is at fault.
+  // The kernel reports an offset only if an element caused the error.
   const nth = offset === undefined ? -1 : starts.findLastIndex((start) => start <= offset);
   const what = nth === -1 ? "" : ` { ${elements[from + nth]![0]} }`;
   return `${verb} element ${table.family} ${table.name} ${set}${what}: ${why}`;

@@ -1,4 +1,4 @@
-// What messages tell the kernel, beside what the nft program tells it, in a network namespace of its own.
+// Compares the effect of netlink messages with that of the nft program, in a network namespace.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { randomBytes } from "node:crypto";
 import { sh } from "../proxy/testing.ts";
@@ -11,7 +11,7 @@ const namespace = `kubun-test-${randomBytes(3).toString("hex")}`;
 const prefix = ["ip", "netns", "exec", namespace];
 const nft = new Nft(prefix);
 
-/** A set of a definition, what comes into it, and what leaves it again. */
+/** A set's definition, the elements to add, and those to delete again. */
 interface Case {
   family: "ip" | "ip6";
   definition: string;
@@ -56,7 +56,7 @@ const cases: Record<string, Case> = {
     add: { "10.96.0.1 . tcp . 80 . 0": "10.0.0.1 . 8080", "10.96.0.1 . tcp . 80 . 99": "10.0.0.2 . 8080" },
     drop: ["10.96.0.1 . tcp . 80 . 0"],
   },
-  "places of endpoints of IPv6": {
+  "IPv6 endpoint addresses and ports": {
     family: "ip6",
     definition: "{ typeof ip6 daddr . meta l4proto . th dport . numgen random mod 2 : ip6 daddr . th dport; }",
     ...{ add: { "fd96::1 . sctp . 80 . 1": "fd00::1 . 8080" }, drop: [] },
@@ -71,22 +71,22 @@ cases["more than a message holds"] = {
   drop: Object.keys(many).slice(1),
 };
 
-/** Speaks to the kernel, or fails. */
+/** Fails instead of falling back to the nft program. */
 class NoProgram extends Nft {
   override async apply(script: string): Promise<void> {
     throw new Error(`left to the program: ${script}`);
   }
 }
 const carryOut = (elements: readonly SetChange[]) =>
-  new NoProgram(prefix).carryOut([
-    { text: "", parts: { fresh: false, before: "", filling: [], elements, after: "" }, changes: 1, commit() {} },
+  new NoProgram(prefix).applyScripts([
+    { text: "", stages: { fresh: false, before: "", filling: [], elements, after: "" }, changes: 1, commit() {} },
   ]);
 
-describe.skipIf(lacks("root", "ip", "nft"))("elements by messages", () => {
+describe.skipIf(lacks("root", "ip", "nft"))("set elements over netlink", () => {
   beforeAll(() => sh("ip", "netns", "add", namespace));
   afterAll(() => sh("ip", "netns", "del", namespace));
 
-  test("all kinds are what nft makes of them", async () => {
+  test("every type gives the same result as nft", async () => {
     const changes = (table: string): SetChange[] =>
       Object.values(cases).flatMap(({ family, definition, add, drop }, i) => {
         const change = { table: { family, name: table }, set: `s${i}`, definition };
@@ -110,7 +110,7 @@ describe.skipIf(lacks("root", "ip", "nft"))("elements by messages", () => {
     }
   });
 
-  test("what the kernel refuses is named, and nothing of the rest is done", async () => {
+  test("a rejected element is named, and nothing is applied", async () => {
     await nft.apply("add table ip t\nadd map ip t m { type ipv4_addr : verdict; }\nadd element ip t m { 10.0.0.1 : drop }\n");
     const change = { table: { family: "ip", name: "t" }, set: "m", definition: "{ type ipv4_addr : verdict; }" } as const;
     const before = await nft.list(change.table);
@@ -140,7 +140,7 @@ describe.skipIf(lacks("root", "ip", "nft"))("elements by messages", () => {
     expect(await nft.list(change.table)).toBe(before!);
   });
 
-  test("a large table is the same whether it is made in steps or in place of another", async () => {
+  test("a large table is the same whether it is created in stages or replaced atomically", async () => {
     const id = { family: "ip", name: "large" } as const;
     const base = {
       sets: { seen: "{ type ipv4_addr; }" },
@@ -154,8 +154,8 @@ describe.skipIf(lacks("root", "ip", "nft"))("elements by messages", () => {
       const table = new NftTable(id, base);
       table.set("a", { elements });
       const script = table.script()!;
-      expect(script.parts?.fresh).toBe(true);
-      await nft.carryOut([script]);
+      expect(script.stages?.fresh).toBe(true);
+      await nft.applyScripts([script]);
       return (await nft.list(id))!.split("\n").sort();
     };
     const made = await make();
@@ -163,7 +163,7 @@ describe.skipIf(lacks("root", "ip", "nft"))("elements by messages", () => {
     expect(await make()).toEqual(made);
   });
 
-  test("what only the program knows is left to it, and so is a kernel that takes no messages", async () => {
+  test("the nft program is used for unsupported types, and if netlink is unavailable", async () => {
     const change = { table: { family: "ip", name: "t" }, set: "c", verb: "add", elements: [['10.0.0.1 comment "ours"', ""]] } as const;
     await expect(carryOut([{ ...change, definition: "{ type ipv4_addr; }" }])).rejects.toThrow("left to the program");
     await expect(carryOut([{ ...change, definition: "{ type ether_addr; }", elements: [["00:00:00:00:00:01", ""]] }])).rejects.toThrow(

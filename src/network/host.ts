@@ -1,11 +1,11 @@
-// What backends ask the kernel, and have it do.
+// iproute2 helpers that the pod networks share.
 import { IpRoute, type Program } from "./iproute.ts";
 import { canonical, type ListedRoute } from "./kernel/routes.ts";
 
-/** Carries out commands, and returns those that succeeded. What failed is added to `wrong`, in words. */
-export async function carryOut(ip: IpRoute, program: Program, commands: readonly string[], wrong: string[]): Promise<string[]> {
+/** Returns the commands that succeeded, and adds a message to `errors` for each failure. */
+export async function runCommands(ip: IpRoute, program: Program, commands: readonly string[], errors: string[]): Promise<string[]> {
   const outcomes = await ip.apply(program, commands);
-  for (const { command, failed } of outcomes) if (failed !== undefined) wrong.push(`${program} ${command}: ${failed}`);
+  for (const { command, failed } of outcomes) if (failed !== undefined) errors.push(`${program} ${command}: ${failed}`);
   return outcomes.flatMap(({ command, failed }) => (failed === undefined ? [command] : []));
 }
 

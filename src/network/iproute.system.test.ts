@@ -20,7 +20,7 @@ describe.skipIf(lacks("root", "ip"))("iproute2", () => {
     expect(await targets()).toEqual(["10.1.0.0/24"]);
   });
 
-  test("what is carried out one by one goes on behind what fails, and says why it did", async () => {
+  test("apply continues after a failed command, and reports its error", async () => {
     expect(await ip.apply("ip", ["route del 10.9.0.0/24", "route del 10.1.0.0/24"])).toEqual([
       { command: "route del 10.9.0.0/24", failed: "No such process" },
       { command: "route del 10.1.0.0/24" },
@@ -33,7 +33,7 @@ describe.skipIf(lacks("root", "ip"))("iproute2", () => {
     expect(await targets()).toEqual([]);
   });
 
-  test("lists come apart by what was asked, also where one fails", async () => {
+  test("list returns each command's rows, even if one fails", async () => {
     const [none, routes, links] = await ip.list<{ ifname?: string }>("ip", ["link show dev nobody", "route show", "link show"]);
     expect(none).toMatchObject({ rows: [], failed: 'Device "nobody" does not exist.' });
     expect(routes).toEqual({ command: "route show", rows: [] });

@@ -1,12 +1,11 @@
-// iproute2's programs. A batch carries out, or lists, any number of things in one process.
+// Runs iproute2's programs in batch mode, with one process for any number of commands.
 import { run } from "../platform/process.ts";
 
-/** `ip` has links, addresses, routes and neighbours; `bridge` where frames to a MAC address go; `tc` how a link queues what it sends. */
 export type Program = "ip" | "bridge" | "tc";
 
 export interface Outcome {
   command: string;
-  /** The kernel's words, or the program's, where it failed. */
+  /** The error message, if the command failed. */
   failed?: string;
 }
 
@@ -18,18 +17,18 @@ const FAILURE = /^Command failed -:(\d+)$/;
 /** A batch has a command on each line, and `netns exec` runs any program. Callers parse their values; this is the second guard. */
 const NOT_ONE_LINE = /[\r\n\0]|\\$/;
 
-/** What a batch said of each of its lines: the reasons stand before the line's number. */
-function reasons(stderr: string): Map<number, string> {
+/** Maps each failed command's index to its message, which precedes the "Command failed" line. */
+function parseErrors(stderr: string): Map<number, string> {
   const found = new Map<number, string>();
-  let said: string[] = [];
+  let messages: string[] = [];
   for (const line of stderr.split("\n")) {
     const number = FAILURE.exec(line)?.[1];
     if (number === undefined) {
-      if (line !== "") said.push(line.replace(/^(RTNETLINK answers|Error): /, ""));
+      if (line !== "") messages.push(line.replace(/^(RTNETLINK answers|Error): /, ""));
       continue;
     }
-    found.set(Number(number) - 1, said.join(" "));
-    said = [];
+    found.set(Number(number) - 1, messages.join(" "));
+    messages = [];
   }
   return found;
 }
@@ -41,14 +40,14 @@ export class IpRoute {
     this.#prefix = prefix;
   }
 
-  /** Carries out commands that need each other, in order. Throws at the first that fails; those before it stay done. */
+  /** Runs dependent commands in order. Throws at the first failure, without undoing earlier commands. */
   async must(program: Program, commands: readonly string[]): Promise<void> {
     if (commands.length === 0) return;
     const { failed } = await this.#batch(program, [], commands, false);
     for (const [i, why] of failed) throw new Error(`${program} ${commands[i]}: ${why}`);
   }
 
-  /** Carries out each command, whatever becomes of the others. */
+  /** Runs every command, even if some fail. */
   async apply(program: Program, commands: readonly string[]): Promise<Outcome[]> {
     if (commands.length === 0) return [];
     const { failed } = await this.#batch(program, [], commands);
@@ -56,12 +55,12 @@ export class IpRoute {
   }
 
   /**
-   * Lists with all details. What is not there, such as a device that is named, is an outcome like any other.
-   * @param commands such as "route show table all"; options before the object, such as -6, can't stand here
+   * Runs list commands. A missing device gives a failed outcome instead of an exception.
+   * @param commands Such as "route show table all". Global options such as -6 are not allowed.
    */
   async list<Row>(program: Program, commands: readonly string[]): Promise<Listing<Row>[]> {
     const { stdout, failed } = await this.#batch(program, ["-json", "-details"], commands);
-    // Each that succeeds prints a line of its own.
+    // Each successful command prints one line.
     const lines = stdout.split("\n").filter((line) => line !== "");
     return commands.map((command, i) => {
       const why = failed.get(i);
@@ -78,7 +77,7 @@ export class IpRoute {
         ? new Error(`${argv[0]} is missing: install the package iproute2`, { cause })
         : cause;
     });
-    const failed = reasons(stderr);
+    const failed = parseErrors(stderr);
     if (code !== 0 && failed.size === 0) throw new Error(`${program}: ${stderr.trim() || `exit code ${code}`}`);
     return { stdout, failed };
   }

@@ -1,7 +1,7 @@
 // Carries the bridge network between machines in VXLAN. Plain routes would need one subnet, and
 // most clouds drop packets with pod addresses even there.
 import { familyOf, formatAddress, type Network, parseNetwork } from "../api/rules/ip.ts";
-import { carryOut } from "./host.ts";
+import { runCommands } from "./host.ts";
 import { IpRoute } from "./iproute.ts";
 import { addressChanges } from "./kernel/addresses.ts";
 import { vtepMac } from "./kernel/mac.ts";
@@ -19,10 +19,10 @@ const PROTOCOL = "106";
 
 export const overlayLink = (clusterId: string): string => `kx-${clusterId}`;
 
-/** Every machine can work it out, so none has to publish its own. */
+/** Derived from the node's name, so that no machine has to publish it. */
 const macOf = (nodeName: string): string => vtepMac("0E-4B", nodeName);
 
-/** The address that a machine's end of the overlay has. */
+/** The overlay address of a machine's VTEP. */
 const gatewayOf = ({ family, base }: Network): string => formatAddress({ family, value: base });
 
 /** What the kernel needs to reach these machines. */
@@ -65,7 +65,7 @@ export async function removeOverlay(clusterId: string): Promise<void> {
   await new IpRoute().apply("ip", [`link del ${overlayLink(clusterId)}`]);
 }
 
-/** Brings the device and its routes to what these machines need. Without any there is no device, and no open port. */
+/** Syncs the device and its routes with the peers. Without peers there is no device, and no open port. */
 export async function syncOverlay(node: NetworkNode, uplink: Uplink, peers: readonly PeerMachine[]): Promise<void> {
   if (peers.length === 0) return removeOverlay(node.clusterId);
   const [ip, name] = [new IpRoute(), overlayLink(node.clusterId)];
@@ -78,9 +78,9 @@ export async function syncOverlay(node: NetworkNode, uplink: Uplink, peers: read
   const own = (listedRoutes!.rows as ListedRoute[]).filter(({ dev }) => dev === name);
   const scope = { protocol: PROTOCOL, networks: ["0.0.0.0/0", "::/0"].map(parseNetwork), devices: [name] };
   const failures: string[] = [];
-  await carryOut(ip, "bridge", forwardingChanges(name, vteps, forwarding!.rows), failures);
-  // Routes come last: the kernel would ask for the gateway's MAC address, which nobody answers.
-  await carryOut(
+  await runCommands(ip, "bridge", forwardingChanges(name, vteps, forwarding!.rows), failures);
+  // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
+  await runCommands(
     ip,
     "ip",
     [...neighborChanges(name, vteps, neighbors!.rows as ListedNeighbor[]), ...routeChanges(routes, own, scope)],

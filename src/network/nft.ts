@@ -1,11 +1,10 @@
-// Carries out what table.ts writes: by the nft program, and elements of sets and maps
-// by messages to the kernel itself.
+// Applies the scripts of table.ts with the nft program. Set and map elements go directly over netlink.
 import { SystemError } from "../platform/ffi.ts";
 import { inNamespace } from "../platform/linux/netns.ts";
 import { changeNftables } from "../platform/linux/nft-batch.ts";
 import { run as runProgram } from "../platform/process.ts";
 import { elementCommands, type SetChange } from "./commands.ts";
-import { type ElementMessage, elementMessages, inWords } from "./element-messages.ts";
+import { describeError, type ElementMessage, elementMessages } from "./element-messages.ts";
 import { setTypeOf } from "./set-type.ts";
 import type { NftScript, NftTableId } from "./table.ts";
 
@@ -14,15 +13,12 @@ async function run(command: string[], input?: string): Promise<string> {
     if (e.code === "ENOENT") throw new Error(`${command[0]} is missing: install the package nftables`, { cause: e });
     throw e;
   });
-  // nft quotes the command and marks the place below it: its first lines tell enough.
+  // The first two lines have the error and the failed command.
   if (code !== 0) throw new Error(`${command[0]}: ${stderr.trim().split("\n").slice(0, 2).join(" ") || `exit code ${code}`}`);
   return stdout;
 }
 
-/**
- * The file of the network namespace that a prefix of commands enters, where it does
- * nothing else: "" for our own, undefined where nobody but the prefix knows the way.
- */
+/** The path of the network namespace that a command prefix enters: "" without a prefix, or undefined for an unknown prefix. */
 function namespaceOf(prefix: readonly string[]): string | undefined {
   const [program, file = "", ...rest] = prefix;
   if (program === undefined) return "";
@@ -30,39 +26,40 @@ function namespaceOf(prefix: readonly string[]): string | undefined {
   return prefix.length === 4 && prefix.slice(0, 3).join(" ") === "ip netns exec" ? `/run/netns/${prefix[3]}` : undefined;
 }
 
-/** Elements that the kernel takes in some milliseconds, in which nothing else of the process runs. */
-const PIECE = 4500;
+/** A batch of this size blocks the event loop for a few milliseconds. */
+const ELEMENTS_PER_BATCH = 4500;
 
-function* pieces(changes: readonly SetChange[]): Generator<SetChange> {
+function* batches(changes: readonly SetChange[]): Generator<SetChange> {
   for (const change of changes)
-    for (let i = 0; i < change.elements.length; i += PIECE) yield { ...change, elements: change.elements.slice(i, i + PIECE) };
+    for (let i = 0; i < change.elements.length; i += ELEMENTS_PER_BATCH)
+      yield { ...change, elements: change.elements.slice(i, i + ELEMENTS_PER_BATCH) };
 }
 
 export class Nft {
   readonly #prefix: readonly string[];
   readonly #namespace: string | undefined;
-  /** @param prefix what it is called with before nft itself, such as `ip netns exec NAME` in tests */
+  /** @param prefix Precedes each nft command, such as `ip netns exec NAME`. */
   constructor(prefix: readonly string[] = []) {
     this.#prefix = prefix;
     this.#namespace = namespaceOf(prefix);
   }
 
-  /** Brings tables to what their scripts say, each in one transaction as packets see it. */
-  async carryOut(scripts: readonly NftScript[]): Promise<void> {
-    const parts = scripts.flatMap((s) => s.parts ?? []);
-    const [filling, elements] = [parts.flatMap((p) => p.filling), parts.flatMap((p) => p.elements)];
-    const atOnce = () => this.apply(scripts.map((s) => s.text).join(""));
+  /** Applies the scripts, in stages where they allow it. */
+  async applyScripts(scripts: readonly NftScript[]): Promise<void> {
+    const stages = scripts.flatMap((s) => s.stages ?? []);
+    const [filling, elements] = [stages.flatMap((p) => p.filling), stages.flatMap((p) => p.elements)];
+    const applyAtomically = () => this.apply(scripts.map((s) => s.text).join(""));
     const isKnown = [...filling, ...elements].every((c) => setTypeOf(c.definition) !== undefined);
-    if (parts.length < scripts.length || this.#namespace === undefined || !isKnown) return await atOnce();
-    const [before, after] = [parts.map((p) => p.before).join(""), parts.map((p) => p.after).join("")];
+    if (stages.length < scripts.length || this.#namespace === undefined || !isKnown) return await applyAtomically();
+    const [before, after] = [stages.map((p) => p.before).join(""), stages.map((p) => p.after).join("")];
     try {
       if (before) await this.apply(before);
     } catch (error) {
-      if (parts.some((p) => p.fresh) && /File exists/.test((error as Error).message)) return await atOnce();
+      if (stages.some((p) => p.fresh) && /File exists/.test((error as Error).message)) return await applyAtomically();
       throw error;
     }
-    for (const piece of pieces(filling)) {
-      await this.#change([piece]);
+    for (const batch of batches(filling)) {
+      await this.#change([batch]);
       await new Promise((resolve) => setImmediate(resolve));
     }
     if (elements.length > 0) await this.#change(elements);
@@ -71,16 +68,16 @@ export class Nft {
 
   async #change(elements: readonly SetChange[]): Promise<void> {
     const messages = elementMessages(elements);
-    if (!messages || !this.#tell(messages)) await this.apply(elementCommands(elements));
+    if (!messages || !this.#sendNetlink(messages)) await this.apply(elementCommands(elements));
   }
 
-  /** False where the kernel takes no such messages from us. Throws where it refuses what they say. */
-  #tell(messages: readonly ElementMessage[]): boolean {
+  /** Returns false if netlink cannot be used. Throws if the kernel rejects the change. */
+  #sendNetlink(messages: readonly ElementMessage[]): boolean {
     const change = () => changeNftables(messages);
     try {
-      const refusal = this.#namespace ? inNamespace("net", this.#namespace, change) : change();
-      if (!refusal) return true;
-      const why = inWords(messages, refusal);
+      const failure = this.#namespace ? inNamespace("net", this.#namespace, change) : change();
+      if (!failure) return true;
+      const why = describeError(messages, failure);
       if (why === undefined) return false;
       throw new Error(`nftables: ${why}`);
     } catch (error) {
@@ -94,15 +91,14 @@ export class Nft {
     return run([...this.#prefix, "nft", "--version"]);
   }
 
-  /** Carries out all of the commands or none of them. */
+  /** Applies the commands as one transaction. */
   async apply(script: string): Promise<void> {
     await run([...this.#prefix, "nft", "-f", "-"], script);
   }
 
   /**
-   * What the kernel has of a table, without what packets change in it: counters
-   * and the elements of dynamic sets; `terse` leaves out all elements. Undefined
-   * when there is no such table.
+   * Lists a table without counters and dynamic set elements, or without any elements if `terse`. Returns undefined if
+   * it does not exist.
    */
   async list({ family, name }: NftTableId, terse = false): Promise<string | undefined> {
     try {

@@ -5,7 +5,7 @@ import type { PodNetwork } from "./pod-network.ts";
 export const none: PodNetwork = {
   // Plugins that put pods on a bridge expect this of the machine.
   sysctls: bridge.sysctls,
-  lacking: async () => undefined,
+  checkKernel: async () => undefined,
   links: () => [],
   routes: () => [],
   join: async () => ({ plugins: () => [] }),

@@ -1,6 +1,7 @@
-// What a pod network is made of: how a node's pods are connected, and how packets
-// get to those of other nodes. `up --network` chooses one; cluster/ makes the
-// hosts that it runs on.
+// The interface of a pod network, which connects a node's pods and routes to those of other nodes. `up --network` selects one.
+//
+// Start here. bridge.ts is the default implementation. The rest of this package is shared by the pod networks and
+// kube-proxy: nftables (table.ts, nft.ts), iproute2 (iproute.ts, kernel/), CNI and the host's firewall.
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import type { CniPlugin, CniPrograms } from "./cni.ts";
@@ -16,29 +17,29 @@ export interface Uplink {
 
 /** A node as its pod network knows it. */
 export interface NetworkNode {
-  /** Of its Node object. */
+  /** The name of the Node object. */
   name: string;
-  /** Eight hex digits, which all carries that is made on the machine. */
+  /** Eight hex digits, which are in the name of everything that the cluster creates on the machine. */
   clusterId: string;
   /** This node's share of the cluster's pod network; IPv6 in an IPv6-only cluster. */
   podCidr: string;
-  /** The same of IPv6, with dual stack. */
+  /** The IPv6 pod CIDR of a dual-stack node. */
   podCidrV6?: string | undefined;
   clusterPodCidr: string;
   clusterPodCidrV6?: string | undefined;
-  /** Where host-local keeps which address is taken. */
+  /** The data directory of the host-local IPAM plugin. */
   ipamDir: string;
-  /** Of the private key, which is created when it is first needed. */
+  /** The private key is created on first use. */
   wireguardKeyFile: string;
-  /** Folder of what a restart of the machine may delete. */
+  /** A directory for state that need not survive a reboot. */
   runDir: string;
-  /** Eight hex digits that all machines of the cluster share, for the numbers of its overlays. */
+  /** Eight hex digits that all machines of the cluster share, from which VNIs are derived. */
   networkId: string;
   /** The node's InternalIP. */
   address: string;
   /** Whether its machine joined another's cluster. */
   hasJoined: boolean;
-  /** Of the links between hosts and to the outside. Pods get it, less any tunnel's overhead. */
+  /** The underlay's MTU. Pods get it, minus any tunnel's overhead. */
   mtu: number;
   /** With the permissions of the node's agent. */
   transport(): ApiTransport;
@@ -46,17 +47,17 @@ export interface NetworkNode {
 
 /** What a network does on one node. */
 export interface NodeNetwork {
-  /** Makes what has to run for it, such as flannel's daemon. Called again when the uplink changes. */
+  /** Creates the network's daemon, such as flanneld. Called again when the uplink changes. */
   daemon?(uplink: Uplink): Component;
-  /** Brings the kernel to what the way to other machines needs, where no daemon does. */
+  /** Programs the routes to other machines, for a network without a daemon. */
   connect?(uplink: Uplink, peers: readonly PeerMachine[]): Promise<void>;
-  /** What connects a pod. Known once the daemon has started. */
+  /** The CNI plugin chain. Valid once the daemon has started. */
   plugins(): readonly CniPlugin[];
-  /** Those of them that run in the runtime's process. */
+  /** The plugins that run in the runtime's process. */
   readonly programs?: CniPrograms;
-  /** Whether it gives pods' packets to the outside this host's address, where they need one; the proxy does without. */
+  /** Whether the network masquerades pod egress itself, so that kube-proxy does not. */
   readonly translates?: boolean;
-  /** How policies tell this node's pods from others; by the bridge without it. */
+  /** The interface pattern by which policies recognize local pods. Default: the bridge. */
   readonly podLinks?: string;
 }
 
@@ -74,7 +75,7 @@ export interface PodRoute {
 
 /** Another machine with a node. */
 export interface PeerMachine {
-  /** Of its Node. */
+  /** The name of its Node. */
   name: string;
   /** The address at which this machine reaches it. */
   address: string;
@@ -86,15 +87,15 @@ export interface PeerMachine {
 /** What a network needs between machines. */
 export interface BetweenMachines {
   ports: readonly { protocol: "tcp" | "udp"; port: number }[];
-  /** Whether packets of pods arrive on the uplink as they are. */
+  /** Whether pod traffic arrives on the uplink without encapsulation. */
   isRouted: boolean;
   /** Links that exist only while there are other machines. */
   links?(clusterId: string): readonly string[];
-  /** For a user whose pods don't get through. */
+  /** Explains the requirement to a user whose pods cannot connect. */
   requirement: string;
 }
 
-/** Of a network that wraps packets in UDP. */
+/** The requirements of a UDP overlay. */
 export const overUdp = (port: number): BetweenMachines => ({
   ports: [{ protocol: "udp", port }],
   isRouted: false,
@@ -110,7 +111,6 @@ export const overWireGuard: BetweenMachines = {
 /** Seconds between WireGuard's keepalives, which wg(8) recommends to keep the mapping of a NAT. */
 export const NAT_KEEPALIVE = 25;
 
-/** What of a cluster matters to its network. */
 export interface NetworkCluster {
   clusterId: string;
   clusterPodCidr: string;
@@ -124,18 +124,18 @@ export interface PodNetwork {
   readonly hasOwnIpam?: true;
   /** Kernel settings that every node needs, by their path below /proc/sys. */
   readonly sysctls: Readonly<Record<string, string>>;
-  /** What this machine's kernel lacks for it, and what helps; undefined when nothing. */
-  lacking(): Promise<string | undefined>;
+  /** Describes a missing kernel feature and its remedy, or returns undefined. */
+  checkKernel(): Promise<string | undefined>;
   /** The links of a host, besides the bridge of its pods and its uplink, that a firewall has to let through. */
   links(clusterId: string): readonly string[];
-  /** The routes that a host needs to these others, where no daemon makes them. */
+  /** The static routes to other hosts, for a network without a daemon. */
   routes(others: readonly PodHost[]): readonly PodRoute[];
-  /** Has the cluster's API hold what its nodes need. Idempotent. */
+  /** Creates the API objects that the network needs. Idempotent. */
   install?(api: ApiTransport, cluster: NetworkCluster & { wireguard: boolean }): Promise<void>;
   /** Prepares this host. Idempotent. */
   join(node: NetworkNode): Promise<NodeNetwork>;
-  /** Undoes on this machine what a cluster's network did, also after a crash or half a start. */
+  /** Removes the network from this machine, also after a crash or a partial start. */
   remove(cluster: NetworkCluster): Promise<void>;
-  /** Plugins for the time when nothing of the cluster runs any more, and pods still have to be taken off the network. */
-  readonly endingPrograms?: CniPrograms;
+  /** Plugins that can tear down pods after the cluster has stopped. */
+  readonly teardownPrograms?: CniPrograms;
 }

@@ -21,7 +21,7 @@ export const describeClaim = ({ protocol, port, address }: PortClaim): string =>
 const isLocal = (address: string): boolean =>
   address.startsWith("127.") || Object.values(networkInterfaces()).some((list) => list?.some((a) => a.address === address));
 
-/** Of two claims for the same port. */
+/** Whether two claims for the same port conflict. */
 const overlap = (a: PortClaim, b: PortClaim): boolean =>
   a.address === b.address || (!(a.address && b.address) && isLocal(a.address ?? b.address!));
 

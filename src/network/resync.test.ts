@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { SimulatedClock } from "../client/clock.ts";
 import { Resync } from "./resync.ts";
 
-/** Lets time pass, and what waits for it go on at its own time. */
+/** Advances the clock in steps, so that each timer fires on time. */
 async function pass(clock: SimulatedClock, ms: number): Promise<void> {
   await new Promise(setImmediate);
   for (let left = ms; left > 0; left -= 500) {
@@ -11,8 +11,8 @@ async function pass(clock: SimulatedClock, ms: number): Promise<void> {
   }
 }
 
-/** Seconds at which it looks, when each look takes so many milliseconds. */
-async function looks(takes: number, script: (clock: SimulatedClock, at: { changed: boolean }, resync: Resync) => Promise<void>) {
+/** Returns the seconds at which syncs start, if each takes `takes` milliseconds. */
+async function syncTimes(takes: number, script: (clock: SimulatedClock, at: { changed: boolean }, resync: Resync) => Promise<void>) {
   const clock = new SimulatedClock();
   const began = clock.elapsed();
   const found: number[] = [];
@@ -23,11 +23,11 @@ async function looks(takes: number, script: (clock: SimulatedClock, at: { change
     at.changed = false;
     return before;
   };
-  const look = async () => {
+  const check = async () => {
     found.push((clock.elapsed() - began) / 1000);
     if (takes > 0) await new Promise<void>((done) => clock.after(takes, done));
   };
-  const resync = new Resync({ clock, changed, period: 60_000 }, look, stop.signal);
+  const resync = new Resync({ clock, changed, period: 60_000 }, check, stop.signal);
   await script(clock, at, resync);
   stop.abort();
   await pass(clock, takes);
@@ -35,8 +35,8 @@ async function looks(takes: number, script: (clock: SimulatedClock, at: { change
   return found;
 }
 
-test("it looks at first, within a second of a change, when it is asked to, and after its period", async () => {
-  const seconds = await looks(0, async (clock, at, resync) => {
+test("it syncs at the start, within a second of a change, on request, and after its period", async () => {
+  const seconds = await syncTimes(0, async (clock, at, resync) => {
     await pass(clock, 10_000);
     at.changed = true;
     await pass(clock, 5000);
@@ -46,8 +46,8 @@ test("it looks at first, within a second of a change, when it is asked to, and a
   expect(seconds).toEqual([0, 11, 15, 75]);
 });
 
-test("after a look that takes long it rests from changes, and not from what it is asked", async () => {
-  const seconds = await looks(1000, async (clock, at, resync) => {
+test("a slow sync delays the next one for a change, but not for a request", async () => {
+  const seconds = await syncTimes(1000, async (clock, at, resync) => {
     await pass(clock, 3000);
     at.changed = true;
     await pass(clock, 10_000);

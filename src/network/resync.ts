@@ -1,43 +1,43 @@
-// When to look whether the kernel still has what it has to have.
+// Schedules the syncs that repair drift in the kernel.
 import { type Clock, wait } from "../client/clock.ts";
 
 export interface ResyncOptions {
   clock: Clock;
-  /** Whether something has changed since the last call; asked every second. */
+  /** Whether something has changed since the last call. Polled every second. */
   changed: () => boolean;
-  /** Milliseconds after which it looks whatever `changed` says. */
+  /** The maximum number of milliseconds between syncs. */
   period: number;
 }
 
-const POLL = 1000;
-/** How many times as long as a look took it is quiet afterwards, unless it is asked for: thousands of routes take their time. */
-const REST = 9;
+const POLL_INTERVAL = 1000;
+/** Unless it is requested, the next sync waits this many times as long as the last took. Syncing thousands of routes is slow. */
+const DELAY_FACTOR = 9;
 
-/** Calls `look` at first, at each `now()`, and when something may have changed; one call at a time. Ends with the signal. */
+/** Calls `sync` at the start, after each `now()`, and after possible changes, one call at a time, until the signal aborts. */
 export class Resync {
   readonly ended: Promise<void>;
   #wanted = true;
   #wake = () => {};
 
-  constructor({ clock, changed, period }: ResyncOptions, look: () => Promise<void>, signal: AbortSignal) {
+  constructor({ clock, changed, period }: ResyncOptions, sync: () => Promise<void>, signal: AbortSignal) {
     this.ended = (async () => {
       while (!signal.aborted) {
         this.#wanted = false;
         const began = clock.elapsed();
-        await look();
+        await sync();
         const ended = clock.elapsed();
-        const rested = ended + REST * (ended - began);
-        const isDue = () => clock.elapsed() >= rested && (changed() || clock.elapsed() >= ended + period);
+        const notBefore = ended + DELAY_FACTOR * (ended - began);
+        const isDue = () => clock.elapsed() >= notBefore && (changed() || clock.elapsed() >= ended + period);
         while (!signal.aborted && !this.#wanted && !isDue()) {
           const woken = new AbortController();
           this.#wake = () => woken.abort();
-          await wait(clock, POLL, AbortSignal.any([signal, woken.signal]));
+          await wait(clock, POLL_INTERVAL, AbortSignal.any([signal, woken.signal]));
         }
       }
     })();
   }
 
-  /** A look that begins after this call. */
+  /** Requests a sync that starts after this call. */
   now(): void {
     this.#wanted = true;
     this.#wake();

@@ -1,23 +1,22 @@
-// What the keys and values of a set or map look like in the kernel, by its
-// definition in nft's words.
+// Parses an nft set or map definition into encoders for its keys and values.
 import { bytesOf, type Family, networkOf, parseAddress, sizeOf, widthOf } from "../api/rules/ip.ts";
 
-/** Bytes of a part as a text says it; undefined where the text is none. */
-interface Part {
+/** One field of a concatenation. `encode` returns undefined for invalid text. */
+interface Field {
   readonly length: number;
   encode(text: string): Uint8Array | undefined;
 }
 
 export interface SetType {
-  readonly key: readonly Part[];
+  readonly key: readonly Field[];
   /** The family of intervals; undefined where each element is one key. */
   readonly interval: Family | undefined;
   /** Undefined for a set. */
-  readonly value: "verdict" | readonly Part[] | undefined;
+  readonly value: "verdict" | readonly Field[] | undefined;
 }
 
-/** An address of IPv4 as a number below 2^32; -1 where the text is none. A hundred thousand of them take BigInts seconds. */
-function v4(text: string): number {
+/** Parses an IPv4 address, or returns -1. Avoids BigInt, which takes seconds for 100,000 addresses. */
+function parseIPv4(text: string): number {
   const found = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})$/.exec(text);
   if (!found) return -1;
   let value = 0;
@@ -31,23 +30,23 @@ function v4(text: string): number {
 
 const bytesOfV4 = (value: number) => Uint8Array.of(value >>> 24, value >>> 16, value >>> 8, value);
 
-const ofAddress = (family: Family): Part => ({
+const ofAddress = (family: Family): Field => ({
   length: family === "IPv4" ? 4 : 16,
   encode: (text) => {
-    if (family === "IPv4") return v4(text) === -1 ? undefined : bytesOfV4(v4(text));
+    if (family === "IPv4") return parseIPv4(text) === -1 ? undefined : bytesOfV4(parseIPv4(text));
     const address = parseAddress(text);
     return address?.family === family ? bytesOf(address) : undefined;
   },
 });
 
-const numberOf = (text: string, most: number): number | undefined => {
+const numberOf = (text: string, max: number): number | undefined => {
   const n = /^\d+$/.test(text) ? Number(text) : Number.NaN;
-  return n <= most ? n : undefined;
+  return n <= max ? n : undefined;
 };
 
 /** IP's numbers of protocols that elements name. */
 const protocols: Readonly<Record<string, number>> = { icmp: 1, tcp: 6, udp: 17, dccp: 33, "ipv6-icmp": 58, sctp: 132, udplite: 136 };
-const protocol: Part = {
+const protocol: Field = {
   length: 1,
   encode: (text) => {
     const n = protocols[text] ?? numberOf(text, 255);
@@ -55,7 +54,7 @@ const protocol: Part = {
   },
 };
 
-const port: Part = {
+const port: Field = {
   length: 2,
   encode: (text) => {
     const n = numberOf(text, 65_535);
@@ -63,7 +62,7 @@ const port: Part = {
   },
 };
 
-const link: Part = {
+const link: Field = {
   length: 16,
   encode: (text) => {
     const name = Buffer.from(/^"([^"*\\]+)"$/.exec(text)?.[1] ?? "");
@@ -71,8 +70,8 @@ const link: Part = {
   },
 };
 
-/** What the kernel counts itself is in the machine's order of bytes. */
-const count: Part = {
+/** numgen values are in host byte order. */
+const count: Field = {
   length: 4,
   encode: (text) => {
     const n = numberOf(text, 0xffff_ffff);
@@ -81,7 +80,7 @@ const count: Part = {
 };
 
 /** Data types, and expressions that have them. */
-const parts: Readonly<Record<string, Part>> = {
+const fieldTypes: Readonly<Record<string, Field>> = {
   ipv4_addr: ofAddress("IPv4"),
   "ip saddr": ofAddress("IPv4"),
   "ip daddr": ofAddress("IPv4"),
@@ -96,52 +95,52 @@ const parts: Readonly<Record<string, Part>> = {
   ifname: link,
 };
 
-function partsOf(text: string): Part[] | undefined {
-  const found = text.split(" . ").flatMap((name) => parts[name] ?? (/^numgen (random|inc) mod \d+$/.test(name) ? count : []));
+function fieldsOf(text: string): Field[] | undefined {
+  const found = text.split(" . ").flatMap((name) => fieldTypes[name] ?? (/^numgen (random|inc) mod \d+$/.test(name) ? count : []));
   return found.length === text.split(" . ").length ? found : undefined;
 }
 
-/** Undefined for what only the nft program knows how to write. */
+/** Returns undefined for a definition that needs the nft program. */
 export function setTypeOf(definition: string): SetType | undefined {
   const found = /^\{ (?:type|typeof) ([^:;]+?)(?: : ([^:;]+))?;((?: flags interval;| size \d+;| elements = \{[^}]*\};)*) \}$/.exec(
     definition,
   );
   if (!found) return undefined;
-  const key = partsOf(found[1]!);
-  const value = found[2] === undefined || found[2] === "verdict" ? found[2] : partsOf(found[2]);
+  const key = fieldsOf(found[1]!);
+  const value = found[2] === undefined || found[2] === "verdict" ? found[2] : fieldsOf(found[2]);
   if (!key || (found[2] !== undefined && value === undefined)) return undefined;
   const isInterval = found[3]!.includes(" flags interval;");
-  const interval = key[0] === parts.ipv4_addr ? "IPv4" : key[0] === parts.ipv6_addr ? "IPv6" : undefined;
+  const interval = key[0] === fieldTypes.ipv4_addr ? "IPv4" : key[0] === fieldTypes.ipv6_addr ? "IPv6" : undefined;
   if (isInterval && (key.length > 1 || interval === undefined)) return undefined;
   return { key, interval: isInterval ? interval : undefined, value };
 }
 
-const filled = (length: number) => (length + 3) & ~3;
+const padded = (length: number) => (length + 3) & ~3;
 
 /** A concatenation's parts begin at multiples of four. */
-export function bytesOfParts(of: readonly Part[], text: string): Uint8Array | undefined {
+export function encodeFields(of: readonly Field[], text: string): Uint8Array | undefined {
   if (of.length === 1) return of[0]!.encode(text);
   const texts = text.split(" . ");
   if (texts.length !== of.length) return undefined;
-  const bytes = new Uint8Array(of.reduce((sum, part) => sum + filled(part.length), 0));
+  const bytes = new Uint8Array(of.reduce((sum, field) => sum + padded(field.length), 0));
   let at = 0;
   for (let i = 0; i < of.length; i++) {
-    const part = of[i]!.encode(texts[i]!);
-    if (!part) return undefined;
-    bytes.set(part, at);
-    at += filled(part.length);
+    const field = of[i]!.encode(texts[i]!);
+    if (!field) return undefined;
+    bytes.set(field, at);
+    at += padded(field.length);
   }
   return bytes;
 }
 
-/** Where an interval begins and, unless it ends with the last address, where the next could. */
-export function endsOf(family: Family, text: string): readonly [Uint8Array, Uint8Array?] | undefined {
+/** An interval's first address, and the address after its last unless that overflows. */
+export function intervalBounds(family: Family, text: string): readonly [Uint8Array, Uint8Array?] | undefined {
   const [ip = "", length] = text.split("/");
   const width = widthOf(family);
   const prefix = length === undefined ? width : numberOf(length, width);
   if (prefix === undefined) return undefined;
   if (family === "IPv4") {
-    const value = v4(ip);
+    const value = parseIPv4(ip);
     const size = 2 ** (32 - prefix);
     const next = value - (value % size) + size;
     return value === -1 ? undefined : next < 2 ** 32 ? [bytesOfV4(next - size), bytesOfV4(next)] : [bytesOfV4(next - size)];

@@ -41,7 +41,7 @@ const pieceOf = ({ gone, selector, members, kind, pod }: Policy): NftPiece | und
         ]),
       };
 
-test("owners that share sets, chains and elements come by any changes to what a new table has, and keep what another still wants", () => {
+test("after any changes, owners that share sets, chains and elements get the same table as a rebuild", () => {
   fc.assert(
     fc.property(fc.array(fc.array(policy, { maxLength: 3 }), { minLength: 1, maxLength: 8 }), (batches) => {
       const table = new NftTable(id, base);
@@ -67,7 +67,7 @@ test("owners that share sets, chains and elements come by any changes to what a 
   );
 });
 
-test("a large table changes in steps, of which packets notice one, and comes to what one transaction would make of it", () => {
+test("a large table changes in stages, only one of which affects traffic, with the same result as one transaction", () => {
   const large: NftPiece = { elements: new Map(Array.from({ length: 1000 }, (_, i) => [`pods 10.9.${i >> 8}.${i & 255}`, "drop"])) };
   let steps = 0;
   fc.assert(
@@ -80,8 +80,8 @@ test("a large table changes in steps, of which packets notice one, and comes to 
         const script = table.script();
         if (!script) continue;
         atOnce.apply(script.text);
-        if (script.parts) steps++;
-        expect(inSteps.carryOut(script).length).toBeLessThanOrEqual(1);
+        if (script.stages) steps++;
+        expect(inSteps.applyScript(script).length).toBeLessThanOrEqual(1);
         expect(inSteps.state).toEqual(atOnce.state);
         script.commit();
       }
@@ -116,7 +116,7 @@ test("some elements of an owner change without the others", () => {
 const START = "add table inet t\ndelete table inet t\nadd table inet t\n";
 const piece: NftPiece = { chains: new Map([["pod-1", ["drop"]]]) };
 
-test("all is made anew after a script that failed, whether or not anybody says so", () => {
+test("the table is recreated after a script that was not committed", () => {
   const table = new NftTable(id, base);
   table.script()!.commit();
   table.set("a", piece);
@@ -124,15 +124,15 @@ test("all is made anew after a script that failed, whether or not anybody says s
   expect(table.script()!.text).toStartWith(START);
 });
 
-test("what is distrusted while a script is with the kernel stays so when that has succeeded", () => {
+test("an invalidation while a script is in flight survives its commit", () => {
   const table = new NftTable(id, base);
   const script = table.script()!;
-  table.distrust();
+  table.invalidate();
   script.commit();
   expect(table.script()!.text).toStartWith(START);
 });
 
-test("what is wanted while a script is with the kernel comes with the next one", () => {
+test("a change while a script is in flight goes into the next script", () => {
   const table = new NftTable(id, base);
   const script = table.script()!;
   table.set("a", piece);
@@ -140,7 +140,7 @@ test("what is wanted while a script is with the kernel comes with the next one",
   expect(table.script()!.text).toBe("add chain inet t pod-1\nadd rule inet t pod-1 drop\n");
 });
 
-test("a listing passes over what packets put into sets, and nothing else", () => {
+test("a listing omits only the elements of dynamic sets", () => {
   const listing = (seen: string, members: string) => `table ip t {
 \tset affinity-a {
 \t\ttype ipv4_addr

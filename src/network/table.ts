@@ -1,35 +1,34 @@
-// A table of nftables that follows what several owners want of it, such as each
-// Service of a proxy: the smallest batch of commands that brings the kernel from
-// what was applied to what is wanted. A core; nft.ts carries the commands out.
+// An nftables table to which several owners, such as a proxy's Services, each contribute a piece. Computes the minimal
+// script from the applied state to the desired one, which nft.ts then applies.
 import {
   baseCommands,
   type Change,
   commandsOf,
-  freshParts,
+  creationStages,
   type NftBase,
-  type NftParts,
+  type NftStages,
   type NftTableId,
-  partsOf,
   setChanges,
+  stagesOf,
 } from "./commands.ts";
 
 export type { NftBase, NftTableId } from "./commands.ts";
 
-/** What one owner wants. Two may want the same name: the first owner by name has its way, on every machine. */
+/** One owner's part of the table. If two define the same name, the owner that sorts first wins. */
 export interface NftPiece {
   /** Rules by name of the chain. */
   chains?: ReadonlyMap<string, readonly string[]>;
   /** Definitions by name of the set: "{ type ipv4_addr; flags interval; }". */
   sets?: ReadonlyMap<string, string>;
-  /** Values by name of the set or map, a space, and the key; empty for an element of a set. */
+  /** Values by "SET KEY". The value is empty for set elements. */
   elements?: ReadonlyMap<string, string>;
 }
 
 export interface NftScript {
   /** Commands for `nft -f`: one transaction. */
   readonly text: string;
-  /** The same in steps, where that is quicker: nft reads all elements of a table before it changes one. */
-  readonly parts: NftParts | undefined;
+  /** The same changes in stages, if that is faster. nft reads all elements of a table before it changes one. */
+  readonly stages: NftStages | undefined;
   /** How many sets, chains and elements change, and one for the table. */
   readonly changes: number;
   /** To be called when the kernel has accepted it. */
@@ -42,19 +41,19 @@ type PerKind<T> = Record<Kind, T>;
 
 const perKind = <T>(make: () => T): PerKind<T> => ({ sets: make(), chains: make(), elements: make() });
 
-/** So many elements nft reads in the time that a further process takes. */
-const FEW = 1000;
+/** nft reads this many elements in the time that starting another process takes. */
+const STAGING_THRESHOLD = 1000;
 
-/** As it is compared: rules are lines. */
+/** The text by which two versions are compared. */
 function textOf(piece: NftPiece, kind: Kind, name: string): string {
   return kind === "chains" ? piece.chains!.get(name)!.join("\n") : piece[kind]!.get(name)!;
 }
 
 export interface NftTableOptions {
-  /** Packets may notice elements that change some milliseconds before the rules that do, where a large table is quicker that way. */
-  apart?: boolean;
-  /** With fewer elements a change is one transaction of the nft program, unless it is of elements alone. */
-  few?: number;
+  /** Lets elements change a few milliseconds before rules, which is faster for a large table. */
+  nonAtomic?: boolean;
+  /** Below this many elements, changes to sets or chains use a single nft transaction. */
+  stagingThreshold?: number;
 }
 
 export class NftTable {
@@ -62,15 +61,15 @@ export class NftTable {
   #base: NftBase;
   readonly #options: NftTableOptions;
   readonly #pieces = new Map<string, NftPiece>();
-  /** Elements of pieces that are ours to change. */
-  readonly #own = new Map<string, Map<string, string>>();
-  /** Who wants a name, in order; the first one's value counts. */
+  /** Mutable copies of the elements of owners that use `change`. */
+  readonly #mutableElements = new Map<string, Map<string, string>>();
+  /** The sorted owners of each name. The first one's value applies. */
   readonly #owners = perKind(() => new Map<string, string[]>());
-  /** What the kernel has; undefined when that is not known. */
+  /** The kernel's state, or undefined if it is unknown. */
   #applied: PerKind<Map<string, string>> | undefined;
   /** Names that may have to change, since the last script. */
   #touched = perKind(() => new Set<string>());
-  /** The script that is with the kernel now. */
+  /** The script in flight. */
   #pending: NftScript | undefined;
 
   constructor(id: NftTableId, base: NftBase, options: NftTableOptions = {}) {
@@ -79,7 +78,7 @@ export class NftTable {
     this.#options = options;
   }
 
-  /** Wants this for an owner from now on; undefined for nothing. */
+  /** Replaces an owner's piece, or removes it. */
   set(owner: string, piece: NftPiece | undefined): void {
     const before = this.#pieces.get(owner);
     for (const kind of kinds) {
@@ -94,15 +93,15 @@ export class NftTable {
         owners.set(name, others ? [...others, owner].sort() : [owner]);
       }
     }
-    this.#own.delete(owner);
+    this.#mutableElements.delete(owner);
     if (piece) this.#pieces.set(owner, piece);
     else this.#pieces.delete(owner);
   }
 
-  /** Wants these elements besides what an owner wanted before, and no more those that are undefined: for owners of very many. */
+  /** Updates some of an owner's elements, for owners with very many. Undefined deletes one. */
   change(owner: string, elements: ReadonlyMap<string, string | undefined>): void {
     const before = this.#pieces.get(owner);
-    const own = this.#own.get(owner) ?? new Map(before?.elements);
+    const own = this.#mutableElements.get(owner) ?? new Map(before?.elements);
     const owners = this.#owners.elements;
     for (const [name, value] of elements) {
       this.#touched.elements.add(name);
@@ -114,7 +113,7 @@ export class NftTable {
       own.set(name, value);
     }
     this.#pieces.set(owner, { ...before, elements: own });
-    this.#own.set(owner, own);
+    this.#mutableElements.set(owner, own);
   }
 
   #disown(kind: Kind, name: string, owner: string): void {
@@ -123,46 +122,47 @@ export class NftTable {
     else this.#owners[kind].delete(name);
   }
 
-  /** Wants another base from now on: the next script makes all anew. */
+  /** Replaces the base. The next script recreates the table. */
   rebase(base: NftBase): void {
     this.#base = base;
-    this.distrust();
+    this.invalidate();
   }
 
-  /** Takes for lost what the kernel has: the next script makes all anew. */
-  distrust(): void {
+  /** Forgets the kernel's state, so that the next script recreates the table. */
+  invalidate(): void {
     this.#applied = undefined;
     this.#pending = undefined;
   }
 
-  /** What brings the kernel to what is wanted; undefined when it is there already. An earlier one that was not committed counts as failed. */
+  /** Returns the script that syncs the kernel, or undefined if it is in sync. An earlier uncommitted script counts as failed. */
   script(): NftScript | undefined {
-    if (this.#pending) this.distrust();
+    if (this.#pending) this.invalidate();
     let changes = this.#changes();
-    // A set can't become another while rules use it.
+    // A set's definition cannot change while rules refer to it.
     if (this.#applied && changes.sets.some((c) => c.before !== undefined && c.after !== undefined)) {
-      this.distrust();
+      this.invalidate();
       changes = this.#changes();
     }
-    const whole = this.#applied === undefined;
+    const recreates = this.#applied === undefined;
     const applied = this.#applied ?? perKind(() => new Map<string, string>());
     this.#touched = perKind(() => new Set());
     const size = changes.sets.length + changes.chains.length + changes.elements.length;
-    if (!whole && size === 0) return undefined;
+    if (!recreates && size === 0) return undefined;
     const { id } = this;
-    const { few = FEW, apart = false } = this.#options;
+    const { stagingThreshold = STAGING_THRESHOLD, nonAtomic = false } = this.#options;
     const base = this.#base;
     const elements = setChanges(id, changes, (set) => this.#definitionOf(set));
-    const isSmall = (whole || changes.sets.length + changes.chains.length > 0) && applied.elements.size + changes.elements.length < few;
-    const parts = () => (whole ? freshParts(id, base, changes, elements) : partsOf(id, changes, elements, apart));
+    const isSmall =
+      (recreates || changes.sets.length + changes.chains.length > 0) && applied.elements.size + changes.elements.length < stagingThreshold;
+    const stages = () => (recreates ? creationStages(id, base, changes, elements) : stagesOf(id, changes, elements, nonAtomic));
     const script: NftScript = {
       get text() {
-        return (whole ? baseCommands(id, base) : "") + commandsOf(id, changes, elements);
+        return (recreates ? baseCommands(id, base) : "") + commandsOf(id, changes, elements);
       },
-      parts: isSmall || elements.length === 0 ? undefined : parts(),
-      changes: size + (whole ? 1 : 0),
+      stages: isSmall || elements.length === 0 ? undefined : stages(),
+      changes: size + (recreates ? 1 : 0),
       commit: () => {
-        // Nothing is known of the kernel where it was distrusted meanwhile.
+        // The table was invalidated while the script was in flight.
         if (this.#pending !== script) return;
         this.#pending = undefined;
         for (const kind of kinds)

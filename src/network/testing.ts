@@ -21,17 +21,17 @@ export class FakeNft {
     }
   }
 
-  /** In steps where the script has them, as Nft does. @returns those that packets could notice */
-  carryOut({ text, parts }: Pick<NftScript, "text" | "parts">): string[] {
+  /** Applies a script in stages, as `Nft` does. Returns the stages that affected traffic. */
+  applyScript({ text, stages }: Pick<NftScript, "text" | "stages">): string[] {
     const isThere = this.chains.size + this.sets.size > 0;
     const steps =
-      parts && !(parts.fresh && isThere)
-        ? [parts.before, elementCommands(parts.filling), elementCommands(parts.elements), parts.after]
+      stages && !(stages.fresh && isThere)
+        ? [stages.before, elementCommands(stages.filling), elementCommands(stages.elements), stages.after]
         : [text];
     return steps.filter((step) => {
-      const before = this.seen;
+      const before = this.reachable;
       if (step) this.apply(step);
-      return this.seen !== before;
+      return this.reachable !== before;
     });
   }
 
@@ -71,8 +71,8 @@ export class FakeNft {
     } else throw new Error(`what is ${line}`);
   }
 
-  /** What packets can notice: chains and sets that the base chain leads to. */
-  get seen(): string {
+  /** The chains and sets that are reachable from the base chain. */
+  get reachable(): string {
     const found = new Map<string, unknown>();
     const follow = (name: string) => {
       if (found.has(name)) return;

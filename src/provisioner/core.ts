@@ -1,5 +1,4 @@
-// What the provisioner of one node does for claims and volumes, as
-// sig-storage-lib-external-provisioner decides it.
+// The local volume provisioner's decisions, which follow sig-storage-lib-external-provisioner.
 import { createHash } from "node:crypto";
 import { join } from "node:path";
 import type * as core from "../api/gen/core/v1.ts";
@@ -14,7 +13,7 @@ const HOSTNAME_LABEL = "kubernetes.io/hostname";
 const hostnameOf = ({ metadata }: core.Node): string => metadata.labels?.[HOSTNAME_LABEL] ?? metadata.name!;
 
 /** Whether the claim waits for a volume of this node. */
-export function isWanted({ metadata, spec }: core.PersistentVolumeClaim, node: string): boolean {
+export function shouldProvision({ metadata, spec }: core.PersistentVolumeClaim, node: string): boolean {
   const { annotations = {} } = metadata;
   return (
     !spec.volumeName &&
@@ -24,8 +23,8 @@ export function isWanted({ metadata, spec }: core.PersistentVolumeClaim, node: s
   );
 }
 
-/** Why folders of a node can't be what the claim asks for. */
-export function refusal({ spec }: core.PersistentVolumeClaim, { parameters = {} }: storage.StorageClass): string | undefined {
+/** Returns why a local directory cannot satisfy the PVC, or undefined. */
+export function unsupportedReason({ spec }: core.PersistentVolumeClaim, { parameters = {} }: storage.StorageClass): string | undefined {
   const modes = spec.accessModes ?? [];
   if (modes.some((mode) => mode === "ReadWriteMany" || mode === "ReadOnlyMany"))
     return `local volumes support only ReadWriteOnce and ReadWriteOncePod, not ${modes.join(", ")}`;
@@ -37,11 +36,11 @@ export function refusal({ spec }: core.PersistentVolumeClaim, { parameters = {} 
   return unknown === undefined ? undefined : `unknown parameter ${JSON.stringify(unknown)} of the StorageClass`;
 }
 
-/** The project that a volume's folder is, for its quota: a number that other programs, which count from 1 on, don't have. */
+/** The project ID for a volume's disk quota. It is large, to avoid those of programs that count from 1. */
 export const projectOf = (volume: string): number =>
   (createHash("sha256").update(volume).digest().readUInt32LE(0) & 0x3fff_ffff) | 0x4000_0000;
 
-/** Always the same for a claim, so that a crash in between leaves no second one. */
+/** The name is deterministic, so that a retry after a crash creates no second volume. */
 export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string => `pvc-${metadata.uid}`;
 
 export function volumeFor(
@@ -69,26 +68,25 @@ export function volumeFor(
 }
 
 /**
- * Whether the volume is a directory of its own name below `root`. Only such a directory is ever deleted:
- * whoever may write volumes may not delete other directories of the node by that.
+ * Whether the PV's path is `root`/NAME. Only such directories are deleted, so that permission to write PVs does not
+ * allow deleting other directories.
  */
 export function isBelow(volume: core.PersistentVolume, root: string): boolean {
   const { name = "", annotations } = volume.metadata;
   return annotations?.[note.provisionedBy] === PROVISIONER && /^pvc-[\w-]+$/.test(name) && localPathOf(volume, root) === join(root, name);
 }
 
-/** The path alone does not tell: machines have the same paths, and a data directory can be moved. */
+/** The path is not enough: machines have the same paths, and a data directory can be moved. */
 export function isOnNode({ spec }: core.PersistentVolume, node: core.Node): boolean {
   const hostnames = spec.nodeAffinity?.required?.nodeSelectorTerms[0]?.matchExpressions?.[0]?.values;
   return hostnames?.includes(hostnameOf(node)) ?? true;
 }
 
-/** Whether the data of a volume is to go. */
-export const isOver = ({ spec, status }: core.PersistentVolume): boolean =>
+export const shouldDelete = ({ spec, status }: core.PersistentVolume): boolean =>
   status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
 
-/** The size that the claim asks for now, if that is more than its volume has. */
-export function growth(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): string | undefined {
+/** The PVC's requested size, if it exceeds the PV's capacity. */
+export function expandedSize(claim: core.PersistentVolumeClaim, volume: core.PersistentVolume): string | undefined {
   const wanted = claim.spec.resources?.requests?.storage ?? "0";
   return compareQuantity(wanted, volume.spec.capacity?.storage ?? "0") > 0 ? wanted : undefined;
 }

@@ -1,5 +1,5 @@
-// Volumes of the default StorageClass: a folder each, on the node where the
-// first pod that uses the claim runs. Every node looks after its own.
+// The local volume provisioner of the default StorageClass. Each node runs one, which creates a directory for each PVC
+// whose first pod is scheduled there. core.ts has its decisions, and csi/ the separate controller for CSI drivers.
 
 import { existsSync } from "node:fs";
 import { chmod, mkdir } from "node:fs/promises";
@@ -20,14 +20,24 @@ import { limitFolder } from "../platform/linux/project-quota.ts";
 import { checkResponsive } from "../platform/linux/remote-mounts.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { removeTree } from "../platform/remove-tree.ts";
-import { growth, isBelow, isOnNode, isOver, isWanted, projectOf, refusal, volumeFor, volumeName } from "./core.ts";
+import {
+  expandedSize,
+  isBelow,
+  isOnNode,
+  projectOf,
+  shouldDelete,
+  shouldProvision,
+  unsupportedReason,
+  volumeFor,
+  volumeName,
+} from "./core.ts";
 
 export { PROVISIONER } from "./settings.ts";
 
 export interface ProvisionerOptions {
   transport: ApiTransport;
   nodeName: string;
-  /** The folder that has those of the volumes. */
+  /** The parent directory of the volumes. */
   root: string;
   log?: Logger;
 }
@@ -56,16 +66,16 @@ export class Provisioner implements Component {
   }
 
   async start(): Promise<void> {
-    // Volumes are writable by every user, and earlier versions left the way to them open.
+    // Volumes are world-writable, and earlier versions left their parent accessible.
     if (existsSync(this.#options.root)) makePrivateDirectory(this.#options.root);
     const claims = this.#informers.for(persistentVolumeClaims);
     const volumes = this.#informers.for(persistentVolumes);
-    const wake = (claim: core.PersistentVolumeClaim) => this.#queue.add(CLAIM + keyOf(claim));
-    claims.on({ add: wake, update: (_, claim) => wake(claim) });
-    const wakeVolume = (volume: core.PersistentVolume) => this.#queue.add(VOLUME + volume.metadata.name);
-    volumes.on({ add: wakeVolume, update: (_, volume) => wakeVolume(volume) });
+    const enqueueClaim = (claim: core.PersistentVolumeClaim) => this.#queue.add(CLAIM + keyOf(claim));
+    claims.on({ add: enqueueClaim, update: (_, claim) => enqueueClaim(claim) });
+    const enqueueVolume = (volume: core.PersistentVolume) => this.#queue.add(VOLUME + volume.metadata.name);
+    volumes.on({ add: enqueueVolume, update: (_, volume) => enqueueVolume(volume) });
     this.#informers.start();
-    // The node registers later, and the API may be away: neither keeps the other parts waiting.
+    // Do not block other components: the node registers later, and the API server may be down.
     void this.#informers.synced().then(() => {
       this.#synced = true;
       this.#queue.start();
@@ -88,13 +98,13 @@ export class Provisioner implements Component {
     if (key.startsWith(VOLUME)) {
       const volume = this.#informers.for(persistentVolumes).lister.get(key.slice(VOLUME.length));
       if (!volume || !(await this.#isOwn(volume))) return;
-      await (isOver(volume) ? this.#delete(volume) : this.#notePath(volume));
+      await (shouldDelete(volume) ? this.#delete(volume) : this.#annotatePath(volume));
       return;
     }
     const claim = this.#informers.for(persistentVolumeClaims).lister.get(key.slice(CLAIM.length));
     if (!claim) return;
-    if (isWanted(claim, this.#options.nodeName)) await this.#make(claim);
-    else await this.#grow(claim);
+    if (shouldProvision(claim, this.#options.nodeName)) await this.#provision(claim);
+    else await this.#expand(claim);
   }
 
   async #isOwn(volume: core.PersistentVolume): Promise<boolean> {
@@ -104,26 +114,26 @@ export class Provisioner implements Component {
     return isOnNode(volume, this.#node);
   }
 
-  /** Shows people where a volume is after its data directory has moved. */
-  async #notePath({ metadata, spec }: core.PersistentVolume): Promise<void> {
+  /** Annotates the PV with its real path after the data directory has moved. */
+  async #annotatePath({ metadata, spec }: core.PersistentVolume): Promise<void> {
     const path = this.#pathOf(metadata.name!);
     if ((metadata.annotations?.[PATH_ANNOTATION] ?? spec.local?.path) === path) return;
     const patch = { metadata: { annotations: { [PATH_ANNOTATION]: path } } };
     await this.#options.transport.patch({ ...persistentVolumes, name: metadata.name! }, "merge", patch).catch(ignoreMissing);
   }
 
-  async #make(claim: core.PersistentVolumeClaim): Promise<void> {
+  async #provision(claim: core.PersistentVolumeClaim): Promise<void> {
     const { transport, nodeName } = this.#options;
-    const about = referenceTo(claim, persistentVolumeClaims);
+    const ref = referenceTo(claim, persistentVolumeClaims);
     const name = storageClassOf(claim);
     const storageClass = await transport.get<storage.StorageClass>({ ...storageClasses, name });
-    const refused = refusal(claim, storageClass);
-    if (refused !== undefined) {
+    const unsupported = unsupportedReason(claim, storageClass);
+    if (unsupported !== undefined) {
       this.#events.event(
-        about,
+        ref,
         "Warning",
         "ProvisioningFailed",
-        `failed to provision volume with StorageClass ${JSON.stringify(name)}: ${refused}`,
+        `failed to provision volume with StorageClass ${JSON.stringify(name)}: ${unsupported}`,
       );
       return;
     }
@@ -131,22 +141,22 @@ export class Provisioner implements Component {
     const path = this.#pathOf(volumeName(claim));
     makePrivateDirectory(this.#options.root);
     await mkdir(path, { recursive: true, mode: 0o755 });
-    // Whoever the pod's program runs as.
+    // The pod may run as any user.
     await chmod(path, 0o777);
-    const unheld = this.#limit(volumeName(claim), claim.spec.resources?.requests?.storage ?? "0");
+    const noQuotaReason = this.#setQuota(volumeName(claim), claim.spec.resources?.requests?.storage ?? "0");
     try {
       await transport.create(persistentVolumes, volumeFor(claim, storageClass, node, path));
     } catch (error) {
       if (isAlreadyExists(error)) return;
       throw error;
     }
-    this.#events.event(about, "Normal", "ProvisioningSucceeded", `Successfully provisioned volume ${volumeName(claim)}`);
-    if (unheld !== undefined)
-      this.#events.event(about, "Normal", "SizeNotEnforced", `The volume's size is not enforced, so it can fill the disk: ${unheld}`);
+    this.#events.event(ref, "Normal", "ProvisioningSucceeded", `Successfully provisioned volume ${volumeName(claim)}`);
+    if (noQuotaReason !== undefined)
+      this.#events.event(ref, "Normal", "SizeNotEnforced", `The volume's size is not enforced, so it can fill the disk: ${noQuotaReason}`);
   }
 
-  /** Holds a volume to its size; says why where nothing can. */
-  #limit(volume: string, size: string): string | undefined {
+  /** Sets the volume's disk quota. Returns the reason if that is not possible. */
+  #setQuota(volume: string, size: string): string | undefined {
     try {
       return limitFolder(this.#pathOf(volume), projectOf(volume), toBytes(size));
     } catch (error) {
@@ -155,34 +165,34 @@ export class Provisioner implements Component {
     }
   }
 
-  /** The data first: a crash in between leaves a volume that is deleted again. */
+  /** Deletes the data before the PV, so that the deletion is retried after a crash. */
   async #delete(volume: core.PersistentVolume): Promise<void> {
     const { transport } = this.#options;
     const name = volume.metadata.name!;
-    // The cache may be behind: what is deleted can't be brought back.
-    const now = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
-    if (!now || now.metadata.uid !== volume.metadata.uid || !isOver(now)) return;
+    // Check the live PV, because deleting data on a stale cache cannot be undone.
+    const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
+    if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live)) return;
     await checkResponsive(this.#pathOf(name));
-    if (existsSync(this.#pathOf(name))) this.#limit(name, "0");
+    if (existsSync(this.#pathOf(name))) this.#setQuota(name, "0");
     await removeTree(this.#pathOf(name));
-    await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: now.metadata.uid } }).catch(ignoreMissing);
+    await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);
     this.#log.info("Deleted volume", { volume: name });
   }
 
-  /** A larger claim has its folder held to the new size, which is then written down. */
-  async #grow(claim: core.PersistentVolumeClaim): Promise<void> {
+  /** Raises the quota of an expanded PVC, then updates the PV and the PVC's status. */
+  async #expand(claim: core.PersistentVolumeClaim): Promise<void> {
     const volume = this.#informers.for(persistentVolumes).lister.get(claim.spec.volumeName ?? "");
     if (!volume || claim.status?.phase !== "Bound" || !(await this.#isOwn(volume))) return;
     const { transport } = this.#options;
-    const size = growth(claim, volume);
-    if (size !== undefined) this.#limit(volume.metadata.name!, size);
+    const size = expandedSize(claim, volume);
+    if (size !== undefined) this.#setQuota(volume.metadata.name!, size);
     const patch = (storage: string) => ({ capacity: { storage } });
     if (size !== undefined) await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", { spec: patch(size) });
-    const has = size ?? volume.spec.capacity?.storage ?? "0";
-    if (claim.status.capacity?.storage === has) return;
+    const capacity = size ?? volume.spec.capacity?.storage ?? "0";
+    if (claim.status.capacity?.storage === capacity) return;
     const { namespace, name } = claim.metadata;
     const target = { ...persistentVolumeClaims, namespace, name: name!, subresource: "status" };
-    await transport.patch(target, "merge", { status: patch(has) });
+    await transport.patch(target, "merge", { status: patch(capacity) });
   }
 }
 

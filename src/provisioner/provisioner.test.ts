@@ -54,17 +54,17 @@ async function cluster() {
   return { root, api, claims, claim, bound, volumes: resource(api, persistentVolumes) };
 }
 
-test("a claim for this node gets a folder that anybody can write to, and the folder goes with it", async () => {
+test("a PVC for this node gets a world-writable directory, which is deleted with it", async () => {
   const { root, claims, claim, bound, volumes } = await cluster();
   await claim("data", "one");
   const { metadata, spec } = await bound("data");
   expect(spec.volumeName).toBe(`pvc-${metadata.uid}`);
-  const folder = join(root, spec.volumeName!);
-  expect(statSync(folder).mode & 0o777).toBe(0o777);
-  writeFileSync(join(folder, "table"), "rows");
+  const directory = join(root, spec.volumeName!);
+  expect(statSync(directory).mode & 0o777).toBe(0o777);
+  writeFileSync(join(directory, "table"), "rows");
   await claims.delete("data");
   await until("the volume to go", async () => (await volumes.list()).items.length === 0);
-  expect(existsSync(folder)).toBe(false);
+  expect(existsSync(directory)).toBe(false);
 });
 
 /** Why the disk of temporary files can't limit a directory's size; undefined where it can. */
@@ -78,7 +78,7 @@ const noQuotas = ((): string | undefined => {
 })();
 
 test.skipIf(lacks(["a disk without project quotas", noQuotas !== undefined]))(
-  "where the disk can't hold a volume to its size, an event of the claim says so",
+  "an event on the PVC reports if the disk cannot enforce its size",
   async () => {
     const { api, claim, bound, root } = await cluster();
     await claim("data", "one");
@@ -91,7 +91,7 @@ test.skipIf(lacks(["a disk without project quotas", noQuotas !== undefined]))(
   },
 );
 
-test("claims of other nodes are theirs, and what folders can't do is refused in words", async () => {
+test("PVCs of other nodes are ignored, and unsupported requests get an event", async () => {
   const { api, claims, claim } = await cluster();
   await claim("elsewhere", "two");
   await claim("shared", "one", { accessModes: ["ReadWriteMany"] });
@@ -102,7 +102,7 @@ test("claims of other nodes are theirs, and what folders can't do is refused in 
   for (const name of ["elsewhere", "shared"]) expect((await claims.get(name)).spec.volumeName).toBeUndefined();
 });
 
-test("a claim grows", async () => {
+test("a PVC can be expanded", async () => {
   const { claims, claim, bound } = await cluster();
   await claim("data", "one");
   await bound("data");
@@ -110,7 +110,7 @@ test("a claim grows", async () => {
   await until("its new size", async () => (await claims.get("data")).status?.capacity?.storage === "3Gi");
 });
 
-test("a volume that somebody wrote by hand has no folder of the node deleted", async () => {
+test("a manually written PV cannot cause the deletion of another directory", async () => {
   const { root, api, volumes } = await cluster();
   const theirs = join(root, "..", `theirs-${process.pid}`);
   mkdirSync(join(theirs, "deep"), { recursive: true });

@@ -1,2 +1,2 @@
-/** What the StorageClass of these volumes names. */
+/** The `provisioner` of the default StorageClass. */
 export { LOCAL_PROVISIONER as PROVISIONER } from "../api/rules/local-volumes.ts";

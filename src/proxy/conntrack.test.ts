@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { isStale } from "./conntrack.ts";
 
-test("tracked flows are stale when their backend is none of the service any more, or the service had none then", () => {
+test("a conntrack entry is stale if its endpoint was removed, or if the Service had no endpoint when it was created", () => {
   const now = { addresses: new Map([["10.96.0.10:53", new Set(["10.244.0.9:5353"])]]), nodePorts: new Map([[30053, new Set<string>()]]) };
   const entry = (destination: string, destinationPort: number, backend: string, backendPort: number) =>
     isStale(

@@ -1,5 +1,4 @@
-// Connection tracking entries that send UDP to where nobody listens any more:
-// TCP clients find out by themselves, UDP clients never do.
+// Deletes conntrack entries that send UDP to removed endpoints. A TCP client notices a dead endpoint, but a UDP client does not.
 import type { Family } from "../api/rules/ip.ts";
 import type { Conntrack, TrackedFlow } from "../network/conntrack.ts";
 
@@ -11,24 +10,24 @@ export interface UdpFrontends {
   nodePorts: ReadonlyMap<number, ReadonlySet<string>>;
 }
 
-/** Whether the entry is of one of our services and its backend is none any more. */
-export function isStale(entry: TrackedFlow, now: UdpFrontends, isLocal: (ip: string) => boolean): boolean {
+/** Whether the entry belongs to a Service that no longer has its endpoint. */
+export function isStale(entry: TrackedFlow, frontends: UdpFrontends, isLocal: (ip: string) => boolean): boolean {
   const backend = `${entry.backend}:${entry.backendPort}`;
-  const service = now.addresses.get(`${entry.destination}:${entry.destinationPort}`);
+  const service = frontends.addresses.get(`${entry.destination}:${entry.destinationPort}`);
   if (service) return !service.has(backend);
-  const nodePort = isLocal(entry.destination) ? now.nodePorts.get(entry.destinationPort) : undefined;
+  const nodePort = isLocal(entry.destination) ? frontends.nodePorts.get(entry.destinationPort) : undefined;
   return nodePort !== undefined && !nodePort.has(backend);
 }
 
-/** Deletes entries of a family's UDP services whose backend is gone; returns how many there were. */
-export async function cleanStale(
+/** Returns the number of deleted entries. */
+export async function cleanStaleEntries(
   conntrack: Conntrack,
   family: Family,
-  now: UdpFrontends,
+  frontends: UdpFrontends,
   isLocal: (ip: string) => boolean,
 ): Promise<number> {
-  if (now.addresses.size === 0 && now.nodePorts.size === 0) return 0;
-  const stale = (await conntrack.list(family, "udp")).filter((e) => isStale(e, now, isLocal));
+  if (frontends.addresses.size === 0 && frontends.nodePorts.size === 0) return 0;
+  const stale = (await conntrack.list(family, "udp")).filter((e) => isStale(e, frontends, isLocal));
   await conntrack.delete(family, stale);
   return stale.length;
 }

@@ -42,7 +42,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
       );
     await api.create({ ...services, ...inDefault }, service(name, { ports: [http, echo], ...spec }));
   };
-  /** Asks until it is answered so: the proxy follows what changed in its own time. */
+  /** Retries until the response matches, because the proxy syncs asynchronously. */
   const until = async (answer: string, ask: () => Promise<string>) => {
     const end = performance.now() + 10_000;
     for (;;) {
@@ -77,8 +77,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
     await put("web", { clusterIP: "fd96::10", clusterIPs: ["fd96::10", "10.96.0.10"], ipFamilies: ["IPv6", "IPv4"] }, 0);
     await until(`pod0 ${node.podIPv6(2)}`, () => node.get(2, "[fd96::10]"));
     await until(`pod0 ${node.podIP(2)}`, () => node.get(2, "10.96.0.10"));
-    expect(await node.ask(2, "fd96::10", 53)).toBe(`pod0 ${node.podIPv6(2)}`);
-    expect(await node.ask(2, "10.96.0.10", 53)).toBe(`pod0 ${node.podIP(2)}`);
+    expect(await node.queryUdp(2, "fd96::10", 53)).toBe(`pod0 ${node.podIPv6(2)}`);
+    expect(await node.queryUdp(2, "10.96.0.10", 53)).toBe(`pod0 ${node.podIP(2)}`);
     // A pod that reaches itself, the node, and a client from elsewhere.
     expect(await node.get(0, "[fd96::10]")).toBe("pod0 fd99::1");
     expect(await node.get("node", "[fd96::10]")).toStartWith("pod0");
@@ -93,7 +93,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
     );
   });
 
-  test("a NodePort is served on the node's addresses of both families, and on loopback's of IPv4 alone", async () => {
+  test("a NodePort is served on the node's addresses of both families, and on loopback only for IPv4", async () => {
     const np = [
       { ...http, nodePort: 30_012 },
       { ...echo, nodePort: 30_012 },
@@ -102,11 +102,11 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
     await until("pod1", () => node.get("outside", `[${node.ipv6}]:30012`));
     for (const address of [node.ip, "127.0.0.1", `[${node.ipv6}]`, "[fd99::1]"])
       expect(await node.get("node", `${address}:30012`)).toStartWith("pod1");
-    expect(await node.ask("outside", node.ipv6, 30_012)).toStartWith("pod1");
+    expect(await node.queryUdp("outside", node.ipv6, 30_012)).toStartWith("pod1");
     expect(await node.get("node", "[::1]:30012").catch((e: Error) => e.message)).toMatch(/refused|Could ?n.t connect|Failed to connect/);
   }, 30_000);
 
-  test("a client of IPv6 stays with its endpoint when others come, whichever it is", async () => {
+  test("session affinity keeps an IPv6 client on its endpoint when endpoints are added", async () => {
     await put("sticky", { clusterIP: "fd96::13", sessionAffinity: "ClientIP" }, 0);
     const move = (...pods: number[]) =>
       api.update(
@@ -130,7 +130,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
     }
   }, 30_000);
 
-  test("what has no endpoint, and what no Service has, is refused at once", async () => {
+  test("Services without endpoints, and unallocated cluster IPs, are rejected at once", async () => {
     await put("empty", { clusterIP: "fd96::14" });
     for (const ip of ["fd96::14", "fd96::99"])
       await until("connect", () =>
@@ -144,9 +144,9 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
   test("a UDP client of IPv6 that keeps its port follows the Service to another pod", async () => {
     await put("dns", { clusterIP: "fd96::15" }, 0);
     await until("pod0", () => node.get(2, "[fd96::15]"));
-    expect(await node.ask(2, "fd96::15", 53, { from: 5555 })).toStartWith("pod0");
+    expect(await node.queryUdp(2, "fd96::15", 53, { from: 5555 })).toStartWith("pod0");
     await api.update({ ...endpointSlices, ...inDefault, name: "dns-ipv6" }, sliceOf("dns", [node.podIPv6(1)]));
-    await until("pod1", () => node.ask(2, "fd96::15", 53, { from: 5555 }));
+    await until("pod1", () => node.queryUdp(2, "fd96::15", 53, { from: 5555 }));
   }, 30_000);
 
   test("pods reach the rest of the world with their node's address", async () => {
@@ -161,7 +161,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Services of bo
     }
   });
 
-  test("either table comes back when somebody deletes it, and both go with cleanup", async () => {
+  test("either table is recreated after it is deleted, and cleanup removes both", async () => {
     await proxy.resync();
     await node.in("node", "nft", "delete", "table", "ip6", tableName);
     await proxy.resync();

@@ -1,24 +1,24 @@
-// The Services of one family of addresses, and their table in the kernel.
+// The Services of one IP family, and their nftables table.
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import type { Family } from "../api/rules/ip.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";
 import type { Nft } from "../network/nft.ts";
 import { NftTable } from "../network/table.ts";
-import { networksOf, words } from "./family.ts";
+import { familySyntax, networksOf } from "./family.ts";
 import { servicePiece } from "./rules.ts";
 import { type ServicePort, servicePorts } from "./service-ports.ts";
 import type { LoadBalancing } from "./settings.ts";
 import type { SharedPorts } from "./shared-ports.ts";
 import { networksPiece, nodePortsPiece, proxyBase, type ServiceNetworks, type TableOptions } from "./table.ts";
-import type { Place } from "./topology.ts";
+import type { LocalNode } from "./topology.ts";
 
-/** With more Services than this their elements are not looked at: nft works for seconds on a hundred thousand. */
-const MOST_LISTED = 1000;
+/** Above this many Services, the drift check skips set elements, because nft takes seconds to list 100,000. */
+const MAX_LISTED_SERVICES = 1000;
 /** The same for elements: a Maglev table has up to a thousand. */
 const MAX_LISTED_ELEMENTS = 30_000;
 
-/** Who owns what is no Service's: no key of an object is like that. */
+/** The keys of the table's fragments that belong to no Service. No object key starts with a colon. */
 const NETWORKS = ":networks";
 const NODE_PORTS = ":nodeports";
 
@@ -38,10 +38,10 @@ export class FamilyTable {
   readonly #elements = new Map<string, number>();
   /** A cluster without IPv6 has no table for it. */
   #needed: boolean;
-  /** Services of UDP that have changed since somebody asked. */
+  /** The UDP Services that have changed since the last `takeUdpChanges`. */
   #udpChanged = new Set<string>();
-  /** The kernel's words for the table, soon after the last sync. */
-  #listing: string | undefined;
+  /** The table as nft listed it after the last sync: the baseline for detecting drift. */
+  #baseline: string | undefined;
 
   constructor(family: Family, options: FamilyTableOptions) {
     const of = (networks: readonly string[]) => networksOf(family, networks);
@@ -53,20 +53,20 @@ export class FamilyTable {
       ...(options.outgoing ? { outgoing: of(options.outgoing) } : {}),
     };
     this.#needed = family === "IPv4" || this.#options.podCidrs.length > 0;
-    const id = { family: words[family].ip, name: options.name };
-    // A Service's addresses and its node port each have an endpoint at any time, be it one of before.
-    this.#table = new NftTable(id, proxyBase({ ...this.#options, family }), { apart: true });
+    const id = { family: familySyntax[family].ip, name: options.name };
+    // Updates need not be atomic, because every address maps to an old or a new endpoint at all times.
+    this.#table = new NftTable(id, proxyBase({ ...this.#options, family }), { nonAtomic: true });
   }
 
-  /** Whether a look at it takes the kernel and nft long. */
+  /** Whether listing the table is slow. */
   get isLarge(): boolean {
-    return this.#ports.size > MOST_LISTED || this.#elements.values().reduce((sum, n) => sum + n, 0) > MAX_LISTED_ELEMENTS;
+    return this.#ports.size > MAX_LISTED_SERVICES || this.#elements.values().reduce((sum, n) => sum + n, 0) > MAX_LISTED_ELEMENTS;
   }
   get needed(): boolean {
     return this.#needed;
   }
 
-  /** The ports of Services of UDP that have changed since the last call. */
+  /** The ports of the UDP Services that have changed since the last call. */
   takeUdpChanges(): (readonly ServicePort[])[] {
     const changed = Array.from(this.#udpChanged, (key) => this.#ports.get(key) ?? []);
     this.#udpChanged = new Set();
@@ -79,7 +79,7 @@ export class FamilyTable {
     this.#table.rebase(proxyBase({ ...this.#options, family: this.family }));
   }
 
-  /** Where Services have their addresses, and what of that is the machine's. */
+  /** Sets the Service CIDRs, and the parts of them that the host routes elsewhere. */
   setNetworks(networks: ServiceNetworks): void {
     const piece = networksPiece(this.family, networks);
     if (piece.elements!.size > 0) this.#needed = true;
@@ -91,16 +91,16 @@ export class FamilyTable {
     this.#table.set(NODE_PORTS, nodePortsPiece(this.family, networks));
   }
 
-  /** Those of all Services. */
+  /** The ports of all Services. */
   get ports(): ServicePort[] {
     return [...this.#ports.values()].flat();
   }
 
-  /** The rules of a Service, as it is now, on a node at this place. */
-  set(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[], place: Place): void {
+  /** Updates a Service's rules, or removes them if `service` is undefined. */
+  set(key: string, service: coreV1.Service | undefined, slices: readonly discoveryV1.EndpointSlice[], localNode: LocalNode): void {
     const { podCidrs, hostCidrs, chainPerService, maglev, loadBalancing, sharedPorts } = this.#options;
     const ports = service
-      ? servicePorts(service, slices, place, this.family, loadBalancing).map((p) => sharedPorts?.granted(key, p) ?? p)
+      ? servicePorts(service, slices, localNode, this.family, loadBalancing).map((p) => sharedPorts?.granted(key, p) ?? p)
       : [];
     const before = this.#ports.get(key) ?? [];
     if (JSON.stringify(before) === JSON.stringify(ports)) return;
@@ -116,13 +116,13 @@ export class FamilyTable {
     this.#table.set(key, piece);
   }
 
-  /** Brings the kernel to what is wanted; returns how much changed. One that fails has the next make all anew. */
+  /** Applies pending changes, and returns their number. After a failure, the next call recreates the table. */
   async apply(nft: Nft): Promise<number> {
     const script = this.#needed ? this.#table.script() : undefined;
     if (!script) return 0;
-    await nft.carryOut([script]);
+    await nft.applyScripts([script]);
     script.commit();
-    this.#listing = undefined;
+    this.#baseline = undefined;
     return script.changes;
   }
 
@@ -130,11 +130,14 @@ export class FamilyTable {
     return nft.list(this.#table.id, this.isLarge);
   }
 
-  /** Whether a listing is that of before; the first after a change is taken note of. Where it differs, the next script makes all anew. */
-  recognizes(found: string | undefined): boolean {
-    this.#listing ??= found;
-    if (found !== undefined && found === this.#listing) return true;
-    this.#table.distrust();
+  /**
+   * Compares a listing with the baseline, which is the first listing after a change. If they differ, the next `apply`
+   * recreates the table.
+   */
+  matchesBaseline(found: string | undefined): boolean {
+    this.#baseline ??= found;
+    if (found !== undefined && found === this.#baseline) return true;
+    this.#table.invalidate();
     return false;
   }
 }

@@ -1,34 +1,34 @@
-// What nftables calls the same thing of one family and of the other.
+// The nftables keywords and address helpers of each IP family.
 import { type Family, formatAddress, parseAddress, parseNetwork } from "../api/rules/ip.ts";
 
-export interface Words {
+export interface FamilySyntax {
   /** The family of the table, and the protocol in its rules. */
   readonly ip: "ip" | "ip6";
   readonly address: "ipv4_addr" | "ipv6_addr";
   readonly loopback: string;
-  /** What never leaves the link, or goes to many, and keeps its sender's address. */
-  readonly direct: string;
+  /** Link-local and multicast destinations, which are never masqueraded. */
+  readonly noMasquerade: string;
   readonly unreachable: string;
 }
 
-export const words: Record<Family, Words> = {
+export const familySyntax: Record<Family, FamilySyntax> = {
   IPv4: {
     ip: "ip",
     address: "ipv4_addr",
     loopback: "127.0.0.0/8",
-    direct: "224.0.0.0/4",
+    noMasquerade: "224.0.0.0/4",
     unreachable: "icmp type host-unreachable",
   },
   IPv6: {
     ip: "ip6",
     address: "ipv6_addr",
     loopback: "::1",
-    direct: "{ fe80::/10, ff00::/8 }",
+    noMasquerade: "{ fe80::/10, ff00::/8 }",
     unreachable: "icmpv6 type addr-unreachable",
   },
 };
 
-/** The addresses of a family, each as the kernel writes it. */
+/** The addresses of one family, in canonical form. */
 export const addressesOf = (family: Family, list: readonly string[]): string[] =>
   list.flatMap((text) => {
     const address = parseAddress(text);

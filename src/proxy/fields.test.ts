@@ -1,12 +1,11 @@
-// What a Service or an EndpointSlice says has an effect: each of their fields is
-// read by a system that sees to it, or stands below with the reason why not.
+// Every field of a Service or an EndpointSlice is either read by some component, or listed below with the reason why not.
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import schema from "../api/gen/schema.json";
 
 const root = join(import.meta.dir, "..");
-const rooms = ["proxy", "dns", "controllers/endpointslice", "controllers/loadbalancer", "apiserver/services", "api/rules"];
+const packages = ["proxy", "dns", "controllers/endpointslice", "controllers/loadbalancer", "apiserver/services", "api/rules"];
 
 const messages = {
   "k8s.io.api.core.v1": ["ServiceSpec", "ServicePort", "ServiceStatus", "SessionAffinityConfig", "ClientIPConfig", "LoadBalancerIngress"],
@@ -17,13 +16,13 @@ const withoutEffect: Record<string, string> = {
   "Endpoint.deprecatedTopology": "is for versions before v1",
 };
 
-const sources = rooms.flatMap((room) =>
+const sources = packages.flatMap((room) =>
   readdirSync(join(root, room), { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".ts") && !/test(ing)?\.ts$|^gen/.test(file))
     .map((file) => readFileSync(join(root, room, file), "utf8").replace(/^\s*(\/\/|\*|\/\*).*$/gm, "")),
 );
 
-test("each field of Services and EndpointSlices is heeded, or is said not to be", () => {
+test("every field of Services and EndpointSlices is implemented, or listed as having no effect", () => {
   const ignored: string[] = [];
   for (const [group, names] of Object.entries(messages))
     for (const name of names) {

@@ -9,7 +9,7 @@ export function udpFrontends(services: Iterable<readonly ServicePort[]>): UdpFro
     for (const p of ports) {
       if (p.protocol !== "udp") continue;
       const backends = new Set([...p.cluster, ...p.local].map((e) => `${e.ip}:${e.port}`));
-      for (const ip of [...p.clusterIPs, ...p.externalIPs, ...p.balancerIPs]) addresses.set(`${ip}:${p.port}`, backends);
+      for (const ip of [...p.clusterIPs, ...p.externalIPs, ...p.loadBalancerVIPs]) addresses.set(`${ip}:${p.port}`, backends);
       if (p.nodePort > 0) nodePorts.set(p.nodePort, backends);
     }
   }

@@ -22,31 +22,31 @@ const ask = async (port: number) => {
   return [answer.status, answer.headers.get("X-Load-Balancing-Endpoint-Weight"), await answer.json()];
 };
 
-test("a health check tells how many endpoints of the Service are ready on this node", async () => {
+test("a health check reports the number of ready local endpoints", async () => {
   const port = freePort();
   const s = balancer(port);
   const set = (...backends: Parameters<typeof slice>[1]) => {
     const slices = [slice("web", backends, [{ port: 8080, protocol: "TCP" }])];
     checks.set("default/web", s, healthCheckOf(s, slices, "n1"));
   };
-  const told = (localEndpoints: number) => ({
+  const body = (localEndpoints: number) => ({
     service: { namespace: "default", name: "web" },
     localEndpoints,
     serviceProxyHealthy: healthy,
   });
   set({ ip: "10.0.0.1" }, { ip: "10.0.0.2" }, { ip: "10.0.0.3", ready: false }, { ip: "10.0.0.4", node: "n2" });
-  expect(await ask(port)).toEqual([200, "2", told(2)]);
+  expect(await ask(port)).toEqual([200, "2", body(2)]);
   set({ ip: "10.0.0.4", node: "n2" });
-  expect(await ask(port)).toEqual([503, "0", told(0)]);
+  expect(await ask(port)).toEqual([503, "0", body(0)]);
   set({ ip: "10.0.0.1" });
   healthy = false;
-  expect(await ask(port)).toEqual([503, "1", told(1)]);
+  expect(await ask(port)).toEqual([503, "1", body(1)]);
   healthy = true;
   checks.set("default/web", undefined, undefined);
   expect(await ask(port).catch(() => "refused")).toBe("refused");
 });
 
-test("a port that another program has is told of once, and taken when it is free", async () => {
+test("a port that is in use is reported once, and opened when it is free", async () => {
   const other = Bun.serve({ hostname: "0.0.0.0", port: 0, fetch: () => new Response("other") });
   const port = other.port!;
   checks.set("default/web", balancer(port), { port, endpoints: 1 });
@@ -57,7 +57,7 @@ test("a port that another program has is told of once, and taken when it is free
   expect((await ask(port))[0]).toBe(200);
 });
 
-test("only load balancers that keep to nodes with endpoints have a health check", () => {
+test("only LoadBalancer Services with externalTrafficPolicy Local have a health check", () => {
   const having = (spec: Partial<coreV1.ServiceSpec>) => {
     const s = balancer(30_000);
     return healthCheckOf({ ...s, spec: { ...s.spec!, ...spec } }, [], "n1");

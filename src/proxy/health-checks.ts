@@ -1,5 +1,5 @@
-// What outside load balancers ask on a Service's healthCheckNodePort: whether this
-// node has endpoints of it (k8s.io/kubernetes/pkg/proxy/healthcheck).
+// Serves each Service's healthCheckNodePort, from which external load balancers learn whether this node has endpoints
+// (k8s.io/kubernetes/pkg/proxy/healthcheck).
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 import { type HttpServer, serveHttp } from "../platform/runtime/serve-http.ts";
@@ -19,7 +19,7 @@ export function healthCheckOf(
 ): HealthCheck | undefined {
   const { type, externalTrafficPolicy, healthCheckNodePort: port } = service?.spec ?? {};
   if (!service || !port || type !== "LoadBalancer" || externalTrafficPolicy !== "Local" || !isProxied(service)) return undefined;
-  // A pod of a Service of both families is in a slice of each.
+  // A dual-stack Service lists each pod once per family.
   const counts = ["IPv4", "IPv6"].map((family) => {
     const here = slices
       .filter((s) => s.addressType === family)
@@ -38,11 +38,11 @@ interface Served extends HealthCheck {
 
 export interface HealthChecksOptions {
   isHealthy(): boolean;
-  /** Told once of a port that can't be had. */
+  /** Called once when a port cannot be opened. */
   failed(service: coreV1.Service, port: number, why: string): void;
 }
 
-/** Every address of the node, of both families where it has them. */
+/** Listens on all addresses, falling back to IPv4 on a host without IPv6. */
 function listen(port: number, answer: () => Response): HttpServer {
   try {
     return serveHttp({ host: "::", port }, answer);
@@ -60,7 +60,7 @@ export class HealthChecks {
     this.#options = options;
   }
 
-  /** Answers for a Service as it is now, or no longer. */
+  /** Starts, updates or stops a Service's health check. */
   set(key: string, service: coreV1.Service | undefined, wanted: HealthCheck | undefined): void {
     const before = this.#served.get(key);
     if (before && before.port === wanted?.port) {
@@ -76,7 +76,7 @@ export class HealthChecks {
     if (why !== undefined) this.#options.failed(service, wanted.port, why);
   }
 
-  /** Opens ports that could not be had before. */
+  /** Retries the ports that could not be opened. */
   retry(): void {
     for (const served of this.#served.values()) if (!served.server) this.#open(served);
   }
@@ -86,7 +86,7 @@ export class HealthChecks {
     this.#served.clear();
   }
 
-  /** Returns why the port can't be had. */
+  /** Returns the error message if the port cannot be opened. */
   #open(served: Served): string | undefined {
     try {
       served.server = listen(served.port, () => this.#answer(served));

@@ -1,4 +1,4 @@
-// Load balancers' addresses, hints, the networks of Services and SCTP, in the kernel.
+// Load balancer IPs, topology hints, Service CIDRs and SCTP, in the kernel.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { endpointSlices, nodes, serviceCidrs, services } from "../client/resources.ts";
@@ -26,7 +26,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     ...service(name, { type: "LoadBalancer", ports: [http], ...spec }),
     status: { loadBalancer: { ingress: [{ ip, ipMode: "VIP" }] } },
   });
-  /** Asks until it is answered so, or refused in these words. */
+  /** Retries until the response or the error matches. */
   const until = async (answer: RegExp, from: number | "node" | "outside", address: string) => {
     const end = performance.now() + 15_000;
     for (;;) {
@@ -51,15 +51,15 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
       nftablesMinSyncPeriod: 20,
     });
     await proxy.start();
-    // Clients on other machines come by a route of their own.
-    await sh("ip", "-n", node.space("outside"), "route", "add", "10.96.0.0/16", "via", node.ip);
+    // External clients need a route to the Service CIDR.
+    await sh("ip", "-n", node.netns("outside"), "route", "add", "10.96.0.0/16", "via", node.ip);
   }, 60_000);
   afterAll(async () => {
     await proxy?.stop();
     await node?.[Symbol.asyncDispose]();
   });
 
-  test("lets to a load balancer's address whom its source ranges name, and drops what others send", async () => {
+  test("drops traffic to a load balancer IP from outside loadBalancerSourceRanges", async () => {
     await api.create({ ...endpointSlices, ...inDefault }, sliceOf("lb", 0));
     const closed = balancer("lb", "10.96.255.1", { clusterIP: "10.96.0.1", loadBalancerSourceRanges: ["203.0.113.0/24"] });
     await api.create({ ...services, ...inDefault }, closed);
@@ -69,17 +69,17 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     await api.update({ ...services, ...inDefault, name: "lb" }, open);
     await until(/^pod0/, "outside", "10.96.255.1");
     await until(/timed out/, 2, "10.96.255.1");
-    // The cluster's own address of the Service is not the balancer's.
+    // The source ranges do not apply to the cluster IP.
     await until(/^pod0/, 2, "10.96.0.1");
   }, 60_000);
 
-  test("refuses other ports of a load balancer's address that lies among those of Services", async () => {
+  test("rejects other ports of a load balancer IP within the Service CIDR", async () => {
     for (const from of ["outside", "node", 2] as const) await until(/refused|Could ?n.t connect|Failed to connect/, from, "10.96.255.1:81");
   }, 30_000);
 
-  test("refuses at once what no Service has of a ServiceCIDR that came later", async () => {
+  test("rejects unallocated addresses of a ServiceCIDR that was added later", async () => {
     const [more, unreachable] = ["10.210.0.0/24", /No route to host|unreachable|Could ?n.t connect|Failed to connect/];
-    await sh("ip", "-n", node.space("outside"), "link", "set", "lo", "up");
+    await sh("ip", "-n", node.netns("outside"), "link", "set", "lo", "up");
     await until(/timed out|No route|Failed|Could/, 2, "10.210.0.9");
     await api.create(serviceCidrs, { metadata: { name: "more" }, spec: { cidrs: [more] } });
     await until(unreachable, 2, "10.210.0.9");
@@ -104,7 +104,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
     expect(new Set(await who())).toEqual(new Set(["pod1"]));
   }, 30_000);
 
-  test("sends an association of SCTP to an endpoint", async () => {
+  test("sends an SCTP association to an endpoint", async () => {
     const made = slice("sctp", [{ ip: node.podIP(0) }], [{ port: 9899, protocol: "SCTP" }]);
     await api.create({ ...endpointSlices, ...inDefault }, made);
     const ports = [{ port: 3868, protocol: "SCTP" } as coreV1.ServicePort];
@@ -119,7 +119,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack", "perl"))("The pr
       const flows = await node.in("node", "conntrack", "-L", "-p", "sctp");
       if (/dst=10\.96\.0\.3 sport=5555 dport=3868 .*src=10\.99\.0\.2 .*sport=9899 /.test(flows)) break;
       if (performance.now() > end) expect(flows).toContain("sport=9899");
-      // What went elsewhere while the rules were not there yet.
+      // Delete conntrack entries from before the rules existed.
       await node.in("node", "conntrack", "-D", "-p", "sctp").catch(() => "");
     }
   }, 30_000);

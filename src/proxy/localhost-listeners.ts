@@ -30,16 +30,16 @@ const endpointsOf = (port: ServicePort): Endpoint[] => (port.externalLocal ? por
 
 export class LocalhostListeners {
   readonly #family: Family;
-  readonly #o: ListenerOptions;
+  readonly #options: ListenerOptions;
   /** By node port. */
   readonly #listeners = new Map<number, Listener>();
 
   constructor(family: Family, options: ListenerOptions) {
     this.#family = family;
-    this.#o = options;
+    this.#options = options;
   }
 
-  /** Listens on the node ports of those that have endpoints, and on no others. A port that is taken is tried again at the next call. */
+  /** Listens on exactly those node ports that have endpoints. A port that is in use is retried in the next call. */
   async sync(ports: readonly ServicePort[]): Promise<void> {
     const wanted = new Map(
       ports.filter((p) => p.nodePort && p.protocol === "tcp" && endpointsOf(p).length > 0).map((p) => [p.nodePort, p]),
@@ -57,7 +57,7 @@ export class LocalhostListeners {
       else opening.push(this.#listen(port));
     }
     await Promise.all(opening);
-    this.#o.metrics.listening(this.#family, this.#listeners.size);
+    this.#options.metrics.listening(this.#family, this.#listeners.size);
   }
 
   #listen(port: ServicePort): Promise<void> {
@@ -67,10 +67,13 @@ export class LocalhostListeners {
     this.#listeners.set(nodePort, listener);
     return new Promise((resolve) => {
       server.on("error", (error) => {
-        this.#o.log.error("Failed to serve a NodePort on localhost", error, { service: `${port.namespace}/${port.service}`, nodePort });
+        this.#options.log.error("Failed to serve a NodePort on localhost", error, {
+          service: `${port.namespace}/${port.service}`,
+          nodePort,
+        });
         if (server.listening) return;
         if (this.#listeners.get(nodePort) === listener) this.#listeners.delete(nodePort);
-        this.#o.metrics.listenFailed(this.#family);
+        this.#options.metrics.listenFailed(this.#family);
         resolve();
       });
       server.once("close", resolve);
@@ -80,7 +83,7 @@ export class LocalhostListeners {
 
   #pick(listener: Listener): Endpoint {
     const { port, last } = listener;
-    const [endpoints, at] = [endpointsOf(port), this.#o.clock.elapsed()];
+    const [endpoints, at] = [endpointsOf(port), this.#options.clock.elapsed()];
     const isPinned = last && port.affinity !== undefined && at - last.at <= port.affinity * 1000;
     const pinned = isPinned ? endpoints.find((e) => e.ip === last.endpoint.ip && e.port === last.endpoint.port) : undefined;
     listener.last = { endpoint: pinned ?? endpoints[Math.floor(Math.random() * endpoints.length)]!, at };
@@ -90,7 +93,7 @@ export class LocalhostListeners {
   #forward(listener: Listener, client: Socket): void {
     const { ip, port } = this.#pick(listener);
     const backend = connect({ host: ip, port, allowHalfOpen: true, noDelay: true });
-    const timer = this.#o.clock.after(CONNECT_TIMEOUT, () => backend.destroy(new Error("timed out")));
+    const timer = this.#options.clock.after(CONNECT_TIMEOUT, () => backend.destroy(new Error("timed out")));
     for (const event of ["connect", "close"]) backend.once(event, () => timer.cancel());
     for (const socket of [client, backend]) {
       listener.sockets.add(socket);

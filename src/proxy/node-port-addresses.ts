@@ -1,8 +1,8 @@
-// What --nodeport-addresses says: on which addresses of the node NodePorts are served. A core.
+// Interprets --nodeport-addresses, which selects the node addresses that serve NodePorts.
 import type { FeatureGates } from "../api/features/gates.ts";
 import { UsageError } from "../api/options/usage-error.ts";
 import { contains, type Family, parseAddress, parseNetwork, widthOf } from "../api/rules/ip.ts";
-import { addressesOf, networksOf, words } from "./family.ts";
+import { addressesOf, familySyntax, networksOf } from "./family.ts";
 
 const keywords = ["primary", "localhost", "all"];
 const everything: Record<Family, string> = { IPv4: "0.0.0.0/0", IPv6: "::/0" };
@@ -28,15 +28,15 @@ export function checkNodePortAddresses(list: readonly string[] | undefined, gate
 }
 
 /**
- * The networks of one family. As upstream, a family that the list says nothing of has every address.
- * @param nodeIPs the node's, the primary one of each family first
+ * The CIDRs of one family. As upstream, a family that the list does not mention uses all addresses.
+ * @param nodeIPs The node's addresses, with each family's primary one first.
  */
 export function nodePortNetworks(list: readonly string[], family: Family, nodeIPs: readonly string[] = []): string[] {
   const named = list.filter((entry) => keywords.includes(entry) || networksOf(family, [entry]).length > 0);
   if (named.length === 0) return [everything[family]];
   return named.flatMap((entry) => {
     if (entry === "all") return [everything[family]];
-    if (entry === "localhost") return [family === "IPv4" ? words.IPv4.loopback : "::1/128"];
+    if (entry === "localhost") return [family === "IPv4" ? familySyntax.IPv4.loopback : "::1/128"];
     if (entry !== "primary") return [entry];
     return addressesOf(family, nodeIPs)
       .slice(0, 1)

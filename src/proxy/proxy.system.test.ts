@@ -32,9 +32,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
   const sentinel = service("sentinel", { clusterIP: "None" });
   let touches = 0;
   /**
-   * Waits until all that was changed is in the kernel, conntrack's entries included. A change of a service without rules
-   * makes a sync: the first that ends may have begun before it, the second began with all of the changes, and the third
-   * begins when all of the second is done.
+   * Waits until all changes are in the kernel, including conntrack. It forces three syncs: the first may predate the
+   * changes, the second includes them, and the third starts only after the second is complete.
    */
   const settled = async () => {
     const syncs = () => Number(/^kubeproxy_sync_proxy_rules_duration_seconds_count (\S+)$/m.exec(proxy.metrics.text())?.[1] ?? 0);
@@ -54,8 +53,8 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
   const names = async (n: number, ask: () => Promise<string>) =>
     (await Promise.all(Array.from({ length: n }, ask))).map((t) => t.split(" ")[0]!);
   /**
-   * Who answers, until `expected` all have, of at most 300 connections: their ports are chance, so that one of three
-   * pods is missed by 20 connections every thousandth time, and by 300 never.
+   * Collects responders until all of `expected` have answered, in at most 300 connections. The choice is random: 20
+   * connections would miss one of three pods once in a thousand runs.
    */
   const spread = async (expected: string[], ask: () => Promise<string>) => {
     const seen = new Set<string>();
@@ -90,7 +89,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     const all = ["pod0", "pod1", "pod2"];
     expect(await spread(all, () => node.get(3, "10.96.0.10"))).toEqual(all);
     expect(await spread(all, () => node.get("node", "10.96.0.10"))).toEqual(all);
-    expect(await spread(all, () => node.ask(3, "10.96.0.10", 53))).toEqual(all);
+    expect(await spread(all, () => node.queryUdp(3, "10.96.0.10", 53))).toEqual(all);
   }, 60_000);
 
   test("keeps a pod's address towards another pod, and masquerades a pod that reaches itself and clients from elsewhere", async () => {
@@ -115,7 +114,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     for (const address of [node.ip, "10.99.0.1"]) expect(await node.get("outside", `${address}:30080`)).toBe("pod1 10.99.0.1");
     for (const address of [node.ip, "127.0.0.1", "localhost"]) expect(await node.get("node", `${address}:30080`)).toStartWith("pod1");
     expect(await node.get(3, `${node.ip}:30080`)).toStartWith("pod1");
-    expect(await node.ask("outside", node.ip, 30053)).toStartWith("pod1");
+    expect(await node.queryUdp("outside", node.ip, 30053)).toStartWith("pod1");
   });
 
   test("lets nobody from outside reach what listens on loopback", async () => {
@@ -157,7 +156,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     await move("sticky", [pod(0), pod(1), pod(2)]);
     expect(await names(10, () => node.get(3, "10.96.0.14"))).toEqual(Array(10).fill("pod0"));
     await move("sticky", [pod(1), pod(2)]);
-    // The first alone: of several at once each may find that there is none yet that it should keep to.
+    // Make the first connection alone, because concurrent ones could each find no affinity entry yet.
     const next = await names(1, () => node.get(3, "10.96.0.14"));
     expect(new Set([...next, ...(await names(10, () => node.get(3, "10.96.0.14")))])).toEqual(new Set(next));
   });
@@ -186,7 +185,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
 
   test("serves external addresses", async () => {
     await put(service("ext", { clusterIP: "10.96.0.17", externalIPs: ["10.98.0.77"], ports: [http] }), [pod(2)]);
-    await sh("ip", "-n", node.space("outside"), "route", "add", "10.98.0.77/32", "via", node.ip);
+    await sh("ip", "-n", node.netns("outside"), "route", "add", "10.98.0.77/32", "via", node.ip);
     expect(await node.get("outside", "10.98.0.77")).toStartWith("pod2");
   });
 
@@ -200,9 +199,9 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
 
   test("sends a UDP client that keeps its port to a new endpoint when the old one is gone", async () => {
     await put(service("dns", { clusterIP: "10.96.0.19", ports: [udp] }), [pod(0)]);
-    expect(await node.ask(3, "10.96.0.19", 53, { from: 5555 })).toStartWith("pod0");
+    expect(await node.queryUdp(3, "10.96.0.19", 53, { from: 5555 })).toStartWith("pod0");
     await move("dns", [pod(1)]);
-    expect(await node.ask(3, "10.96.0.19", 53, { from: 5555 })).toStartWith("pod1");
+    expect(await node.queryUdp(3, "10.96.0.19", 53, { from: 5555 })).toStartWith("pod1");
   });
 
   test("masquerades what pods send out of the pod network", async () => {
@@ -217,7 +216,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
     }
   });
 
-  test("finds that the table was changed or deleted, and makes it anew", async () => {
+  test("recreates the table after another program changes or deletes it", async () => {
     await proxy.resync();
     await node.in("node", "nft", "flush", "chain", "ip", tableName, "services");
     await proxy.resync();
@@ -229,7 +228,7 @@ describe.skipIf(lacks("root", "ip", "nft", "curl", "conntrack"))("Proxy in the k
   });
 
   test("leaves nothing of a service that is deleted", async () => {
-    // What clients keep to is forgotten with time, whoever goes.
+    // Use --terse, because affinity entries expire on their own.
     const lines = async () => (await sh(...node.prefix("node"), "nft", "--terse", "list", "table", "ip", tableName)).split("\n").length;
     const before = await lines();
     const sticky = { sessionAffinity: "ClientIP" } as const;

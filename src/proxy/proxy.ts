@@ -1,5 +1,5 @@
-// The shell of the proxy: informers say what changed, and in bounded intervals
-// the table in the kernel follows. A resync finds what others did to it.
+// The sync loop: watches Services and EndpointSlices, and updates nftables at a bounded frequency. A periodic resync
+// repairs changes by other programs.
 
 import { networkInterfaces } from "node:os";
 import { type Described, describe } from "../api/features/z-pages.ts";
@@ -24,8 +24,8 @@ import { healthPaths } from "../platform/health-endpoints.ts";
 import { nftablesGeneration } from "../platform/linux/nft-generation.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import type { HttpServer } from "../platform/runtime/serve-http.ts";
-import { cleanStale } from "./conntrack.ts";
-import { words } from "./family.ts";
+import { cleanStaleEntries } from "./conntrack.ts";
+import { familySyntax } from "./family.ts";
 import { FamilyTable } from "./family-table.ts";
 import { udpFrontends } from "./frontends.ts";
 import { HealthChecks, healthCheckOf } from "./health-checks.ts";
@@ -35,28 +35,31 @@ import { Metrics } from "./metrics.ts";
 import { namesLocalhost, nodePortNetworks } from "./node-port-addresses.ts";
 import { proxyOptions } from "./settings.ts";
 import { SharedPorts } from "./shared-ports.ts";
-import { isLeaving, type Status, type StatusAddresses, serveStatus } from "./status.ts";
+import { isNodeTerminating, type Status, type StatusAddresses, serveStatus } from "./status.ts";
 import { needsChainPerService } from "./table.ts";
-import type { Place } from "./topology.ts";
+import type { LocalNode } from "./topology.ts";
 
 type ProxySettings = Settings<typeof proxyOptions>;
 
 export interface ProxyOptions extends Partial<ProxySettings> {
   transport: ApiTransport;
-  /** Shared with other systems of the process; its owner starts and stops it. */
+  /** Informers that other components share. Their owner starts and stops them. */
   informers?: InformerFactory;
   nodeName: string;
   /** Name of the nftables tables, of families ip and ip6. */
   tableName: string;
-  /** Where pods have their addresses; traffic that leaves it, or comes from elsewhere, is masqueraded. */
+  /** Traffic that leaves these CIDRs, or reaches a cluster IP from outside them, is masqueraded. */
   podCidrs: readonly string[];
-  /** Those of them that the proxy masquerades on their way out; the pods' network sees to the others. Default: all. */
+  /** The pod CIDRs whose egress the proxy masquerades. The pod network handles the others. Default: all. */
   outgoing?: readonly string[];
-  /** Those of `podCidrs` that have other nodes, whose way out is this one: to Services they are clients from outside. */
+  /** The entries of `podCidrs` that hold worker nodes behind this host. Services treat them as external clients. */
   hostCidrs?: readonly string[];
-  /** Networks of service addresses besides those of ServiceCIDRs; what no service has of them is refused instead of routed. */
+  /** Service CIDRs in addition to the ServiceCIDR objects. Their unallocated addresses are rejected instead of routed. */
   serviceCidrs?: readonly string[];
-  /** Networks in those that routes of this machine lead to, such as a VPN's, which are left alone; asked often, and cheap where nothing changed. */
+  /**
+   * The parts of the Service CIDRs that the host routes elsewhere, such as to a VPN, which are not rejected. Polled
+   * often, so it must be cheap.
+   */
   routed?: () => readonly string[];
   /**
    * Sets a kernel setting ("net/ipv4/conf/all/route_localnet") so that the caller
@@ -65,7 +68,7 @@ export interface ProxyOptions extends Partial<ProxySettings> {
   setSysctl?: (key: string, value: string) => void;
   /** Keeps the proxy from taking node ports and external IPs that another cluster on the machine has. */
   portClaims?: Pick<PortClaims, "claim">;
-  /** Where it tells of itself, but for addresses that others have. */
+  /** Where to serve health checks and metrics. Addresses that are in use are skipped. */
   status?: StatusAddresses;
   /** What /flagz shows; by default the settings. */
   flags?: FlagValues;
@@ -75,13 +78,13 @@ export interface ProxyOptions extends Partial<ProxySettings> {
   log?: Logger;
 }
 
-/** Milliseconds in which changes that belong together come. */
+/** Milliseconds to wait for related changes before a sync. */
 const DEBOUNCE = 3;
-/** Syncs that may follow each other without the least interval. */
+/** The number of syncs that may ignore the minimum sync period. */
 const BURST = 2;
-const MAX_RETRY = 30_000;
+const MAX_RETRY_DELAY = 30_000;
 const LIST_DELAY = 2_000;
-/** Milliseconds between looks at the machine's routes. */
+/** Milliseconds between checks of the host's routes. */
 const ROUTE_PERIOD = 1_000;
 /** Milliseconds between attempts to get a port that another cluster has. */
 const CONFLICT_PERIOD = 2_000;
@@ -104,27 +107,26 @@ export class KubeProxy implements Component, Status {
   readonly #healthChecks: HealthChecks;
   readonly #sharedPorts: SharedPorts | undefined;
   #conflictTimer: Timer | undefined;
-  #place: Place;
-  #isLeaving = false;
+  #localNode: LocalNode;
+  #isNodeTerminating = false;
   #status: readonly HttpServer[] = [];
   readonly #dirty = new Set<string>();
-  readonly #undo: (() => void)[] = [];
+  readonly #removeHandlers: (() => void)[] = [];
   #changedAt: number[] = [];
   #tokens = BURST;
   #tokensAt = 0;
   #timer: Timer | undefined;
   #resync: Timer | undefined;
   #busy: Promise<void> | undefined;
-  /** How many there were. */
-  #syncs = 0;
-  #trouble: string | undefined = "waiting for the Service and endpoint caches to sync";
+  #syncCount = 0;
+  #notReadyReason: string | undefined = "waiting for the Service and endpoint caches to sync";
   #failures = 0;
-  #listLater: Timer | undefined;
+  #baselineTimer: Timer | undefined;
   #routed: readonly string[] = [];
   #routeTimer: Timer | undefined;
   #networksDirty = false;
-  /** The state of all tables of the machine at the last look at ours. */
-  #looked: number | undefined;
+  /** The nftables ruleset generation at the last drift check. */
+  #checkedGeneration: number | undefined;
   #started = false;
   #stopped = false;
 
@@ -139,7 +141,7 @@ export class KubeProxy implements Component, Status {
     this.#nft = new Nft(options.commandPrefix);
     this.#conntrack = new Conntrack(options.commandPrefix ?? [], this.#log, "UDP clients may keep sending to removed endpoints");
     const { tableName: name, nodeName, podCidrs, hostCidrs, outgoing, setSysctl } = options;
-    this.#place = { node: nodeName };
+    this.#localNode = { node: nodeName };
     this.#events = new EventRecorder(transport, { component: "kube-proxy", host: nodeName, clock: this.#clock, log: this.#log });
     this.#healthChecks = new HealthChecks({
       isHealthy: () => this.notReady() === undefined,
@@ -178,7 +180,7 @@ export class KubeProxy implements Component, Status {
     const nodeInformer = this.#informers.for(nodes, { fieldSelector: `metadata.name=${this.#options.nodeName}` });
     const cidrInformer = this.#informers.for(serviceCidrs);
     const networksChanged = () => this.#networksChanged();
-    this.#undo.push(
+    this.#removeHandlers.push(
       serviceInformer.on({
         add: (s) => this.#serviceWritten(s),
         update: (before, s) => this.#serviceWritten(s, before),
@@ -189,19 +191,19 @@ export class KubeProxy implements Component, Status {
         update: (before, s) => this.#sliceChanged(s, before),
         delete: (s) => this.#sliceChanged(s),
       }),
-      nodeInformer.on({ add: (n) => this.#moved(n), update: (_, n) => this.#moved(n) }),
+      nodeInformer.on({ add: (n) => this.#onNodeChange(n), update: (_, n) => this.#onNodeChange(n) }),
       cidrInformer.on({ add: networksChanged, update: networksChanged, delete: networksChanged }),
     );
     networksChanged();
     if (this.#options.informers === undefined) this.#informers.start();
     await Promise.all([serviceInformer.synced, sliceInformer.synced, nodeInformer.synced, this.#adaptToNft()]);
     if (this.#stopped) return;
-    this.#followRoutes();
+    this.#pollRoutes();
     this.#started = true;
     if (this.#options.status) this.#status = serveStatus(this, this.#options.status, this.#log);
     await this.#run();
-    if (this.#trouble) throw new Error(this.#trouble);
-    // After the table, which holds the guard against what this lets in.
+    if (this.#notReadyReason) throw new Error(this.#notReadyReason);
+    // Enable this only after the table has its loopback guard.
     this.#options.setSysctl?.("net/ipv4/conf/all/route_localnet", "1");
     this.#scheduleResync();
   }
@@ -214,39 +216,39 @@ export class KubeProxy implements Component, Status {
   }
 
   notReady(): string | undefined {
-    return this.#stopped ? "stopped" : (this.#trouble ?? this.#informers.trouble);
+    return this.#stopped ? "stopped" : (this.#notReadyReason ?? this.#informers.trouble);
   }
 
-  get isLeaving(): boolean {
-    return this.#isLeaving;
+  get isNodeTerminating(): boolean {
+    return this.#isNodeTerminating;
   }
 
-  /** Ends it; what the kernel does for services goes on until cleanup(). */
+  /** The rules stay in the kernel until `cleanup`. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer?.cancel();
     this.#resync?.cancel();
-    this.#listLater?.cancel();
+    this.#baselineTimer?.cancel();
     this.#routeTimer?.cancel();
     this.#conflictTimer?.cancel();
-    for (const undo of this.#undo) undo();
+    for (const remove of this.#removeHandlers) remove();
     if (this.#options.informers === undefined) await this.#informers.stop();
     await this.#busy;
     for (const listeners of this.#listeners.values()) await listeners.sync([]);
     await Promise.all([this.#healthChecks.stop(), this.#events.stop(), ...this.#status.map((server) => server.stop())]);
   }
 
-  /** Which endpoints are near, and what a load balancer lets in, may be others where the node is elsewhere. */
-  #moved(node: coreV1.Node): void {
-    this.#isLeaving = isLeaving(node);
+  /** The node's zone affects topology hints, and its addresses affect loadBalancerSourceRanges. */
+  #onNodeChange(node: coreV1.Node): void {
+    this.#isNodeTerminating = isNodeTerminating(node);
     const { metadata, status } = node;
     const addresses = (status?.addresses ?? []).filter((a) => a.type === "InternalIP").map((a) => a.address);
-    const place = { node: this.#options.nodeName, zone: metadata.labels?.[ZONE_LABEL], addresses };
-    if (JSON.stringify(place) === JSON.stringify(this.#place)) return;
-    this.#place = place;
+    const localNode = { node: this.#options.nodeName, zone: metadata.labels?.[ZONE_LABEL], addresses };
+    if (JSON.stringify(localNode) === JSON.stringify(this.#localNode)) return;
+    this.#localNode = localNode;
     if (this.#options.nodeportAddresses.includes("primary")) this.#networksChanged();
-    for (const service of this.#informers.for(services).lister.list()) this.#mark(keyOf(service));
+    for (const service of this.#informers.for(services).lister.list()) this.#markDirty(keyOf(service));
   }
 
   #networksChanged(): void {
@@ -255,7 +257,7 @@ export class KubeProxy implements Component, Status {
     for (const table of this.#tables) table.setNetworks({ serviceCidrs: all, routed: this.#routed });
     const { nodeportAddresses: listed } = this.#options;
     if (listed.length > 0)
-      for (const table of this.#tables) table.setNodePortNetworks(nodePortNetworks(listed, table.family, this.#place.addresses));
+      for (const table of this.#tables) table.setNodePortNetworks(nodePortNetworks(listed, table.family, this.#localNode.addresses));
     this.#networksDirty = true;
     if (this.#started) this.#schedule();
   }
@@ -270,79 +272,79 @@ export class KubeProxy implements Component, Status {
 
   #serviceChanged(service: coreV1.Service): void {
     this.metrics.serviceChanged();
-    this.#mark(keyOf(service));
+    this.#markDirty(keyOf(service));
   }
 
   #sliceChanged(slice: discoveryV1.EndpointSlice, before?: discoveryV1.EndpointSlice): void {
     this.metrics.endpointsChanged();
     const time = Date.parse(slice.metadata.annotations?.[TRIGGER_TIME] ?? "");
     if (!Number.isNaN(time) && this.#started) this.#changedAt.push(time);
-    for (const key of new Set([serviceOf(slice), before && serviceOf(before)])) if (key) this.#mark(key);
+    for (const key of new Set([serviceOf(slice), before && serviceOf(before)])) if (key) this.#markDirty(key);
   }
 
-  #mark(service: string): void {
+  #markDirty(service: string): void {
     this.#dirty.add(service);
     this.metrics.queued(this.#clock.now());
     if (this.#started) this.#schedule();
   }
 
-  /** Soon when it was quiet, else when the interval is over. */
+  /** Schedules a sync, subject to the rate limit and to the backoff after failures. */
   #schedule(): void {
     if (this.#timer || this.#busy || this.#stopped) return;
     const period = this.#options.nftablesMinSyncPeriod;
-    // Not the machine's clock: set back by an hour, it would put off the next sync by as much.
+    // Use monotonic time, so that setting the clock back does not delay the sync.
     const now = this.#clock.elapsed();
     this.#tokens = Math.min(BURST, this.#tokens + (now - this.#tokensAt) / period);
     this.#tokensAt = now;
-    const backoff = this.#failures === 0 ? 0 : Math.min(MAX_RETRY, 100 * 2 ** this.#failures);
+    const backoff = this.#failures === 0 ? 0 : Math.min(MAX_RETRY_DELAY, 100 * 2 ** this.#failures);
     const delay = Math.max(backoff, this.#tokens >= 1 ? DEBOUNCE : (1 - this.#tokens) * period);
     this.#timer = this.#clock.after(delay, () => {
       this.#timer = undefined;
-      // The end of the one that runs now schedules the next.
+      // The running sync schedules the next one when it ends.
       if (this.#busy) return;
       void this.#run();
     });
   }
 
-  /** One sync at a time; what came meanwhile has the next. */
+  /** Runs one sync, and schedules another if changes arrived meanwhile. */
   async #run(): Promise<void> {
     this.#tokens--;
-    this.#syncs++;
-    this.#busy = this.#syncAndTell();
+    this.#syncCount++;
+    this.#busy = this.#syncAndReport();
     await this.#busy;
     this.#busy = undefined;
     if (this.#dirty.size > 0 || this.#networksDirty || this.#failures > 0) this.#schedule();
   }
 
-  async #syncAndTell(): Promise<void> {
+  async #syncAndReport(): Promise<void> {
     try {
-      await this.#sync();
+      await this.#syncProxyRules();
       this.#failures = 0;
-      this.#trouble = undefined;
+      this.#notReadyReason = undefined;
     } catch (error) {
       this.#failures++;
       this.metrics.failed();
-      this.#trouble = `sync of the nftables table failed: ${error instanceof Error ? error.message : String(error)}`;
+      this.#notReadyReason = `sync of the nftables table failed: ${error instanceof Error ? error.message : String(error)}`;
       this.#log.error("Failed to sync the nftables table; will recreate it", error, { table: this.#options.tableName });
     }
   }
 
-  async #sync(): Promise<void> {
+  async #syncProxyRules(): Promise<void> {
     const began = this.#clock.now();
     const changed = this.#changedAt.splice(0);
     this.#compile();
     let changes = 0;
-    // Each on its own: a kernel that refuses IPv6 still has what IPv4 needs.
+    // Apply each family separately, so that IPv4 works on a kernel without IPv6.
     for (const table of this.#tables) changes += await table.apply(this.#nft);
     await this.#syncListeners();
-    if (changes > 0) this.#noteListingLater();
+    if (changes > 0) this.#scheduleBaseline();
     const now = this.#clock.now();
     this.metrics.synced(now - began, now, changed);
     if (changes > 0) this.#log.info("Synced nftables rules", { changes, ms: now - began }, 3);
     for (const table of this.#tables) {
       const udp = table.takeUdpChanges();
       if (udp.length === 0) continue;
-      this.metrics.conntrackDeleted(await cleanStale(this.#conntrack, table.family, udpFrontends(udp), localAddress()));
+      this.metrics.conntrackDeleted(await cleanStaleEntries(this.#conntrack, table.family, udpFrontends(udp), localAddress()));
     }
   }
 
@@ -350,7 +352,7 @@ export class KubeProxy implements Component, Status {
     for (const [table, listeners] of this.#listeners) if (!this.#stopped) await listeners.sync(table.ports);
   }
 
-  /** The rules of what is dirty. */
+  /** Recomputes the rules of the changed Services. */
   #compile(): void {
     const sliceLister = this.#informers.for(endpointSlices).lister;
     this.#networksDirty = false;
@@ -358,13 +360,13 @@ export class KubeProxy implements Component, Status {
     for (const key of this.#dirty) {
       const service = this.#service(key);
       const slices = sliceLister.byIndex("service", key);
-      for (const table of this.#tables) table.set(key, service, slices, this.#place);
-      this.#healthChecks.set(key, service, healthCheckOf(service, slices, this.#place.node));
+      for (const table of this.#tables) table.set(key, service, slices, this.#localNode);
+      this.#healthChecks.set(key, service, healthCheckOf(service, slices, this.#localNode.node));
     }
     this.#dirty.clear();
   }
 
-  /** A Service as far as it is proxied. */
+  /** Returns the Service, without its externalIPs if those are disabled. */
   #service(key: string): coreV1.Service | undefined {
     const service = this.#informers.for(services).lister.get(key);
     const { gates } = this.described;
@@ -380,7 +382,7 @@ export class KubeProxy implements Component, Status {
     this.#conflictTimer?.cancel();
     if (shared.conflicting.length === 0) return;
     this.#conflictTimer = this.#clock.after(CONFLICT_PERIOD, () => {
-      for (const key of shared.conflicting) this.#mark(key);
+      for (const key of shared.conflicting) this.#markDirty(key);
     });
   }
 
@@ -390,16 +392,16 @@ export class KubeProxy implements Component, Status {
     if (service) this.#events.event(referenceTo(service, services), "Warning", "PortInUse", message);
   }
 
-  /** When changes have stopped coming: a list of a big table takes its time. */
-  #noteListingLater(): void {
-    // The regular look takes note.
+  /** Records the drift baseline once changes have paused, because listing the table is slow. */
+  #scheduleBaseline(): void {
+    // For a large table, leave this to the periodic resync.
     if (this.#tables.some((t) => t.isLarge)) return;
-    this.#listLater?.cancel();
-    this.#listLater = this.#clock.after(LIST_DELAY, () => void this.resync());
+    this.#baselineTimer?.cancel();
+    this.#baselineTimer = this.#clock.after(LIST_DELAY, () => void this.resync());
   }
 
-  /** Leaves to the machine what its routes lead to. */
-  #followRoutes(): void {
+  /** Polls the host's routes that overlap the Service CIDRs. */
+  #pollRoutes(): void {
     const { routed } = this.#options;
     if (!routed) return;
     try {
@@ -412,7 +414,7 @@ export class KubeProxy implements Component, Status {
     } catch (error) {
       this.#log.error("Failed to list host routes", error);
     }
-    if (!this.#stopped) this.#routeTimer = this.#clock.after(ROUTE_PERIOD, () => this.#followRoutes());
+    if (!this.#stopped) this.#routeTimer = this.#clock.after(ROUTE_PERIOD, () => this.#pollRoutes());
   }
 
   #scheduleResync(): void {
@@ -422,23 +424,23 @@ export class KubeProxy implements Component, Status {
     });
   }
 
-  /** Compares what the kernel has with what it had after the last sync, and makes the table anew where they differ. The first time it only takes note. */
+  /** Recreates the table if it has drifted from the baseline. The first call after a change only records the baseline. */
   async resync(): Promise<void> {
     this.#healthChecks.retry();
     if (this.#listeners.size > 0) await this.#syncListeners();
     await this.#busy;
-    const before = this.#syncs;
-    // Tables of another network namespace have another number.
+    const before = this.#syncCount;
+    // The generation is per network namespace, so it is useless with a command prefix.
     const generation = this.#options.commandPrefix?.length ? undefined : nftablesGeneration();
-    if (generation !== undefined && generation === this.#looked) return;
+    if (generation !== undefined && generation === this.#checkedGeneration) return;
     try {
       const tables = this.#tables.filter((t) => t.needed);
       const found = await Promise.all(tables.map((t) => t.list(this.#nft)));
       if (this.#stopped) return;
-      // It may be from before the sync, or from within it.
-      if (this.#syncs !== before) return await this.#busy;
-      if (tables.filter((t, i) => !t.recognizes(found[i])).length === 0) {
-        this.#looked = generation;
+      // A sync ran meanwhile, so the listing may be stale.
+      if (this.#syncCount !== before) return await this.#busy;
+      if (tables.filter((t, i) => !t.matchesBaseline(found[i])).length === 0) {
+        this.#checkedGeneration = generation;
         return;
       }
     } catch (error) {
@@ -456,10 +458,10 @@ function localAddress(): (ip: string) => boolean {
   return (ip) => own.has(ip);
 }
 
-/** Removes a proxy's tables, its rules in other firewalls, and with them all that it did. Does nothing where there is none. */
+/** Removes the proxy's tables and its rules in other firewalls, if they exist. */
 export async function cleanup(tableName: string, commandPrefix: readonly string[] = []): Promise<void> {
   const nft = new Nft(commandPrefix);
-  for (const { ip } of Object.values(words)) {
+  for (const { ip } of Object.values(familySyntax)) {
     const id = { family: ip, name: tableName };
     // A kernel without IPv6 says that it has no such table, and refuses to delete one.
     if ((await nft.list(id)) !== undefined) await nft.delete(id);

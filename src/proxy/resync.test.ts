@@ -1,5 +1,4 @@
-// How syncs and looks at the kernel's table come together, with a program in
-// nft's place that can be held up.
+// Races between syncs and drift checks, with a fake nft that can be paused.
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,7 +10,7 @@ import { MemoryApi } from "../testing/memory-api.ts";
 import { Proxy as KubeProxy } from "./mod.ts";
 import { service, slice } from "./testing.ts";
 
-/** What was applied last is what is listed; a file hold-list or hold-apply holds either up. */
+/** Lists what was last applied. The files hold-list and hold-apply pause those commands. */
 const program = (dir: string) => `#!/bin/sh
 cd ${dir}
 case "$*" in
@@ -75,7 +74,7 @@ async function until(what: string, look: () => boolean): Promise<void> {
   }
 }
 
-/** Makes a service; the proxy knows of it, and its sync is due in some milliseconds of the clock. */
+/** Creates a Service, and waits until the proxy has scheduled its sync. */
 async function make(name: string, clusterIP: string): Promise<void> {
   const before = metric("kubeproxy_sync_proxy_rules_endpoint_changes_total");
   await api.create({ ...services, ...inDefault }, service(name, { clusterIP, ports: [{ port: 80, protocol: "TCP" }] }));
@@ -83,7 +82,7 @@ async function make(name: string, clusterIP: string): Promise<void> {
   await until("the change is known", () => metric("kubeproxy_sync_proxy_rules_endpoint_changes_total") > before);
 }
 
-test("a listing that is older than a sync is not what the next is compared with", async () => {
+test("a listing from before a sync does not become the baseline", async () => {
   hold("list");
   const looking = proxy.resync();
   await until("the list begins", () => log().includes("list begins"));
@@ -98,7 +97,7 @@ test("a listing that is older than a sync is not what the next is compared with"
   expect(repairs()).toBe(0);
 });
 
-test("whoever asks for a look has the repair that it leads to, also another's", async () => {
+test("concurrent resyncs all wait for the repair", async () => {
   await proxy.resync();
   writeFileSync(join(dir, "table"), "changed by another program");
   hold("list");
@@ -109,7 +108,7 @@ test("whoever asks for a look has the repair that it leads to, also another's", 
   release("list");
   const seen = looks.map((look) => look.then(table));
   await until("the repair begins", () => log().at(-1) === "apply begins");
-  // In this time the second look would come back.
+  // Give the second resync time to return too early.
   await Promise.race([...seen, Bun.sleep(200)]);
   release("apply");
   for (const text of await Promise.all(seen)) expect(text).not.toContain("changed by another program");
@@ -133,7 +132,7 @@ test("a sync that falls due during a repair comes after it", async () => {
   expect(applies).toEqual(applies.map((_, i) => (i % 2 === 0 ? "apply begins" : "apply ends")));
 });
 
-test("a change has its sync as soon as any, though the machine's clock was set back", async () => {
+test("setting the clock back does not delay a sync", async () => {
   for (const [name, address] of [
     ["a", "10.96.0.1"],
     ["b", "10.96.0.2"],

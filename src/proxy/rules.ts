@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import type { Family } from "../api/rules/ip.ts";
 import type { Maglev } from "../network/maglev/maglev.ts";
 import type { NftPiece } from "../network/table.ts";
-import { hostPort, words } from "./family.ts";
+import { familySyntax, hostPort } from "./family.ts";
 import { type Hash, hashFor, slotCount, slotExpression } from "./load-balancing.ts";
 import type { Endpoint, ServicePort } from "./service-ports.ts";
 
@@ -16,9 +16,9 @@ interface Piece extends NftPiece {
 
 export interface RuleContext {
   family: Family;
-  /** Whether the table knows where pods have their addresses. */
+  /** Whether the table has the set of pod CIDRs. */
   hasPods: boolean;
-  /** Networks that the table has among those of pods, and that are other nodes'. */
+  /** The entries of that set that hold worker nodes instead of pods. */
   hostCidrs?: readonly string[];
   /** As in TableOptions. */
   chainPerService?: boolean | undefined;
@@ -27,7 +27,7 @@ export interface RuleContext {
 
 const BASE32 = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
 
-/** Eight letters and digits that keep names apart which the table would not. */
+/** An eight-character hash that makes chain names unique. */
 function hashOf(text: string): string {
   const digest = createHash("sha256").update(text).digest();
   let out = "";
@@ -38,12 +38,12 @@ function hashOf(text: string): string {
   return out;
 }
 
-/** The most endpoints of a Service that needs no chain of its own. */
-export const MOST_SPREAD = 100;
-/** The chain that sends to one of so many endpoints of whatever Service. */
-export const spreadChain = (endpoints: number): string => `to-one-of-${endpoints}`;
+/** A Service with more endpoints than this gets its own chain. */
+export const MAX_MAP_ENDPOINTS = 100;
+/** The shared chain that picks one of a Service's endpoints at random. */
+export const randomChain = (endpoints: number): string => `to-one-of-${endpoints}`;
 
-/** The chain that hashes into a table of so many slots, for any Service's address of this kind. */
+/** The shared chain that hashes into a Maglev table with this many slots. */
 export const hashChain = (address: "cluster-ip" | "external-ip" | "nodeport", hash: Hash, slots: number): string =>
   `${address}-${hash}-${slots}`;
 
@@ -63,7 +63,7 @@ export function intervals<T>(table: ArrayLike<T>, target: (backend: T) => string
   return parts.join(", ");
 }
 
-/** The rules of one service. Nothing where it has no address of our family. */
+/** The rules of one Service. */
 export function servicePiece(ports: readonly ServicePort[], context: RuleContext): NftPiece {
   const piece: Piece = { chains: new Map(), sets: new Map(), elements: new Map() };
   for (const port of ports) addPort(piece, port, context);
@@ -71,22 +71,22 @@ export function servicePiece(ports: readonly ServicePort[], context: RuleContext
 }
 
 function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = [], chainPerService, maglev }: RuleContext): void {
-  const { ip: proto, address } = words[family];
+  const { ip: proto, address } = familySyntax[family];
   const { chains, elements, sets } = piece;
   const name = `${p.namespace}/${p.service}/${p.protocol}/${p.portName}`;
   const id = `${hashOf(name)}-${name}`;
   const clusterChain = `service-${id}`;
   const localChain = `local-${id}`;
   const externalChain = `external-${id}`;
-  // No name in nftables has a colon.
+  // nftables names cannot contain colons.
   const nameOf = (e: Endpoint) => `${name}__${e.ip.replaceAll(":", ".")}/${e.port}`;
   const endpointChain = (e: Endpoint) => `endpoint-${hashOf(`${name}__${e.ip}/${e.port}`)}-${nameOf(e)}`;
   // A set's timeout can't be changed, so another timeout is another set.
   const affinitySet = (e: Endpoint) => `affinity-${hashOf(`${name}__${e.ip}/${e.port}__${p.affinity}`)}-${nameOf(e)}`;
-  const outerIPs = [...p.externalIPs, ...p.balancerIPs];
+  const allExternalIPs = [...p.externalIPs, ...p.loadBalancerVIPs];
 
-  const external = p.nodePort > 0 || outerIPs.length > 0;
-  const place = (e: Endpoint) => `${e.ip} . ${e.port}`;
+  const external = p.nodePort > 0 || allExternalIPs.length > 0;
+  const destination = (e: Endpoint) => `${e.ip} . ${e.port}`;
   /** The endpoint of each value of the hash, or of the random number. */
   const slotsOf = (endpoints: readonly Endpoint[], hash: Hash | undefined): readonly Endpoint[] => {
     if (hash === undefined || endpoints.length === 1) return endpoints;
@@ -101,31 +101,32 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
     const slot = chainHash ? slotExpression(proto, chainHash, slots.length) : `numgen random mod ${slots.length}`;
     return `${slot} ${kind} { ${intervals(slots, target)} }`;
   };
-  /** A rule alone, without a chain for each endpoint: with a hundred thousand of those the kernel would be busy for minutes. */
-  const spread = (endpoints: readonly Endpoint[]): string[] => {
+  /** Uses one rule instead of a chain per endpoint. The kernel takes minutes to load 100,000 chains. */
+  const dnatRules = (endpoints: readonly Endpoint[]): string[] => {
     const [first] = endpoints;
     if (endpoints.length === 1) return [`meta l4proto ${p.protocol} dnat to ${hostPort(first!.ip, first!.port)}`];
-    return [`meta l4proto ${p.protocol} dnat ${proto} addr . port to ${pick(endpoints, "map", place)}`];
+    return [`meta l4proto ${p.protocol} dnat ${proto} addr . port to ${pick(endpoints, "map", destination)}`];
   };
-  /** A client goes where it went before; after its time, as at first, to any. */
-  const stick = (endpoints: readonly Endpoint[]): string[] => {
+  /** Sends a client to its previous endpoint, or picks one if its affinity has expired. */
+  const affinityRules = (endpoints: readonly Endpoint[]): string[] => {
     const known = endpoints.map((e) => `${proto} saddr @${affinitySet(e)} goto ${endpointChain(e)}`);
     if (endpoints.length === 1) return [...known, `goto ${endpointChain(endpoints[0]!)}`];
     return [...known, pick(endpoints, "vmap", (e) => `goto ${endpointChain(e)}`)];
   };
-  const balance = p.affinity === undefined ? spread : stick;
+  const balance = p.affinity === undefined ? dnatRules : affinityRules;
   const addSlots = (map: string, key: readonly (string | number)[], slots: readonly Endpoint[]) =>
-    slots.forEach((e, n) => elements.set(element(map, ...key, n), place(e)));
+    slots.forEach((e, n) => elements.set(element(map, ...key, n), destination(e)));
 
   // With endpoints elsewhere only, packets are dropped rather than refused: the client may come back to another node.
-  const none = p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
+  const noEndpointsVerdict = p.cluster.length > 0 || p.local.length > 0 ? "drop" : "goto reject-chain";
   const internal = p.internalLocal ? p.local : p.cluster;
-  // Most Services are elements of maps alone: nft reads all chains and rules again for each change of one.
-  const fitsMaps = (endpoints: readonly Endpoint[]) => !chainPerService && p.affinity === undefined && endpoints.length <= MOST_SPREAD;
-  const isPlain = fitsMaps(internal);
-  const plainExternalHash = !p.externalLocal && fitsMaps(p.cluster) ? chainHash : undefined;
-  const usesCluster = (external && !plainExternalHash) || !(p.internalLocal || isPlain);
-  const usesLocal = (p.internalLocal && !isPlain) || (external && p.externalLocal);
+  // Most Services use only map elements, because nft rereads all chains and rules whenever one changes.
+  const fitsMaps = (endpoints: readonly Endpoint[]) =>
+    !chainPerService && p.affinity === undefined && endpoints.length <= MAX_MAP_ENDPOINTS;
+  const usesMaps = fitsMaps(internal);
+  const externalMapHash = !p.externalLocal && fitsMaps(p.cluster) ? chainHash : undefined;
+  const usesCluster = (external && !externalMapHash) || !(p.internalLocal || usesMaps);
+  const usesLocal = (p.internalLocal && !usesMaps) || (external && p.externalLocal);
   if (usesCluster && p.cluster.length > 0) chains.set(clusterChain, balance(p.cluster));
   if (usesLocal && p.local.length > 0) chains.set(localChain, balance(p.local));
   for (const e of new Set([...internal, ...(usesCluster || external ? p.cluster : []), ...(usesLocal ? p.local : [])])) {
@@ -141,34 +142,34 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
   for (const ip of p.clusterIPs) {
     elements.set(element("cluster-ips", ip), "");
     const key = [ip, p.protocol, p.port];
-    if (internal.length === 0) elements.set(element("no-endpoint-services", ...key), none);
-    else if (!isPlain) elements.set(element("service-ips", ...key), `goto ${p.internalLocal ? localChain : clusterChain}`);
+    if (internal.length === 0) elements.set(element("no-endpoint-services", ...key), noEndpointsVerdict);
+    else if (!usesMaps) elements.set(element("service-ips", ...key), `goto ${p.internalLocal ? localChain : clusterChain}`);
     else {
       const hash = hashFor(p.loadBalancing, false);
       const slots = slotsOf(internal, hash);
       elements.set(
         element("service-ips", ...key),
-        `goto ${hash ? hashChain("cluster-ip", hash, slots.length) : spreadChain(slots.length)}`,
+        `goto ${hash ? hashChain("cluster-ip", hash, slots.length) : randomChain(slots.length)}`,
       );
       addSlots("endpoints", key, slots);
     }
   }
   if (!external) return;
 
-  for (const ip of p.balancerIPs) elements.set(element("load-balancer-ips", ip), "");
-  if (p.balancerSources.length > 0) {
+  for (const ip of p.loadBalancerVIPs) elements.set(element("load-balancer-ips", ip), "");
+  if (p.loadBalancerSourceRanges.length > 0) {
     const firewallChain = `firewall-${id}`;
-    chains.set(firewallChain, [`${proto} saddr != ${setOf(p.balancerSources)} drop`]);
-    for (const ip of p.balancerIPs) elements.set(element("firewall-ips", ip, p.protocol, p.port), `goto ${firewallChain}`);
+    chains.set(firewallChain, [`${proto} saddr != ${setOf(p.loadBalancerSourceRanges)} drop`]);
+    for (const ip of p.loadBalancerVIPs) elements.set(element("firewall-ips", ip, p.protocol, p.port), `goto ${firewallChain}`);
   }
-  if (plainExternalHash && p.cluster.length > 0) {
-    const slots = slotsOf(p.cluster, plainExternalHash);
-    for (const ip of outerIPs) {
-      elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${hashChain("external-ip", plainExternalHash, slots.length)}`);
+  if (externalMapHash && p.cluster.length > 0) {
+    const slots = slotsOf(p.cluster, externalMapHash);
+    for (const ip of allExternalIPs) {
+      elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${hashChain("external-ip", externalMapHash, slots.length)}`);
       addSlots("endpoints", [ip, p.protocol, p.port], slots);
     }
     if (p.nodePort > 0) {
-      elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${hashChain("nodeport", plainExternalHash, slots.length)}`);
+      elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${hashChain("nodeport", externalMapHash, slots.length)}`);
       addSlots("nodeport-endpoints", [p.protocol, p.nodePort], slots);
     }
   } else if (p.cluster.length > 0 || (p.externalLocal && p.local.length > 0)) {
@@ -176,7 +177,7 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
     if (!p.externalLocal) rules.push("jump mark-for-masquerade", `goto ${clusterChain}`);
     else {
       if (p.cluster.length > 0) {
-        // From a pod or this node the client's address does not matter as it does from outside.
+        // externalTrafficPolicy Local does not apply to traffic from pods or from this node.
         const noHost = hostCidrs.map((cidr) => `${proto} saddr != ${cidr} `).join("");
         if (hasPods) rules.push(`${proto} saddr @pod-networks ${noHost}goto ${clusterChain}`);
         rules.push("fib saddr type local jump mark-for-masquerade", `fib saddr type local goto ${clusterChain}`);
@@ -184,11 +185,11 @@ function addPort(piece: Piece, p: ServicePort, { family, hasPods, hostCidrs = []
       if (p.local.length > 0) rules.push(`goto ${localChain}`);
     }
     chains.set(externalChain, rules);
-    for (const ip of outerIPs) elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${externalChain}`);
+    for (const ip of allExternalIPs) elements.set(element("service-ips", ip, p.protocol, p.port), `goto ${externalChain}`);
     if (p.nodePort > 0) elements.set(element("service-nodeports", p.protocol, p.nodePort), `goto ${externalChain}`);
   }
   if ((p.externalLocal ? p.local : p.cluster).length === 0) {
-    for (const ip of outerIPs) elements.set(element("no-endpoint-services", ip, p.protocol, p.port), none);
-    if (p.nodePort > 0) elements.set(element("no-endpoint-nodeports", p.protocol, p.nodePort), none);
+    for (const ip of allExternalIPs) elements.set(element("no-endpoint-services", ip, p.protocol, p.port), noEndpointsVerdict);
+    if (p.nodePort > 0) elements.set(element("no-endpoint-nodeports", p.protocol, p.nodePort), noEndpointsVerdict);
   }
 }

@@ -7,7 +7,7 @@ import { clusterIPsOf } from "../api/rules/services.ts";
 import { addressesOf } from "./family.ts";
 import { loadBalancingOf } from "./load-balancing.ts";
 import type { LoadBalancing } from "./settings.ts";
-import { nearest, type Place } from "./topology.ts";
+import { filterByHints, type LocalNode } from "./topology.ts";
 
 export interface Endpoint {
   ip: string;
@@ -27,10 +27,10 @@ export interface ServicePort {
   /** 0 for none. */
   nodePort: number;
   externalIPs: string[];
-  /** Addresses of load balancers that leave them in the packets. */
-  balancerIPs: string[];
-  /** Networks that may come to these; empty for all. */
-  balancerSources: string[];
+  /** The load balancer IPs with ipMode VIP. */
+  loadBalancerVIPs: string[];
+  /** The CIDRs that may reach the load balancer IPs. Empty allows all. */
+  loadBalancerSourceRanges: string[];
   /** Seconds that a client stays with its endpoint; undefined without affinity. */
   affinity: number | undefined;
   loadBalancing: LoadBalancing;
@@ -42,14 +42,14 @@ export interface ServicePort {
   local: Endpoint[];
 }
 
-/** Labels, of any value, that tell proxies to pass over a Service or a slice. */
-const leavingLabels = ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"];
-const isLeft = ({ metadata }: coreV1.Service | discoveryV1.EndpointSlice) =>
-  leavingLabels.some((label) => metadata.labels?.[label] !== undefined);
+/** A Service or slice with one of these labels, of any value, is not proxied. */
+const skipLabels = ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"];
+const isSkipped = ({ metadata }: coreV1.Service | discoveryV1.EndpointSlice) =>
+  skipLabels.some((label) => metadata.labels?.[label] !== undefined);
 
-/** Headless services, and those that are left to another proxy or to none, are not ours to serve. */
+/** False for headless and ExternalName Services, and for those of another proxy. */
 export function isProxied(service: coreV1.Service): boolean {
-  return clusterIPsOf(service.spec).length > 0 && service.spec?.type !== "ExternalName" && !isLeft(service);
+  return clusterIPsOf(service.spec).length > 0 && service.spec?.type !== "ExternalName" && !isSkipped(service);
 }
 
 interface Candidate extends Endpoint {
@@ -68,7 +68,7 @@ function candidates(
 ): Candidate[] {
   const found = new Map<string, Candidate>();
   for (const slice of slices) {
-    if (slice.addressType !== family || isLeft(slice)) continue;
+    if (slice.addressType !== family || isSkipped(slice)) continue;
     const port = (slice.ports ?? []).find((p) => (p.name ?? "") === portName && (p.protocol ?? "TCP") === protocol)?.port;
     if (!port) continue;
     for (const { addresses, conditions, nodeName, hints } of slice.endpoints ?? []) {
@@ -91,22 +91,27 @@ function usable(all: readonly Candidate[], choose = (ready: readonly Candidate[]
   return chosen.map(({ ip, port, local }) => ({ ip, port, local }));
 }
 
-/** Networks of a family that may come to a Service's load balancers; none where all may. */
-function sourcesOf({ loadBalancerSourceRanges = [] }: coreV1.ServiceSpec, family: Family, balancers: string[], place: Place): string[] {
+/** The loadBalancerSourceRanges of one family. Empty allows all. */
+function sourceRangesOf(
+  { loadBalancerSourceRanges = [] }: coreV1.ServiceSpec,
+  family: Family,
+  balancers: string[],
+  localNode: LocalNode,
+): string[] {
   const networks = loadBalancerSourceRanges.map((text) => parseNetwork(text.trim())).filter((n) => n.family === family);
   if (networks.length === 0 || networks.some((n) => n.prefix === 0)) return [];
-  const isNodeAllowed = (place.addresses ?? [])
+  const isNodeAllowed = (localNode.addresses ?? [])
     .flatMap((text) => parseAddress(text) ?? [])
     .some((a) => networks.some((n) => contains(n, a)));
-  // Where the node has the balancer's address itself, it comes to it from there.
+  // A node that holds a load balancer IP connects to it from that IP.
   return [...new Set([...networks.map(formatNetwork), ...(isNodeAllowed ? balancers : [])])];
 }
 
-/** The ports of a service at this place, for one family: none where the service has no address of it. */
+/** Returns no ports if the Service has no cluster IP of this family. */
 export function servicePorts(
   service: coreV1.Service,
   slices: readonly discoveryV1.EndpointSlice[],
-  place: Place,
+  localNode: LocalNode,
   family: Family,
   defaultLoadBalancing: LoadBalancing = "auto",
 ): ServicePort[] {
@@ -115,12 +120,12 @@ export function servicePorts(
   const clusterIPs = addressesOf(family, clusterIPsOf(spec));
   if (clusterIPs.length === 0) return [];
   const balancers = (status?.loadBalancer?.ingress ?? []).filter((i) => (i.ipMode ?? "VIP") === "VIP").map((i) => i.ip ?? "");
-  const balancerIPs = [...new Set(addressesOf(family, balancers))];
-  const externalIPs = [...new Set(addressesOf(family, spec.externalIPs ?? []))].filter((ip) => !balancerIPs.includes(ip));
+  const loadBalancerVIPs = [...new Set(addressesOf(family, balancers))];
+  const externalIPs = [...new Set(addressesOf(family, spec.externalIPs ?? []))].filter((ip) => !loadBalancerVIPs.includes(ip));
   const sticky = spec.sessionAffinity === "ClientIP";
   return (spec.ports ?? []).map((p) => {
     const protocol = p.protocol ?? "TCP";
-    const all = candidates(slices, p.name ?? "", protocol, place.node, family);
+    const all = candidates(slices, p.name ?? "", protocol, localNode.node, family);
     return {
       namespace: metadata.namespace!,
       service: metadata.name!,
@@ -130,13 +135,13 @@ export function servicePorts(
       port: p.port,
       nodePort: p.nodePort ?? 0,
       externalIPs,
-      balancerIPs,
-      balancerSources: balancerIPs.length > 0 ? sourcesOf(spec, family, balancerIPs, place) : [],
+      loadBalancerVIPs,
+      loadBalancerSourceRanges: loadBalancerVIPs.length > 0 ? sourceRangesOf(spec, family, loadBalancerVIPs, localNode) : [],
       affinity: sticky ? (spec.sessionAffinityConfig?.clientIP?.timeoutSeconds ?? 10_800) : undefined,
       loadBalancing: loadBalancingOf(service, defaultLoadBalancing),
       internalLocal: spec.internalTrafficPolicy === "Local",
       externalLocal: spec.externalTrafficPolicy === "Local",
-      cluster: usable(all, (ready) => nearest(ready, place)),
+      cluster: usable(all, (ready) => filterByHints(ready, localNode)),
       local: usable(all.filter((e) => e.local)),
     };
   });

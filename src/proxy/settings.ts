@@ -1,4 +1,4 @@
-// What kube-proxy can be told, by upstream's names and with its defaults.
+// The options of kube-proxy, with upstream's names and defaults.
 import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
 import { choice, duration, list } from "../api/options/option.ts";
 import { parseNodePortAddresses } from "./node-port-addresses.ts";

@@ -2,25 +2,30 @@ import { expect, test } from "bun:test";
 import { describe } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { proxyOptions } from "./settings.ts";
-import { answerHealth, answerStatus, isLeaving } from "./status.ts";
+import { answerHealth, answerStatus, isNodeTerminating } from "./status.ts";
 
 const described = describe("kube-proxy", proxyOptions, { kubernetesVersion: "1.36" }, []);
-const status = { described, notReady: () => undefined as string | undefined, isLeaving: false, metrics: { text: () => "kubeproxy_x 1\n" } };
+const status = {
+  described,
+  notReady: () => undefined as string | undefined,
+  isNodeTerminating: false,
+  metrics: { text: () => "kubeproxy_x 1\n" },
+};
 const ask = async (answer: typeof answerStatus, path: string, changed: Partial<typeof status> = {}) => {
   const response = await answer({ ...status, ...changed }, new Request(`http://node${path}`));
   return [response.status, await response.text()] as const;
 };
 
-test("load balancers hear whether the node wants connections, and others whether the proxy works", async () => {
+test("/healthz reports whether the node is eligible, and /livez only whether the proxy is healthy", async () => {
   const [code, body] = await ask(answerHealth, "/healthz");
   expect(code).toBe(200);
   expect(JSON.parse(body)).toMatchObject({ healthy: true, nodeEligible: true, lastUpdated: expect.any(String) });
-  expect((await ask(answerHealth, "/healthz", { isLeaving: true }))[0]).toBe(503);
-  expect((await ask(answerHealth, "/livez", { isLeaving: true }))[0]).toBe(200);
+  expect((await ask(answerHealth, "/healthz", { isNodeTerminating: true }))[0]).toBe(503);
+  expect((await ask(answerHealth, "/livez", { isNodeTerminating: true }))[0]).toBe(200);
   expect((await ask(answerHealth, "/livez", { notReady: () => "no table" }))[0]).toBe(503);
 });
 
-test("the node's own programs hear of its mode and metrics, and nobody else does", async () => {
+test("the proxy mode and metrics are served only on the metrics address", async () => {
   expect(await ask(answerStatus, "/proxyMode")).toEqual([200, "nftables"]);
   expect(await ask(answerStatus, "/metrics")).toEqual([200, "kubeproxy_x 1\n"]);
   expect((await ask(answerStatus, "/flagz"))[1]).toContain("\nkubernetes-version=1.36\n");
@@ -28,9 +33,9 @@ test("the node's own programs hear of its mode and metrics, and nobody else does
   for (const path of ["/proxyMode", "/metrics", "/flagz"]) expect((await ask(answerHealth, path))[0]).toBe(404);
 });
 
-test("a node is about to go once it is being deleted, or the autoscaler has marked it", () => {
+test("a node is ineligible once it is being deleted or has the autoscaler's taint", () => {
   const node = (metadata: object, taints: { key: string }[] = []) => ({ metadata, spec: { taints } }) as coreV1.Node;
-  expect(isLeaving(node({}, [{ key: "other" }]))).toBe(false);
-  expect(isLeaving(node({ deletionTimestamp: "2026-01-01T00:00:00Z" }))).toBe(true);
-  expect(isLeaving(node({}, [{ key: "ToBeDeletedByClusterAutoscaler" }]))).toBe(true);
+  expect(isNodeTerminating(node({}, [{ key: "other" }]))).toBe(false);
+  expect(isNodeTerminating(node({ deletionTimestamp: "2026-01-01T00:00:00Z" }))).toBe(true);
+  expect(isNodeTerminating(node({}, [{ key: "ToBeDeletedByClusterAutoscaler" }]))).toBe(true);
 });

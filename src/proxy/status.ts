@@ -1,5 +1,4 @@
-// What the proxy tells of itself over HTTP, by upstream's paths: load balancers ask
-// whether to send to this node, and programs how it works.
+// kube-proxy's health and metrics endpoints, at upstream's paths.
 
 import { type Described, zPaths, zResponse } from "../api/features/z-pages.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
@@ -10,34 +9,34 @@ import { type MetricSource, scrapeResponse } from "../rpc/prometheus/scrape.ts";
 
 export interface Status {
   notReady(): string | undefined;
-  /** Whether the node is about to go, and wants no new connections. */
-  readonly isLeaving: boolean;
+  /** Whether the node is about to be deleted, and should get no new connections. */
+  readonly isNodeTerminating: boolean;
   readonly metrics: MetricSource;
   readonly described: Described;
 }
 
-/** The autoscaler's, on nodes that it is about to delete. */
-const LEAVING_TAINT = "ToBeDeletedByClusterAutoscaler";
-export const isLeaving = ({ metadata, spec }: coreV1.Node): boolean =>
-  metadata.deletionTimestamp !== undefined || (spec?.taints ?? []).some((t) => t.key === LEAVING_TAINT);
+/** The cluster autoscaler sets this on nodes that it is about to delete. */
+const TO_BE_DELETED_TAINT = "ToBeDeletedByClusterAutoscaler";
+export const isNodeTerminating = ({ metadata, spec }: coreV1.Node): boolean =>
+  metadata.deletionTimestamp !== undefined || (spec?.taints ?? []).some((t) => t.key === TO_BE_DELETED_TAINT);
 
 const plain = { "content-type": "text/plain; charset=utf-8" };
 
 function health(status: Status, isForBalancers: boolean): Response {
   const now = new Date().toISOString();
-  const healthy = status.notReady() === undefined && !(isForBalancers && status.isLeaving);
-  const body = { lastUpdated: now, currentTime: now, ...(isForBalancers ? { nodeEligible: !status.isLeaving } : {}), healthy };
+  const healthy = status.notReady() === undefined && !(isForBalancers && status.isNodeTerminating);
+  const body = { lastUpdated: now, currentTime: now, ...(isForBalancers ? { nodeEligible: !status.isNodeTerminating } : {}), healthy };
   return Response.json(body, { status: healthy ? 200 : 503 });
 }
 
-/** What anybody may ask. */
+/** Handles requests on the healthz address. */
 export function answerHealth(status: Status, { url }: Request): Response {
   const { pathname } = new URL(url);
   if (["/healthz", "/livez", "/readyz"].includes(pathname)) return health(status, pathname === "/healthz");
   return new Response("404 page not found\n", { status: 404, headers: plain });
 }
 
-/** The same, and what is for the node's own programs. */
+/** Handles requests on the metrics address, which also serves the health checks. */
 export function answerStatus(status: Status, request: Request): Response | Promise<Response> {
   const { pathname } = new URL(request.url);
   if (zPaths(status.described.gates).includes(pathname)) return zResponse(status.described, pathname, request.headers.get("accept"));
@@ -51,7 +50,7 @@ export interface StatusAddresses {
   status: readonly HostPort[];
 }
 
-/** Serves them but at addresses that another program has, such as another cluster's proxy. */
+/** Skips addresses that are in use, for example by another cluster's proxy. */
 export function serveStatus(proxy: Status, addresses: StatusAddresses, log: Logger): HttpServer[] {
   const serve = (address: HostPort, answer: typeof answerStatus) => {
     try {

@@ -15,7 +15,10 @@ const maglev = new Maglev();
 const options = { family: "IPv4" as const, podCidrs: ["10.244.0.0/16"], localhostNodePorts: true };
 const here = { node: "n1" };
 const makeTable = (few?: number) =>
-  new NftTable({ family: "ip", name: "t" }, proxyBase(options), { apart: true, ...(few === undefined ? {} : { few }) });
+  new NftTable({ family: "ip", name: "t" }, proxyBase(options), {
+    nonAtomic: true,
+    ...(few === undefined ? {} : { stagingThreshold: few }),
+  });
 const context = { family: options.family, hasPods: true, maglev };
 
 const change = fc.record({
@@ -48,14 +51,14 @@ function piece(c: Change) {
     internalTrafficPolicy: policy(c.internalLocal),
   });
   s.metadata.annotations = { [LOAD_BALANCING_ANNOTATION]: c.mode };
-  // All have the same, as balancers may that tell Services apart by their ports.
+  // All Services share one load balancer IP, on different ports.
   if (c.balancer) s.status = { loadBalancer: { ingress: [{ ip: "198.51.100.1" }] } };
   const backends = c.endpoints.map((n) => ({ ip: `10.244.0.${n}`, node: n >= c.remote ? "n2" : "n1" }));
   return servicePiece(servicePorts(s, [slice(c.name, backends, [{ name: "p", port: 8080, protocol: "TCP" }])], here, "IPv4"), context);
 }
 
 describe("the table", () => {
-  test("comes by its batches to the same as by making all anew, and never asks for what the kernel refuses", () => {
+  test("reaches the same state by incremental updates as by a full rebuild, with only valid operations", () => {
     fc.assert(
       fc.property(fc.array(fc.array(change, { maxLength: 3 }), { minLength: 1, maxLength: 8 }), (batches) => {
         const table = makeTable(0);
@@ -69,7 +72,7 @@ describe("the table", () => {
           const script = table.script();
           if (!script) continue;
           kernel.apply(script.text);
-          inSteps.carryOut(script);
+          inSteps.applyScript(script);
           expect(inSteps.state).toEqual(kernel.state);
           script.commit();
         }
@@ -108,7 +111,7 @@ describe("the table", () => {
     expect(lines.map((l) => l.split(" ").slice(0, 2).join(" "))).toEqual(["delete element", "add element", "add element", "add element"]);
   });
 
-  test("leads a client whose time at an endpoint is over to any of them", () => {
+  test("picks any endpoint for a client whose affinity has expired", () => {
     const sticky = service("s", {
       ...{ clusterIP: "10.96.0.1", ports: [{ port: 80 }], sessionAffinity: "ClientIP" },
       sessionAffinityConfig: { clientIP: { timeoutSeconds: 10 } },
@@ -130,7 +133,7 @@ describe("servicePorts", () => {
   const ports = [{ name: "p", port: 80, protocol: "TCP" as const }];
   const slices = (...b: Parameters<typeof slice>[1]) => [slice("s", b, [{ name: "p", port: 8080, protocol: "TCP" }])];
 
-  test("passes over headless services, external names and those of another proxy", () => {
+  test("skips headless and ExternalName Services, and those of another proxy", () => {
     expect(servicePorts(service("s", { clusterIP: "None", ports }), [], here, "IPv4")).toEqual([]);
     expect(servicePorts(service("s", { type: "ExternalName", externalName: "example.com", clusterIP: "" }), [], here, "IPv4")).toEqual([]);
     for (const label of ["service.kubernetes.io/service-proxy-name", "service.kubernetes.io/headless"]) {
@@ -155,7 +158,7 @@ describe("servicePorts", () => {
   });
 });
 
-test("networks of Services and of the machine come and go without a word about Services", () => {
+test("changes of Service CIDRs and host routes do not touch the Services' rules", () => {
   const kernel = new FakeNft();
   const table = makeTable();
   const apply = (serviceCidrs: string[], routed: string[]) => {
@@ -167,7 +170,7 @@ test("networks of Services and of the machine come and go without a word about S
     return { commands: script?.text.trimEnd().split("\n").length ?? 0, service: of("service-networks"), routed: of("routed-networks") };
   };
   expect(apply(["10.96.0.0/16", "fd00::/112"], [])).toMatchObject({ service: ["10.96.0.0/16"], routed: [] });
-  // A set of intervals takes none that holds another.
+  // An interval set rejects overlapping CIDRs.
   const wider = apply(["10.96.0.0/16", "10.96.0.0/12", "10.200.0.0/24"], ["10.100.1.0/24", "10.100.0.0/16"]);
   expect(wider).toEqual({ commands: 3, service: ["10.96.0.0/12", "10.200.0.0/24"], routed: ["10.100.0.0/16"] });
   expect(apply(["10.96.0.0/12", "10.200.0.0/24"], ["10.100.0.0/16"]).commands).toBe(0);
@@ -176,8 +179,8 @@ test("networks of Services and of the machine come and go without a word about S
 describe("hints of EndpointSlices", () => {
   const s = service("s", { clusterIP: "10.96.0.1", ports: [{ port: 80, protocol: "TCP" }] });
   type Hints = { nodes?: string[]; zones?: string[]; ready?: boolean };
-  /** The last numbers of the addresses that a node of zone "a" sends to, of endpoints 1, 2, … with these hints. */
-  const chosen = (place: { node: string; zone?: string }, ...hinted: Hints[]) => {
+  /** Gives endpoints 1, 2, … these hints, and returns the numbers of those that the node uses. */
+  const chosen = (localNode: { node: string; zone?: string }, ...hinted: Hints[]) => {
     const made = slice(
       "s",
       hinted.map(({ ready = true }, i) => ({ ip: `10.244.0.${i + 1}`, ready })),
@@ -188,7 +191,7 @@ describe("hints of EndpointSlices", () => {
       const named = (names: string[]) => names.map((name) => ({ name }));
       e.hints = { ...(nodes ? { forNodes: named(nodes) } : {}), ...(zones ? { forZones: named(zones) } : {}) };
     });
-    return servicePorts(s, [made], place, "IPv4")[0]!.cluster.map((e) => Number(e.ip.split(".")[3]));
+    return servicePorts(s, [made], localNode, "IPv4")[0]!.cluster.map((e) => Number(e.ip.split(".")[3]));
   };
 
   test("lead to this node's endpoints, else to its zone's, else to all", () => {
@@ -202,10 +205,10 @@ describe("hints of EndpointSlices", () => {
   });
 
   test("are not followed while an endpoint that is ready has none", () => {
-    const place = { node: "n1", zone: "a" };
-    expect(chosen(place, { nodes: ["n1"] }, {})).toEqual([1, 2]);
-    expect(chosen(place, { nodes: ["n1"] }, { ready: false })).toEqual([1]);
-    expect(chosen(place, { nodes: ["n1"], zones: ["a"] }, { zones: ["a"] }, { zones: ["b"] })).toEqual([1, 2]);
+    const localNode = { node: "n1", zone: "a" };
+    expect(chosen(localNode, { nodes: ["n1"] }, {})).toEqual([1, 2]);
+    expect(chosen(localNode, { nodes: ["n1"] }, { ready: false })).toEqual([1]);
+    expect(chosen(localNode, { nodes: ["n1"], zones: ["a"] }, { zones: ["a"] }, { zones: ["b"] })).toEqual([1, 2]);
   });
 });
 
@@ -222,22 +225,22 @@ describe("load balancers", () => {
     }) as coreV1.Service;
   const portOf = (s: coreV1.Service, addresses: string[] = []) => servicePorts(s, [], { node: "n1", addresses }, "IPv4")[0]!;
 
-  test("let in who is in their source ranges, of either family, and everybody where one holds all", () => {
+  test("allow their source ranges of either family, and everyone if a range is /0", () => {
     const ip = [{ ip: "198.51.100.1" }];
-    expect(portOf(balanced([], ip)).balancerSources).toEqual([]);
-    expect(portOf(balanced([" 10.1.2.0/28", "fd00::/8"], ip)).balancerSources).toEqual(["10.1.2.0/28"]);
-    expect(portOf(balanced(["10.1.2.0/28", "0.0.0.0/0"], ip)).balancerSources).toEqual([]);
-    // A node that has the address itself comes from it.
-    expect(portOf(balanced(["10.1.2.0/28"], ip), ["10.1.2.3"]).balancerSources).toEqual(["10.1.2.0/28", "198.51.100.1"]);
+    expect(portOf(balanced([], ip)).loadBalancerSourceRanges).toEqual([]);
+    expect(portOf(balanced([" 10.1.2.0/28", "fd00::/8"], ip)).loadBalancerSourceRanges).toEqual(["10.1.2.0/28"]);
+    expect(portOf(balanced(["10.1.2.0/28", "0.0.0.0/0"], ip)).loadBalancerSourceRanges).toEqual([]);
+    // A node that holds the load balancer IP connects from it.
+    expect(portOf(balanced(["10.1.2.0/28"], ip), ["10.1.2.3"]).loadBalancerSourceRanges).toEqual(["10.1.2.0/28", "198.51.100.1"]);
   });
 
-  test("that hand packets on under another address are none of the proxy's", () => {
+  test("with ipMode Proxy are not intercepted", () => {
     const s = balanced([], [{ ip: "198.51.100.1", ipMode: "Proxy" }, { ip: "198.51.100.2", ipMode: "VIP" }, { hostname: "lb.example" }]);
-    expect(portOf(s).balancerIPs).toEqual(["198.51.100.2"]);
+    expect(portOf(s).loadBalancerVIPs).toEqual(["198.51.100.2"]);
   });
 });
 
-test("networks of pods may lie in each other, as those of a pool in the cluster's", () => {
+test("pod CIDRs may overlap, as an IP pool and the cluster CIDR do", () => {
   const { sets } = proxyBase({ ...options, podCidrs: ["10.244.0.0/16", "10.244.3.0/24", "100.64.0.0/24"] });
   expect(sets!["pod-networks"]).toContain("elements = { 10.244.0.0/16, 100.64.0.0/24 }");
 });

@@ -1,17 +1,17 @@
-// What the proxy's table in nftables has whatever services there are. A core.
+// The base of the proxy's nftables table: the sets, maps and chains that do not depend on Services.
 import { type Family, formatNetwork, overlaps, parseNetwork } from "../api/rules/ip.ts";
 import type { NftBase, NftPiece } from "../network/table.ts";
-import { words } from "./family.ts";
+import { familySyntax } from "./family.ts";
 import { hashes, slotCount, slotExpression } from "./load-balancing.ts";
-import { hashChain, MOST_SPREAD, spreadChain } from "./rules.ts";
+import { hashChain, MAX_MAP_ENDPOINTS, randomChain } from "./rules.ts";
 
-/** Networks are all of the family. */
+/** All CIDRs must be of `family`. */
 export interface TableOptions {
   family: Family;
   podCidrs: readonly string[];
-  /** Those whose packets to the outside get this host's address; all pods' where it is absent. */
+  /** The CIDRs whose egress is masqueraded. Default: `podCidrs`. */
   outgoing?: readonly string[];
-  /** Those of `podCidrs` that have other nodes. */
+  /** The entries of `podCidrs` that hold worker nodes. */
   hostCidrs?: readonly string[];
   /** Serve NodePorts on 127.0.0.0/8 too, which needs net.ipv4.conf.all.route_localnet. IPv6 has no such setting, and does without. */
   localhostNodePorts: boolean;
@@ -32,39 +32,39 @@ export function needsChainPerService(version: string): boolean {
   return major === 0 || (major === 1 && minor === 0 && patch! < 6);
 }
 
-/** kube-proxy's bit of the packet mark: to be masqueraded. */
-const MARK = "0x4000";
+/** The packet mark that requests masquerading, as in upstream's kube-proxy. */
+const MASQUERADE_MARK = "0x4000";
 
 export interface ServiceNetworks {
-  /** Of service addresses: what no service has of them is refused, and never leaves the node. */
+  /** Traffic to unallocated addresses in these CIDRs is rejected, and never leaves the node. */
   serviceCidrs: readonly string[];
-  /** Those that the machine reaches by a route of its own: what is not a service's there goes its way. */
+  /** CIDRs for which the host has its own route. Their unallocated addresses are routed normally. */
   routed: readonly string[];
 }
 
-/** Those of a family that no other holds, as sets of intervals need it. */
-function outermost(family: Family, list: readonly string[]): string[] {
+/** The CIDRs of one family that no other contains, because interval sets reject overlaps. */
+function withoutOverlaps(family: Family, list: readonly string[]): string[] {
   const networks = [...new Set(list)].map(parseNetwork).filter((n) => n.family === family);
   return networks.filter((n) => !networks.some((o) => o !== n && o.prefix < n.prefix && overlaps(o, n))).map(formatNetwork);
 }
 
-/** What the table has of networks, which come and go while it is there. */
+/** The set elements for the Service CIDRs and host routes. */
 export function networksPiece(family: Family, { serviceCidrs, routed }: ServiceNetworks): NftPiece {
   const elements = new Map<string, string>();
-  for (const network of outermost(family, serviceCidrs)) elements.set(`service-networks ${network}`, "");
-  for (const network of outermost(family, routed)) elements.set(`routed-networks ${network}`, "");
+  for (const network of withoutOverlaps(family, serviceCidrs)) elements.set(`service-networks ${network}`, "");
+  for (const network of withoutOverlaps(family, routed)) elements.set(`routed-networks ${network}`, "");
   return { elements };
 }
 
 /** The networks whose addresses serve NodePorts, in a table that limits them. */
 export const nodePortsPiece = (family: Family, networks: readonly string[]): NftPiece => ({
-  elements: new Map(outermost(family, networks).map((network) => [`nodeport-networks ${network}`, ""])),
+  elements: new Map(withoutOverlaps(family, networks).map((network) => [`nodeport-networks ${network}`, ""])),
 });
 
 /** The chains that all Services with a Maglev table share. The tables themselves are elements of the endpoint maps. */
 function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
   return hashes.flatMap((hash) =>
-    [...new Set(Array.from({ length: MOST_SPREAD }, (_, i) => slotCount(hash, i + 1)))].flatMap((slots) => {
+    [...new Set(Array.from({ length: MAX_MAP_ENDPOINTS }, (_, i) => slotCount(hash, i + 1)))].flatMap((slots) => {
       const key = `meta l4proto . th dport . ${slotExpression(ip, hash, slots)}`;
       const byAddress = `dnat ${ip} addr . port to ${ip} daddr . ${key} map @endpoints`;
       const byPort = `dnat ${ip} addr . port to ${key} map @nodeport-endpoints`;
@@ -79,9 +79,9 @@ function hashChains(ip: "ip" | "ip6"): NftBase["chains"] {
 
 export function proxyBase(options: TableOptions): NftBase {
   const { family, podCidrs, outgoing = podCidrs, localhostNodePorts, limitsNodePorts, chainPerService } = options;
-  const { ip, address, loopback, direct, unreachable } = words[family];
+  const { ip, address, loopback, noMasquerade, unreachable } = familySyntax[family];
   const onLoopback = localhostNodePorts && family === "IPv4";
-  const pods = outermost(family, podCidrs);
+  const pods = withoutOverlaps(family, podCidrs);
   const translated = `{ ${outgoing.join(", ")} }`;
   const endpointKey = `${ip} daddr . meta l4proto . th dport . numgen random mod`;
   const endpointMaps = {
@@ -93,7 +93,7 @@ export function proxyBase(options: TableOptions): NftBase {
   return {
     sets: {
       "cluster-ips": `{ type ${address}; }`,
-      // Each endpoint with itself, as which a pod comes that reaches itself through a Service.
+      // Pairs each endpoint with itself, to match a pod that reaches itself through a Service.
       hairpins: `{ type ${address} . ${address}; }`,
       ...(pods.length > 0 ? { "pod-networks": `{ type ${address}; flags interval; elements = { ${pods.join(", ")} }; }` } : {}),
       ...(limitsNodePorts ? { "nodeport-networks": `{ type ${address}; flags interval; }` } : {}),
@@ -110,14 +110,14 @@ export function proxyBase(options: TableOptions): NftBase {
       "no-endpoint-nodeports": "{ type inet_proto . inet_service : verdict; }",
     },
     chains: [
-      { name: "mark-for-masquerade", rules: [`meta mark set meta mark or ${MARK}`] },
-      // The kernel sends only so many ICMP messages a second, and a client that gets none waits.
-      // By address, protocol, port and a number below that of the endpoints.
-      ...Array.from({ length: chainPerService ? 0 : MOST_SPREAD }, (_, i) => ({
-        name: spreadChain(i + 1),
+      { name: "mark-for-masquerade", rules: [`meta mark set meta mark or ${MASQUERADE_MARK}`] },
+      // The endpoints map is keyed by address, protocol, port and endpoint index.
+      ...Array.from({ length: chainPerService ? 0 : MAX_MAP_ENDPOINTS }, (_, i) => ({
+        name: randomChain(i + 1),
         rules: [`dnat ${ip} addr . port to ${endpointKey} ${i + 1} map @endpoints`],
       })),
       ...(chainPerService ? [] : hashChains(ip)),
+      // The kernel rate-limits ICMP errors, so TCP gets a reset instead.
       { name: "reject-chain", rules: ["meta l4proto tcp reject with tcp reset", "reject"] },
       {
         name: "services",
@@ -134,11 +134,11 @@ export function proxyBase(options: TableOptions): NftBase {
         name: "nat-postrouting",
         hook: "nat hook postrouting priority srcnat",
         rules: [
-          `meta mark & ${MARK} == ${MARK} meta mark set meta mark xor ${MARK} masquerade fully-random`,
+          `meta mark & ${MASQUERADE_MARK} == ${MASQUERADE_MARK} meta mark set meta mark xor ${MASQUERADE_MARK} masquerade fully-random`,
           `ct status dnat ${ip} saddr . ${ip} daddr @hairpins masquerade fully-random`,
-          // The CNI plugin leaves to us what pods send out of the pod network.
+          // The CNI plugin leaves the masquerading of pod egress to the proxy.
           ...(outgoing.length > 0
-            ? [`${ip} saddr ${translated} ${ip} daddr != @pod-networks ${ip} daddr != ${direct} masquerade fully-random`]
+            ? [`${ip} saddr ${translated} ${ip} daddr != @pod-networks ${ip} daddr != ${noMasquerade} masquerade fully-random`]
             : []),
         ],
       },
@@ -147,12 +147,12 @@ export function proxyBase(options: TableOptions): NftBase {
         rules: [
           `${ip} daddr . meta l4proto . th dport vmap @no-endpoint-services`,
           `${ip} daddr @cluster-ips goto reject-chain`,
-          // Elsewhere such an address may be the machine's own, with ports that are no Service's.
+          // Outside the Service CIDRs, a load balancer IP may be the host's own, with other ports in use.
           `${ip} daddr @service-networks ${ip} daddr @load-balancer-ips goto reject-chain`,
           `${ip} daddr != @routed-networks ${ip} daddr @service-networks reject with ${unreachable}`,
         ],
       },
-      // While packets still say where they were sent to. Those of a connection that was let in have nothing to look up.
+      // Source ranges are checked before DNAT, and only for new connections.
       { name: "firewall", rules: [`ct state new ${ip} daddr . meta l4proto . th dport vmap @firewall-ips`] },
       { name: "firewall-prerouting", hook: "filter hook prerouting priority dstnat - 10", rules: ["jump firewall"] },
       { name: "firewall-output", hook: "filter hook output priority -110", rules: ["jump firewall"] },
@@ -163,7 +163,7 @@ export function proxyBase(options: TableOptions): NftBase {
       },
       { name: "filter-forward", hook: "filter hook forward priority filter", rules: ["ct state new jump unserved"] },
       { name: "filter-output", hook: "filter hook output priority filter", rules: ["ct state new jump unserved"] },
-      // What route_localnet would let in: loopback's addresses from another machine (CVE-2020-8558).
+      // route_localnet would let other machines reach loopback addresses (CVE-2020-8558).
       ...(onLoopback
         ? [{ name: "loopback-guard", hook: "filter hook prerouting priority raw", rules: [`iif != lo ${ip} daddr ${loopback} drop`] }]
         : []),

@@ -35,7 +35,7 @@ export function slice(serviceName: string, backends: Backend[], ports: discovery
   };
 }
 
-/** Runs a command; throws with what it said when it fails. */
+/** Runs a command, and throws with its output if it fails. */
 export async function sh(...command: string[]): Promise<string> {
   const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
   const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
@@ -44,10 +44,9 @@ export async function sh(...command: string[]): Promise<string> {
 }
 
 /**
- * A node and pods, each a network namespace: pods hang on the node's bridge as
- * 10.99.0.2, .3, …, the node itself is 10.99.0.1 there and 10.98.0.1 towards
- * `outside` (10.98.0.2). All have addresses of IPv6 as well: fd99:: in place of
- * 10.99.0., and fd98:: in place of 10.98.0.
+ * A node and its pods, each in a network namespace. The pods are 10.99.0.2, .3, … on the node's bridge (10.99.0.1). The
+ * node is 10.98.0.1 on the link to `outside` (10.98.0.2). For IPv6, fd99:: replaces 10.99.0., and fd98:: replaces
+ * 10.98.0.
  */
 export class TestNode implements AsyncDisposable {
   readonly name = `kbpx-${randomBytes(3).toString("hex")}`;
@@ -55,7 +54,7 @@ export class TestNode implements AsyncDisposable {
   readonly podCidr = "10.99.0.0/24";
   readonly ipv6 = "fd98::1";
   readonly podCidrV6 = "fd99::/64";
-  readonly #spaces: string[] = [];
+  readonly #namespaces: string[] = [];
   readonly #children: Bun.Subprocess[] = [];
 
   static async make(pods: number): Promise<TestNode> {
@@ -69,7 +68,7 @@ export class TestNode implements AsyncDisposable {
     return node;
   }
 
-  space(pod: number | "node" | "outside"): string {
+  netns(pod: number | "node" | "outside"): string {
     return pod === "node" ? this.name : `${this.name}-${pod}`;
   }
   podIP(pod: number): string {
@@ -79,7 +78,7 @@ export class TestNode implements AsyncDisposable {
     return `fd99::${pod + 2}`;
   }
   prefix(where: number | "node" | "outside"): string[] {
-    return ["ip", "netns", "exec", this.space(where)];
+    return ["ip", "netns", "exec", this.netns(where)];
   }
   in(where: number | "node" | "outside", ...command: string[]): Promise<string> {
     return sh(...this.prefix(where), ...command);
@@ -102,13 +101,13 @@ export class TestNode implements AsyncDisposable {
     await child.stdout.getReader().read();
   }
 
-  /** The answer over TCP: "name client-address"; throws when there is none within so many seconds. */
+  /** Returns the HTTP response "name client-address". Throws after `seconds`. */
   get(where: number | "node" | "outside", address: string, seconds = 20): Promise<string> {
     return this.in(where, "curl", "-sS", "--max-time", String(seconds), `http://${address}/`);
   }
 
   /** The answer over UDP. */
-  ask(where: number | "node" | "outside", ip: string, port: number, options: { from?: number } = {}): Promise<string> {
+  queryUdp(where: number | "node" | "outside", ip: string, port: number, options: { from?: number } = {}): Promise<string> {
     const code = `
       const s = await Bun.udpSocket({ port: ${options.from ?? 0}, hostname: "${ip.includes(":") ? "::" : "0.0.0.0"}", socket: { data(_, d) { console.log(d.toString()); process.exit(0); } } });
       s.send("?", ${port}, "${ip}");
@@ -117,26 +116,26 @@ export class TestNode implements AsyncDisposable {
   }
 
   async #setUp(pods: number): Promise<void> {
-    const add = async (space: string) => {
-      await sh("ip", "netns", "add", space);
-      this.#spaces.push(space);
-      await sh("ip", "-n", space, "link", "set", "lo", "up");
+    const add = async (netns: string) => {
+      await sh("ip", "netns", "add", netns);
+      this.#namespaces.push(netns);
+      await sh("ip", "-n", netns, "link", "set", "lo", "up");
     };
-    await add(this.space("node"));
+    await add(this.netns("node"));
     await sh("ip", "-n", this.name, "link", "add", "cni0", "type", "bridge");
     await sh("ip", "-n", this.name, "addr", "add", "10.99.0.1/24", "dev", "cni0");
     await sh("ip", "-n", this.name, "addr", "add", "fd99::1/64", "dev", "cni0", "nodad");
     await sh("ip", "-n", this.name, "link", "set", "cni0", "up");
     for (let i = 0; i < pods; i++) {
-      await add(this.space(i));
-      await this.#wire(this.space(i), `p${i}`, [`${this.podIP(i)}/24`, `${this.podIPv6(i)}/64`], ["10.99.0.1", "fd99::1"], async () => {
+      await add(this.netns(i));
+      await this.#wire(this.netns(i), `p${i}`, [`${this.podIP(i)}/24`, `${this.podIPv6(i)}/64`], ["10.99.0.1", "fd99::1"], async () => {
         // As the bridge CNI plugin does with hairpinMode: a pod may reach itself through its service.
         await sh("ip", "-n", this.name, "link", "set", `p${i}`, "master", "cni0");
         await sh("ip", "-n", this.name, "link", "set", `p${i}`, "type", "bridge_slave", "hairpin", "on");
       });
     }
-    await add(this.space("outside"));
-    await this.#wire(this.space("outside"), "up0", ["10.98.0.2/24", "fd98::2/64"], [this.ip, this.ipv6], async () => {
+    await add(this.netns("outside"));
+    await this.#wire(this.netns("outside"), "up0", ["10.98.0.2/24", "fd98::2/64"], [this.ip, this.ipv6], async () => {
       await sh("ip", "-n", this.name, "addr", "add", `${this.ip}/24`, "dev", "up0");
       await sh("ip", "-n", this.name, "addr", "add", `${this.ipv6}/64`, "dev", "up0", "nodad");
     });
@@ -148,19 +147,19 @@ export class TestNode implements AsyncDisposable {
     this.sysctl("net/bridge/bridge-nf-call-ip6tables", "1");
   }
 
-  async #wire(space: string, device: string, addresses: string[], gateways: string[], attach: () => Promise<void>): Promise<void> {
-    await sh("ip", "link", "add", device, "netns", this.name, "type", "veth", "peer", "name", "eth0", "netns", space);
+  async #wire(netns: string, device: string, addresses: string[], gateways: string[], attach: () => Promise<void>): Promise<void> {
+    await sh("ip", "link", "add", device, "netns", this.name, "type", "veth", "peer", "name", "eth0", "netns", netns);
     await attach();
     await sh("ip", "-n", this.name, "link", "set", device, "up");
     for (const address of addresses)
-      await sh("ip", "-n", space, "addr", "add", address, "dev", "eth0", ...(address.includes(":") ? ["nodad"] : []));
-    await sh("ip", "-n", space, "link", "set", "eth0", "up");
-    for (const gateway of gateways) await sh("ip", "-n", space, "route", "add", "default", "via", gateway);
+      await sh("ip", "-n", netns, "addr", "add", address, "dev", "eth0", ...(address.includes(":") ? ["nodad"] : []));
+    await sh("ip", "-n", netns, "link", "set", "eth0", "up");
+    for (const gateway of gateways) await sh("ip", "-n", netns, "route", "add", "default", "via", gateway);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const child of this.#children) child.kill("SIGKILL");
     await Promise.all(this.#children.map((c) => c.exited));
-    for (const space of this.#spaces) Bun.spawnSync(["ip", "netns", "del", space]);
+    for (const netns of this.#namespaces) Bun.spawnSync(["ip", "netns", "del", netns]);
   }
 }

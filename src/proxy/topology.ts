@@ -1,13 +1,11 @@
-// Which endpoints a node's clients are sent to: those that EndpointSlices hint at
-// (k8s.io/kubernetes/pkg/proxy/topology.go). A core.
+// Filters endpoints by their topology hints (k8s.io/kubernetes/pkg/proxy/topology.go).
 import type * as discoveryV1 from "../api/gen/discovery/v1.ts";
 
-/** Where a proxy runs. */
-export interface Place {
+/** The node on which the proxy runs. */
+export interface LocalNode {
   node: string;
   /** Undefined while the node has no label for it. */
   zone?: string | undefined;
-  /** The node's own. */
   addresses?: readonly string[];
 }
 
@@ -16,10 +14,10 @@ interface Hinted {
 }
 
 /**
- * Of endpoints that are ready: those for this node, else those for its zone, else
- * all. One without a hint of a kind means that the hints of this kind are not to be followed.
+ * Returns the endpoints that are hinted for this node, else those for its zone, else all. A kind of hint is used only
+ * if every endpoint has one.
  */
-export function nearest<E extends Hinted>(ready: readonly E[], { node, zone }: Place): readonly E[] {
+export function filterByHints<E extends Hinted>(ready: readonly E[], { node, zone }: LocalNode): readonly E[] {
   const isFor = (list: readonly { name: string }[] | undefined, name: string | undefined) => list?.some((l) => l.name === name) ?? false;
   if (ready.every((e) => e.hints?.forNodes?.length)) {
     const here = ready.filter((e) => isFor(e.hints?.forNodes, node));

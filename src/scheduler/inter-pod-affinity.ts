@@ -1,6 +1,6 @@
 // The InterPodAffinity plugin: filters and scores nodes by pod affinity and anti-affinity.
 
-import { TERM_APART, TERM_LIKES, TERM_NEAR } from "../../wasm/scheduler/layout.ts";
+import { TERM_AFFINITY, TERM_ANTI_AFFINITY, TERM_PREFERRED } from "../../wasm/scheduler/layout.ts";
 import type { Labels } from "../api/rules/selectors.ts";
 import { type AffinityTerm, type ExistingPodTerm, termMatches } from "./affinity-terms.ts";
 import { type BatchTerm, termOf } from "./batch-terms.ts";
@@ -162,12 +162,12 @@ export function affinityTermsOfBatch(
   const mayBeFirst = requiredAffinity.every(matchesPod);
   if (filters) {
     const matching = requiredAffinity.length > 0 ? countMatching(requiredAffinity, context, true) : undefined;
-    terms.push(...requiredAffinity.map((t) => term(TERM_NEAR, t.topologyKey, matching!, mayBeFirst)));
-    terms.push(...requiredAntiAffinity.map((t) => term(TERM_APART, t.topologyKey, countMatching([t], context), matchesPod(t))));
+    terms.push(...requiredAffinity.map((t) => term(TERM_AFFINITY, t.topologyKey, matching!, mayBeFirst)));
+    terms.push(...requiredAntiAffinity.map((t) => term(TERM_ANTI_AFFINITY, t.topologyKey, countMatching([t], context), matchesPod(t))));
     // The terms above already cover anti-affinity within the batch.
     for (const { existing, count } of pods.existing)
       if (existing.isRequiredAntiAffinity && matchesPod(existing.term))
-        terms.push(term(TERM_APART, existing.term.topologyKey, count, false));
+        terms.push(term(TERM_ANTI_AFFINITY, existing.term.topologyKey, count, false));
   }
   if (scores) {
     const { hardPodAffinityWeight, ignorePreferredTermsOfExistingPods } = info.profile;
@@ -176,13 +176,13 @@ export function affinityTermsOfBatch(
     const preferred = info.terms?.preferred ?? [];
     for (const [i, { count, topologyKey, weight, existing }] of [...preferences(info, context)].entries()) {
       if (existing) added.add(existing.key);
-      terms.push(term(TERM_LIKES, topologyKey, count, existing ? podHasTerm(existing) : matchesPod(preferred[i]!.term), weight));
+      terms.push(term(TERM_PREFERRED, topologyKey, count, existing ? podHasTerm(existing) : matchesPod(preferred[i]!.term), weight));
     }
     // Terms that no existing pod has take effect once the batch's first pod is placed.
     for (const existing of ignorePreferredTermsOfExistingPods && preferred.length === 0 ? [] : own) {
       const weight = existing.isRequiredAffinity ? hardPodAffinityWeight : existing.weight;
       if (weight !== 0 && !added.has(existing.key) && matchesPod(existing.term))
-        terms.push(term(TERM_LIKES, existing.term.topologyKey, new PodCount(), true, weight));
+        terms.push(term(TERM_PREFERRED, existing.term.topologyKey, new PodCount(), true, weight));
     }
   }
   return { terms, mayBeFirst };

@@ -105,9 +105,9 @@ function lay(rows: Row[], pods: Pod[], memory = newMemory()): { memory: WebAssem
     const logarithms = take((capacity + 4) * 8);
     for (let n = 0; n < capacity + 4; n++) f64[logarithms / 8 + n] = Math.log(n + 2);
     const words = terms.flatMap((t) => {
-      const isRow = t.kind === L.TERM_EVEN_ROWS;
+      const isRow = t.kind === L.TERM_SOFT_SPREAD_ROWS;
       const domains = Array.from({ length: capacity }, (_, i) => (isRow && t.domains[i]! >= 0 ? i : (t.domains[i] ?? -1)));
-      const marks = t.kind === L.TERM_EVEN ? SCRATCH + 1800 : 0;
+      const marks = t.kind === L.TERM_SOFT_SPREAD ? SCRATCH + 1800 : 0;
       const counts = put(t.counts, isRow ? Math.max(capacity, DOMAINS) : DOMAINS);
       const list = t.kind === L.TERM_SPREAD ? put(t.list) : marks;
       const at = put(domains);
@@ -178,7 +178,7 @@ const pod: fc.Arbitrary<Omit<Pod, "topology">> = fc.record({
   ignored: fc.constantFrom(0, 0, 0, L.VERDICT_TAINT, L.VERDICT_UNSCHEDULABLE | 2, 1 << L.VERDICT_MASK_SHIFT),
   weights: fc.oneof(fc.constant<number[]>([1, 1, 3, 2]), fc.array(fc.integer({ min: 0, max: 5 }), { minLength: 4, maxLength: 4 })),
 });
-const kinds = [L.TERM_SPREAD, L.TERM_NEAR, L.TERM_APART, L.TERM_LIKES, L.TERM_EVEN, L.TERM_EVEN_ROWS];
+const kinds = [L.TERM_SPREAD, L.TERM_AFFINITY, L.TERM_ANTI_AFFINITY, L.TERM_PREFERRED, L.TERM_SOFT_SPREAD, L.TERM_SOFT_SPREAD_ROWS];
 const term = fc.record({
   kind: fc.constantFrom(...kinds),
   domains: fc.array(fc.integer({ min: -1, max: DOMAINS - 1 }), { minLength: 40, maxLength: 40 }),

@@ -1,6 +1,6 @@
 // The PodTopologySpread plugin: filters and scores nodes by how evenly matching pods are spread over domains.
 
-import { TERM_EVEN, TERM_EVEN_ROWS, TERM_SPREAD } from "../../wasm/scheduler/layout.ts";
+import { TERM_SOFT_SPREAD, TERM_SOFT_SPREAD_ROWS, TERM_SPREAD } from "../../wasm/scheduler/layout.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
 import { labelMatcher } from "../api/rules/label-matcher.ts";
 import { matchesRequired, requiredKey } from "../api/rules/node-affinity.ts";
@@ -163,13 +163,13 @@ export function spreadTerms(
     }),
     ...soft.map((c): BatchTerm => {
       const { count, scope, isOne: matchesSelf, all } = counted(c, softKeys);
-      const term = termOf(TERM_EVEN, all, count.in(scope), matchesSelf, c.maxSkew - 1);
+      const term = termOf(TERM_SOFT_SPREAD, all, count.in(scope), matchesSelf, c.maxSkew - 1);
       if (c.topologyKey !== HOST) return { ...term, adds: matchesSelf ? scope.domainOf : undefined };
       const rows = all.domainOf.length;
       const counts = new Int32Array(rows);
       counts.set(count.perNode.subarray(0, rows));
       const domainOf = all.domainOf.map((domain, row) => (domain < 0 ? -1 : row));
-      return { ...term, kind: TERM_EVEN_ROWS, domains: domainOf, counts, adds: matchesSelf ? domainOf : undefined, size: rows };
+      return { ...term, kind: TERM_SOFT_SPREAD_ROWS, domains: domainOf, counts, adds: matchesSelf ? domainOf : undefined, size: rows };
     }),
   ];
 }

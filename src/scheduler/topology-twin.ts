@@ -53,12 +53,12 @@ export class TopologyTwin {
 
   /** Whether the row passes the affinity and spread filters. */
   allows(row: number): boolean {
-    const required = this.#of(L.TERM_NEAR);
+    const required = this.#of(L.TERM_AFFINITY);
     const alone = required.every((t) => Array.from({ length: t.size }, (_, d) => t.count(d)).every((n) => n === 0));
     const first = this.word(L.TOPOLOGY_MAY_BE_FIRST) !== 0 && alone;
     return (
       required.every((t) => t.domainOf(row) >= 0 && (first || t.count(t.domainOf(row)) > 0)) &&
-      this.#of(L.TERM_APART).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&
+      this.#of(L.TERM_ANTI_AFFINITY).every((t) => t.domainOf(row) < 0 || t.count(t.domainOf(row)) === 0) &&
       this.#of(L.TERM_SPREAD).every((t) => {
         const min = t.list.length === 0 ? 0 : Math.min(...t.list.map(t.count));
         return t.domainOf(row) >= 0 && t.count(t.domainOf(row)) - min <= t.value;
@@ -73,18 +73,18 @@ export class TopologyTwin {
   }
 
   #affinityScores(rows: readonly number[]): number[] {
-    const terms = this.#of(L.TERM_LIKES);
+    const terms = this.#of(L.TERM_PREFERRED);
     const sums = rows.map((row) => terms.reduce((sum, t) => sum + (t.domainOf(row) < 0 ? 0 : t.value * t.count(t.domainOf(row))), 0));
     const [min, max] = [Math.min(...sums), Math.max(...sums)];
     return sums.map((sum) => (max > min ? Math.floor(100 * ((sum - min) / (max - min))) : 0));
   }
 
   #spreadScores(rows: readonly number[]): number[] {
-    const terms = this.#of(L.TERM_EVEN, L.TERM_EVEN_ROWS);
+    const terms = this.#of(L.TERM_SOFT_SPREAD, L.TERM_SOFT_SPREAD_ROWS);
     const isComplete = (row: number) => this.word(L.TOPOLOGY_NEEDS_ALL) === 0 || terms.every((t) => t.domainOf(row) >= 0);
     const complete = rows.filter(isComplete);
     const weights = terms.map((t) =>
-      Math.log((t.kind === L.TERM_EVEN_ROWS ? complete.length : new Set(complete.map(t.domainOf)).size) + 2),
+      Math.log((t.kind === L.TERM_SOFT_SPREAD_ROWS ? complete.length : new Set(complete.map(t.domainOf)).size) + 2),
     );
     const sumOf = (row: number) =>
       Math.round(terms.reduce((sum, t, i) => sum + (t.domainOf(row) < 0 ? 0 : t.count(t.domainOf(row)) * weights[i]! + t.value), 0));

@@ -32,7 +32,7 @@ export function writeTopology({ terms, mayBeFirst, needsAll, weights }: BatchTop
     return at;
   };
   const words = terms.flatMap((t) => {
-    const list = t.kind === L.TERM_EVEN ? columns.allocate((t.size + 1) * 4) : put(t.list ?? []);
+    const list = t.kind === L.TERM_SOFT_SPREAD ? columns.allocate((t.size + 1) * 4) : put(t.list ?? []);
     return [t.kind, byRow(t.domains), put(t.counts), t.adds ? byRow(t.adds) : 0, t.value, list, t.list?.length ?? 0, t.size];
   });
   const logs = logarithmsFor(rows);

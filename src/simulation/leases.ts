@@ -1,4 +1,4 @@
-// The signs of life of simulated nodes: a Lease each, as kubelets keep it.
+// Renews the Lease of each simulated node, as its kubelet would.
 import type * as coordination from "../api/gen/coordination/v1.ts";
 import type * as core from "../api/gen/core/v1.ts";
 import { microTimestamp } from "../api/rules/time.ts";
@@ -10,10 +10,10 @@ import type { Logger } from "../platform/log.ts";
 import { inParallel } from "./parallel.ts";
 
 const NAMESPACE = "kube-node-lease";
-/** Milliseconds between looks at which are due. */
+/** Milliseconds between checks for due renewals. */
 const TICK = 1000;
-/** Of a lease's duration, when it is renewed: a kubelet does so after a quarter, which thousands of nodes needn't. */
-const PART = 0.6;
+/** A Lease is renewed after this fraction of its duration. A kubelet's quarter would be needless load with thousands of nodes. */
+const RENEW_FRACTION = 0.6;
 
 export class NodeLeases {
   readonly #api: ApiTransport;
@@ -28,7 +28,7 @@ export class NodeLeases {
   #started = false;
   #stopped = false;
 
-  /** `duration`: milliseconds that a lease holds. */
+  /** `duration` is the Lease's, in milliseconds. */
   constructor(api: ApiTransport, duration: number, clock: Clock, log: Logger) {
     this.#api = api;
     this.#duration = duration;
@@ -36,15 +36,15 @@ export class NodeLeases {
     this.#log = log;
   }
 
-  /** Returns whether the node is news. */
-  keep({ metadata }: core.Node): boolean {
+  /** Returns whether the node is new. */
+  add({ metadata }: core.Node): boolean {
     const known = this.#nodes.get(metadata.name!);
     if (known?.uid === metadata.uid) return false;
     this.#nodes.set(metadata.name!, { uid: metadata.uid!, due: 0 });
     this.#wake();
     return true;
   }
-  drop(node: string): void {
+  remove(node: string): void {
     this.#nodes.delete(node);
   }
 
@@ -53,7 +53,7 @@ export class NodeLeases {
     this.#wake();
   }
 
-  /** Looks soon, once for all nodes that come together. */
+  /** Schedules one renewal pass for all nodes that are added together. */
   #wake(): void {
     if (!this.#started || this.#stopped || this.#woken) return;
     this.#woken = true;
@@ -82,8 +82,8 @@ export class NodeLeases {
     await inParallel(due, async ([name, node]) => {
       try {
         await this.#write(name, node.uid);
-        // Those that came together are spread over time after their first one.
-        const wait = PART * this.#duration;
+        // Jitter the second renewal, to spread out nodes that were created together.
+        const wait = RENEW_FRACTION * this.#duration;
         node.due = now + (node.due === 0 ? wait * (0.2 + 0.8 * Math.random()) : wait);
       } catch (error) {
         this.#log.warn("Failed to renew node lease", { node: name, err: (error as Error).message });

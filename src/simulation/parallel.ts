@@ -1,8 +1,8 @@
-/** Requests at the same time. */
+/** The maximum number of concurrent requests. */
 export const MAX_REQUESTS = 32;
 
 /** Works on all items, a few at a time. Rejects with the first failure, once those under way are done. */
-export async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>, most = MAX_REQUESTS): Promise<void> {
+export async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<void>, concurrency = MAX_REQUESTS): Promise<void> {
   let next = 0;
   let failed = false;
   const worker = async () => {
@@ -15,7 +15,7 @@ export async function inParallel<T>(items: readonly T[], work: (item: T) => Prom
       }
     }
   };
-  const done = await Promise.allSettled(Array.from({ length: Math.min(most, items.length) }, worker));
+  const done = await Promise.allSettled(Array.from({ length: Math.min(concurrency, items.length) }, worker));
   const failure = done.find((d) => d.status === "rejected");
   if (failure) throw failure.reason;
 }

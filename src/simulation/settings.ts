@@ -1,4 +1,4 @@
-// What a simulation can be told.
+// The simulation's options.
 import { duration, integer, list, text } from "../api/options/option.ts";
 
 export const simulationOptions = {

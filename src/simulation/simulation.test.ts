@@ -8,7 +8,7 @@ import { SimulatedClock } from "../client/clock.ts";
 import { coreEvents, leases, nodes, pods } from "../client/resources.ts";
 import { MemoryApi } from "../testing/memory-api.ts";
 import { until } from "../testing/until.ts";
-import { definitions } from "./definition.ts";
+import { crds } from "./crd.ts";
 import { Simulation, type SimulationOptions } from "./simulation.ts";
 import type { Stage } from "./stage/types.ts";
 
@@ -45,7 +45,7 @@ const stage = (name: string, spec: Stage["spec"]): Stage => ({
 });
 const ofPods = { apiGroup: "v1", kind: "Pod" };
 
-test("nodes are ready, in zones, and show signs of life", async () => {
+test("nodes are ready, are spread over zones, and renew their Leases", async () => {
   await using s = await simulated({ nodeCapacity: "cpu=8,memory=1Gi,pods=10", nodeTaints: ["a=b:NoSchedule", "c:NoExecute"] });
   const node = await s.node("simulated-1");
   expect(node.status?.allocatable).toEqual({ cpu: "8", memory: "1Gi", pods: "10" });
@@ -69,7 +69,7 @@ test("pods run at once, those of Jobs complete, and they go when they are delete
   await until("the end of web", async () => (await s.api.list(pods)).items.length === 1);
 });
 
-test("nodes of others are left alone, unless they say that they are fake", async () => {
+test("other nodes are simulated only if they have KWOK's annotation", async () => {
   await using s = await simulated();
   await s.api.create(nodes, { metadata: { name: "real" }, spec: {} });
   await s.api.create(nodes, {
@@ -88,7 +88,7 @@ test("nodes of others are left alone, unless they say that they are fake", async
   expect([(await s.pod("on-real")).status?.phase, (await s.node("real")).status]).toEqual(["Pending", undefined]);
 });
 
-test("as many nodes stay as the next start asks for", async () => {
+test("a restart adjusts the number of nodes", async () => {
   const s = await simulated({ simulatedNodes: 3 });
   await s.simulation.stop();
   const next = new Simulation({ transport: s.api, simulatedNodes: 1 });
@@ -97,7 +97,7 @@ test("as many nodes stay as the next start asks for", async () => {
   await next.stop();
 });
 
-test("a stage of KWOK's takes its time, by the pod's own annotation, and fills a template in", async () => {
+test("a KWOK stage takes its delay from a pod annotation, and renders its template", async () => {
   const clock = new SimulatedClock();
   const slow = stage("slow", {
     resourceRef: ofPods,
@@ -139,11 +139,11 @@ test("stages choose by weight, and by CEL", async () => {
   await s.phase("web", "Succeeded");
 });
 
-test("stages that the cluster has count from when they come until they go", async () => {
+test("Stage objects apply from their creation until their deletion", async () => {
   await using s = await simulated({ definesStages: true });
-  const [definition] = (await s.api.list<KubeObject>(definitions)).items;
+  const [definition] = (await s.api.list<KubeObject>(crds)).items;
   const established = { conditions: [{ type: "Established", status: "True" }] };
-  await s.api.update({ ...definitions, name: definition!.metadata.name!, subresource: "status" }, { ...definition, status: established });
+  await s.api.update({ ...crds, name: definition!.metadata.name!, subresource: "status" }, { ...definition, status: established });
   const stages = { group: "kwok.x-k8s.io", version: "v1alpha1", resource: "stages" };
   const selector = { matchExpressions: [{ key: ".status.phase", operator: "In", values: ["Pending"] }] };
   await s.api.create(stages, stage("fails", { resourceRef: ofPods, selector, next: { statusTemplate: "phase: Failed" } }));
@@ -182,7 +182,7 @@ test("the example's pods are slow to start and to end, and some crash", async ()
   await until("the end of web-1", async () => (await s.api.list(pods)).items.length === 1);
 });
 
-test("a stage that can't be followed is refused by its name", () => {
+test("an unsupported stage is rejected by name", () => {
   const refusal = (spec: Partial<Stage["spec"]>) => {
     try {
       new Simulation({ transport: new MemoryApi(), stages: [stage("bad", { resourceRef: ofPods, selector: {}, ...spec })] });

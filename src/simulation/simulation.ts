@@ -1,5 +1,4 @@
-// Simulated nodes and what runs on them: no containers, only objects that change as
-// if there were some. Stands in for KWOK.
+// Creates the simulated nodes, keeps their Leases, and runs a stage controller for each kind.
 
 import type * as core from "../api/gen/core/v1.ts";
 import type { KubeObject } from "../api/object.ts";
@@ -15,24 +14,24 @@ import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { PodAddresses } from "./addresses.ts";
-import { defineStages, definitions } from "./definition.ts";
+import { crds, installStageCrd } from "./crd.ts";
 import { collectionOf } from "./kinds.ts";
 import { NodeLeases } from "./leases.ts";
-import { ensureNodes } from "./made-nodes.ts";
-import { Player } from "./player.ts";
+import { ensureNodes } from "./nodes.ts";
 import { simulationOptions } from "./settings.ts";
 import { compileStage } from "./stage/compile.ts";
 import { fastStages } from "./stage/fast.ts";
-import type { Rule, Surroundings } from "./stage/rule.ts";
+import type { Rule, StageContext } from "./stage/rule.ts";
 import type { Stage } from "./stage/types.ts";
+import { StageController } from "./stage-controller.ts";
 
 export interface SimulationOptions extends Partial<Settings<typeof simulationOptions>> {
   transport: ApiTransport;
-  /** Of the nodes that it makes. */
+  /** The version that the simulated kubelets report. */
   kubernetesVersion?: KubernetesVersion;
-  /** Stages of the user's. A kind that some are for has only those. */
+  /** Custom stages. They replace the default stages of their kind. */
   stages?: readonly Stage[];
-  /** Gives the cluster KWOK's definition of stages, if it has none. */
+  /** Installs the Stage CRD if it is missing. */
   definesStages?: boolean;
   /** Simulates every node, not only those with the annotation kwok.x-k8s.io/node. */
   allNodes?: boolean;
@@ -45,12 +44,12 @@ export interface SimulationOptions extends Partial<Settings<typeof simulationOpt
 const stageObjects = collection<Stage>("kwok.x-k8s.io", "v1alpha1", "stages", "Stage", "Cluster");
 const BY_NODE = "node";
 
-const isEstablished = (definition: KubeObject) =>
-  !!(definition as { status?: { conditions?: core.NodeCondition[] } }).status?.conditions?.some(
+const isEstablished = (crd: KubeObject) =>
+  !!(crd as { status?: { conditions?: core.NodeCondition[] } }).status?.conditions?.some(
     (c) => (c.type as string) === "Established" && c.status === "True",
   );
 
-/** Rules by the kind that they are for. Those for nodes and pods hold where nobody gives others. */
+/** Groups rules by kind. Nodes and pods get the default stages unless they have custom ones. */
 function rulesOf(stages: readonly Rule[]): Map<string, Rule[]> {
   const own = Map.groupBy(stages, (rule) => rule.kind);
   return new Map([...Map.groupBy(fastStages, (rule) => rule.kind), ...own]);
@@ -68,21 +67,21 @@ export class Simulation implements Component {
   readonly #recorder: EventRecorder;
   readonly #leases: NodeLeases;
   readonly #addresses = new PodAddresses();
-  readonly #given: readonly Rule[];
+  readonly #configuredRules: readonly Rule[];
   readonly #version: KubernetesVersion | undefined;
   readonly #settings: Settings<typeof simulationOptions>;
-  #players: Player[] = [];
-  #ofPods: Player | undefined;
-  /** The cluster's own stages, once it has the definition. */
+  #controllers: StageController[] = [];
+  #podController: StageController | undefined;
+  /** Undefined until the Stage CRD is established. */
   #stages: Informer<Stage> | undefined;
-  /** What is played by at the moment. */
-  #playing = "";
-  /** Changes of stages, one after the other. */
-  #changing: Promise<void> = Promise.resolve();
+  /** A fingerprint of the stages in effect. */
+  #fingerprint = "";
+  /** Serializes reloads. */
+  #reloading: Promise<void> = Promise.resolve();
   #ready = false;
   #stopped = false;
 
-  /** @throws {Error} for stages that can't be followed */
+  /** @throws {Error} if a stage is invalid or unsupported */
   constructor(options: SimulationOptions) {
     this.#options = options;
     this.#api = options.transport;
@@ -90,7 +89,7 @@ export class Simulation implements Component {
     this.#log = options.log ?? logger("simulation");
     this.#settings = withDefaults(simulationOptions, options);
     this.#version = options.kubernetesVersion;
-    this.#given = (options.stages ?? []).flatMap((stage) => compileStage(stage) ?? []);
+    this.#configuredRules = (options.stages ?? []).flatMap((stage) => compileStage(stage) ?? []);
     const common = { clock: this.#clock, log: this.#log };
     this.#informers = new InformerFactory(this.#api, common);
     this.#nodes = this.#informers.for(nodes);
@@ -102,30 +101,30 @@ export class Simulation implements Component {
 
   async start(): Promise<void> {
     this.#nodes.on({
-      add: (node) => this.#nodeSeen(node),
-      update: (_, node) => this.#nodeSeen(node),
-      delete: (node) => this.#leases.drop(node.metadata.name!),
+      add: (node) => this.#onNode(node),
+      update: (_, node) => this.#onNode(node),
+      delete: (node) => this.#leases.remove(node.metadata.name!),
     });
-    this.#pods.on({ add: (pod) => this.#addresses.seen(pod.status?.podIP) });
-    const known = this.#informers.for(definitions, { fieldSelector: "metadata.name=stages.kwok.x-k8s.io" });
-    known.on({
-      add: (definition) => this.#definitionSeen(definition),
-      update: (_, definition) => this.#definitionSeen(definition),
+    this.#pods.on({ add: (pod) => this.#addresses.markUsed(pod.status?.podIP) });
+    const crdInformer = this.#informers.for(crds, { fieldSelector: "metadata.name=stages.kwok.x-k8s.io" });
+    crdInformer.on({
+      add: (crd) => this.#onCrd(crd),
+      update: (_, crd) => this.#onCrd(crd),
       delete: () =>
-        this.#change(async () => {
+        this.#queueReload(async () => {
           this.#stages = undefined;
           await this.#informers.drop(stageObjects);
         }),
     });
-    if (this.#options.definesStages) await defineStages(this.#api);
+    if (this.#options.definesStages) await installStageCrd(this.#api);
     this.#informers.start();
-    await Promise.all([this.#nodes.synced, this.#pods.synced, known.synced]);
+    await Promise.all([this.#nodes.synced, this.#pods.synced, crdInformer.synced]);
     const { simulatedNodes, nodeCapacity, nodeZones, nodeTaints } = this.#settings;
     const shape = { capacity: nodeCapacity, zones: nodeZones, taints: nodeTaints, version: this.#version };
     await ensureNodes(this.#api, this.#nodes.lister.list(), simulatedNodes, shape, timestamp(this.#clock.now()));
     this.#leases.start();
-    this.#change();
-    await this.#changing;
+    this.#queueReload();
+    await this.#reloading;
     this.#ready = true;
   }
 
@@ -136,8 +135,8 @@ export class Simulation implements Component {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
-    await this.#changing;
-    await Promise.all([this.#leases.stop(), ...this.#players.map((player) => player.stop())]);
+    await this.#reloading;
+    await Promise.all([this.#leases.stop(), ...this.#controllers.map((controller) => controller.stop())]);
     await this.#informers.stop();
     await this.#recorder.stop();
   }
@@ -146,43 +145,44 @@ export class Simulation implements Component {
     return node !== undefined && (this.#options.allNodes || node.metadata.annotations?.[FAKE_NODE_ANNOTATION] !== undefined);
   }
 
-  #nodeSeen(node: core.Node): void {
-    if (!this.#isFake(node)) return this.#leases.drop(node.metadata.name!);
-    // Pods may have been there first.
-    if (this.#leases.keep(node)) for (const pod of this.#pods.lister.byIndex(BY_NODE, node.metadata.name!)) this.#ofPods?.look(pod);
+  #onNode(node: core.Node): void {
+    if (!this.#isFake(node)) return this.#leases.remove(node.metadata.name!);
+    // The node's pods may have reached the cache first.
+    if (this.#leases.add(node))
+      for (const pod of this.#pods.lister.byIndex(BY_NODE, node.metadata.name!)) this.#podController?.enqueue(pod);
   }
 
-  #definitionSeen(definition: KubeObject): void {
-    if (this.#stages || !isEstablished(definition)) return;
+  #onCrd(crd: KubeObject): void {
+    if (this.#stages || !isEstablished(crd)) return;
     const stages = this.#informers.for(stageObjects);
     this.#stages = stages;
-    const change = () => this.#change();
+    const change = () => this.#queueReload();
     stages.on({ add: change, update: change, delete: change });
   }
 
-  /** Plays by the stages that there are now. */
-  #change(before?: () => Promise<void>): void {
-    this.#changing = this.#changing.then(async () => {
+  /** Queues a reload of the stages. */
+  #queueReload(before?: () => Promise<void>): void {
+    this.#reloading = this.#reloading.then(async () => {
       await before?.();
-      if (!this.#stopped) await this.#replay();
+      if (!this.#stopped) await this.#reload();
     });
   }
 
-  async #replay(): Promise<void> {
-    const rules = rulesOf([...this.#given, ...this.#compiled()]);
+  async #reload(): Promise<void> {
+    const rules = rulesOf([...this.#configuredRules, ...this.#compiled()]);
     const key = JSON.stringify([...rules].map(([kind, all]) => [kind, all.map((r) => r.name)]));
     const versions = (this.#stages?.lister.list() ?? []).map((s) => s.metadata.resourceVersion).join();
-    // Several stages come one after the other.
-    if (this.#playing === key + versions) return;
-    this.#playing = key + versions;
-    await Promise.all(this.#players.map((player) => player.stop()));
-    this.#players = [];
+    // An earlier reload may already have covered this change.
+    if (this.#fingerprint === key + versions) return;
+    this.#fingerprint = key + versions;
+    await Promise.all(this.#controllers.map((controller) => controller.stop()));
+    this.#controllers = [];
     for (const [kind, all] of rules) {
       const of = kind === "v1/Node" ? nodes : kind === "v1/Pod" ? pods : await collectionOf(this.#api, kind).catch(() => undefined);
-      if (of) this.#players.push(this.#player(of as Collection<KubeObject>, all));
+      if (of) this.#controllers.push(this.#startController(of as Collection<KubeObject>, all));
       else this.#log.warn("Ignoring stages for a kind that the API server does not serve", { kind, stages: all.map((r) => r.name).join() });
     }
-    this.#ofPods = this.#players[[...rules.keys()].indexOf("v1/Pod")];
+    this.#podController = this.#controllers[[...rules.keys()].indexOf("v1/Pod")];
   }
 
   #compiled(): Rule[] {
@@ -197,24 +197,24 @@ export class Simulation implements Component {
     });
   }
 
-  #player(of: Collection<KubeObject>, rules: readonly Rule[]): Player {
-    const player = new Player({
+  #startController(of: Collection<KubeObject>, rules: readonly Rule[]): StageController {
+    const controller = new StageController({
       of,
       rules,
       informer: this.#informers.for(of),
-      concerns: (object) => this.#concerns(of, object),
-      around: { nodeIp: (node) => this.#nodeIp(node), podIp: (pod) => this.#podIp(pod) },
+      isManaged: (object) => this.#isManaged(of, object),
+      context: { nodeIp: (node) => this.#nodeIp(node), podIp: (pod) => this.#podIp(pod) },
       api: this.#api,
       recorder: this.#recorder,
       random: this.#options.random ?? Math.random,
       clock: this.#clock,
       log: this.#log,
     });
-    player.start();
-    return player;
+    controller.start();
+    return controller;
   }
 
-  #concerns(of: Collection<KubeObject>, object: KubeObject): boolean {
+  #isManaged(of: Collection<KubeObject>, object: KubeObject): boolean {
     if (of.resource === nodes.resource && of.group === "") return this.#isFake(object as core.Node);
     if (of.resource !== pods.resource || of.group !== "") return true;
     const { nodeName } = (object as core.Pod).spec;
@@ -225,7 +225,7 @@ export class Simulation implements Component {
     return this.#nodes.lister.get(node)?.status?.addresses?.find((a) => a.type === "InternalIP")?.address;
   }
 
-  #podIp({ node, hostNetwork }: Parameters<Surroundings["podIp"]>[0]): string | undefined {
-    return hostNetwork ? this.#nodeIp(node) : this.#addresses.take();
+  #podIp({ node, hostNetwork }: Parameters<StageContext["podIp"]>[0]): string | undefined {
+    return hostNetwork ? this.#nodeIp(node) : this.#addresses.allocate();
   }
 }

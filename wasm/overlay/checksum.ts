@@ -1,8 +1,7 @@
-// The Internet checksum (RFC 1071). Sums are of 16-bit words as they lie in
-// memory, so nothing has to be swapped; an odd last byte counts as a word with a
-// zero.
+// The Internet checksum (RFC 1071). Words are summed in memory order, which needs no byte swaps. An odd last byte is
+// padded with zero.
 
-/** A sum as one word. */
+/** Folds the carries into 16 bits. */
 export function fold(total: u64): u32 {
   total = (total & 0xffffffff) + (total >> 32);
   total = (total & 0xffff) + (total >> 16);
@@ -16,7 +15,7 @@ function total(lanes: v128): u64 {
   return i64x2.extract_lane(both, 0) + i64x2.extract_lane(both, 1);
 }
 
-/** What 16 bytes add to lanes. */
+/** Adds eight 16-bit words pairwise into four lanes. */
 function pairs(words: v128): v128 {
   return i32x4.extadd_pairwise_i16x8_u(words);
 }
@@ -49,7 +48,7 @@ export function sum(at: i32, length: i32): u32 {
   return fold(added);
 }
 
-/** Copies a range and adds up its words, which takes no longer than either. */
+/** Copies and sums a range in one pass, which is as fast as either alone. */
 export function copySum(to: i32, at: i32, length: i32): u32 {
   let added: u64 = 0;
   if (ASC_FEATURE_SIMD) {

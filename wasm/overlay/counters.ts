@@ -1,4 +1,4 @@
-// Each worker counts for itself; the backend adds up and shows.
+// The packet, byte and drop counters of each direction, which the backend exports as metrics.
 import { AREA_OUT, BYTES, COUNTERS, COUNTERS_BYTES, DROPPED, PACKETS } from "./layout";
 
 function add(area: i32, counter: i32, by: u64): void {
@@ -6,7 +6,7 @@ function add(area: i32, counter: i32, by: u64): void {
   store<u64>(at, load<u64>(at) + by);
 }
 
-export function pass(area: i32, packets: i32, bytes: i32): void {
+export function countForwarded(area: i32, packets: i32, bytes: i32): void {
   add(area, PACKETS, packets);
   add(area, BYTES, bytes);
 }

@@ -1,10 +1,10 @@
-// From the socket to the TUN device.
+// The receive path, from the socket to the TUN device.
 
-import { answer, noAnswers } from "./answer";
 import { sameBlock } from "./blocks";
-import { drop, pass } from "./counters";
-import { hasRoomToWrite, layWrites, noWrites } from "./device";
-import { finishJoined, join } from "./join";
+import { countForwarded, drop } from "./counters";
+import { buildWriteIovecs, hasWriteCapacity, resetWrites } from "./device";
+import { coalesce, finishCoalesced } from "./gro";
+import { queueIcmpError, resetIcmpErrors } from "./icmp";
 import {
   AREA_IN,
   ARENA,
@@ -15,16 +15,16 @@ import {
   HOP_BYTES,
   IN_BUFFER_BYTES,
   IN_MESSAGES_MAX,
-  LARGEST,
+  IOVEC_BYTES,
   MESSAGE_BYTES,
   MESSAGE_CONTROL,
   MESSAGE_CONTROL_LENGTH,
   MESSAGE_FLAGS,
+  MESSAGE_IOVEC_COUNT,
+  MESSAGE_IOVECS,
   MESSAGE_LENGTH,
   MESSAGE_NAME,
   MESSAGE_NAME_LENGTH,
-  MESSAGE_PIECE_COUNT,
-  MESSAGE_PIECES,
   MESSAGES,
   NAMES,
   NEXT_HOPS,
@@ -33,14 +33,14 @@ import {
   OWN4_MASK,
   OWN6,
   OWN6_MASK,
-  PIECE_BYTES,
-  SEND_PIECES,
+  PACKET_BYTES_MAX,
+  SEND_IOVECS,
   TRUNCATED,
   TTL_EXCEEDED,
   UNKNOWN_SOURCE,
 } from "./layout";
-import { hopsLeft, isV6, measure, passRouter } from "./packet";
-import { hold, lookup4, lookup6, release } from "./routes";
+import { decrementTtl, hopsLeft, isV6, packetLength } from "./packet";
+import { acquire, lookup4, lookup6, release } from "./routes";
 
 const MSG_TRUNC = 0x20;
 const SOL_UDP = 17;
@@ -48,24 +48,24 @@ const UDP_GRO = 104;
 const AF_INET = 2;
 
 let table: i32 = 0;
-// What goes on of a batch.
+// The totals that this batch has forwarded.
 let packets: i32 = 0;
 let bytes: i32 = 0;
 
-/** Makes the first messages ready for recvmmsg, which writes over their lengths. */
+/** Resets the first `count` messages, whose lengths recvmmsg overwrites. */
 function clear(count: i32): void {
   const origin = load<u64>(ORIGIN);
   for (let i = 0; i < count; i++) {
     const message = AREA_IN + MESSAGES + i * MESSAGE_BYTES;
-    const buffer = AREA_IN + SEND_PIECES + i * PIECE_BYTES;
+    const buffer = AREA_IN + SEND_IOVECS + i * IOVEC_BYTES;
     store<u64>(message, origin + AREA_IN + NAMES + i * HOP_BYTES, MESSAGE_NAME);
     store<u32>(message, HOP_BYTES, MESSAGE_NAME_LENGTH);
-    store<u64>(message, origin + buffer, MESSAGE_PIECES);
-    store<u64>(message, 1, MESSAGE_PIECE_COUNT);
+    store<u64>(message, origin + buffer, MESSAGE_IOVECS);
+    store<u64>(message, 1, MESSAGE_IOVEC_COUNT);
     store<u64>(message, origin + AREA_IN + CONTROLS + i * CONTROL_BYTES, MESSAGE_CONTROL);
     store<u64>(message, CONTROL_BYTES, MESSAGE_CONTROL_LENGTH);
     store<u64>(buffer, origin + AREA_IN + ARENA + i * IN_BUFFER_BYTES);
-    store<u64>(buffer, LARGEST, 8);
+    store<u64>(buffer, PACKET_BYTES_MAX, 8);
   }
 }
 
@@ -74,7 +74,7 @@ export function beginIn(): void {
   clear(IN_MESSAGES_MAX);
 }
 
-/** Whether the packet's source is in the subnet of the host that it came from: -1, or the reason against it. */
+/** Checks that the packet's source is in the sending host's subnet. Returns -1, or a drop reason. */
 function checkSource(at: i32, name: i32): i32 {
   const hop = isV6(at)
     ? lookup6(table, bswap<u64>(load<u64>(at, 8)), bswap<u64>(load<u64>(at, 16)))
@@ -82,12 +82,12 @@ function checkSource(at: i32, name: i32): i32 {
   if (hop < 0) return UNKNOWN_SOURCE;
   const host = table + load<u32>(table, NEXT_HOPS) + hop * HOP_BYTES;
   if (load<u16>(host) !== load<u16>(name)) return FOREIGN_SOURCE;
-  // Its port is another one where addresses are translated on the way.
+  // Ignore the port, which NAT may have changed.
   const same = load<u16>(host) === AF_INET ? load<u32>(host, 4) === load<u32>(name, 4) : sameBlock(host + 8, name + 8);
   return same ? -1 : FOREIGN_SOURCE;
 }
 
-function isOurs(at: i32): bool {
+function isForOwnSubnet(at: i32): bool {
   if (!isV6(at)) return (bswap<u32>(load<u32>(at, 16)) & load<u32>(OWN4_MASK)) === load<u32>(OWN4);
   return (
     (bswap<u64>(load<u64>(at, 24)) & load<u64>(OWN6_MASK)) === load<u64>(OWN6) &&
@@ -96,30 +96,30 @@ function isOurs(at: i32): bool {
 }
 
 function takeDatagram(at: i32, length: i32, name: i32): void {
-  const total = measure(at, length);
-  let wrong = total < 0 ? -1 - total : checkSource(at, name);
-  if (wrong < 0 && !isOurs(at)) wrong = FOREIGN_DESTINATION;
-  if (!hasRoomToWrite()) wrong = TRUNCATED;
-  if (wrong >= 0) {
-    drop(AREA_IN, wrong, 1);
+  const total = packetLength(at, length);
+  let reason = total < 0 ? -1 - total : checkSource(at, name);
+  if (reason < 0 && !isForOwnSubnet(at)) reason = FOREIGN_DESTINATION;
+  if (!hasWriteCapacity()) reason = TRUNCATED;
+  if (reason >= 0) {
+    drop(AREA_IN, reason, 1);
     return;
   }
   if (hopsLeft(at) <= 1) {
     drop(AREA_IN, TTL_EXCEEDED, 1);
-    answer(at, total, TTL_EXCEEDED);
+    queueIcmpError(at, total, TTL_EXCEEDED);
     return;
   }
-  passRouter(at);
+  decrementTtl(at);
   packets++;
   bytes += total;
-  join(at, total);
+  coalesce(at, total);
 }
 
-/** Takes what recvmmsg brought, and makes ready for the next. Returns how many packets there are for the TUN device. */
+/** Processes the result of recvmmsg, and prepares the next call. Returns the number of writes to the TUN device. */
 export function takeIn(count: i32): i32 {
-  table = hold();
-  noWrites(AREA_IN);
-  noAnswers(AREA_IN);
+  table = acquire();
+  resetWrites(AREA_IN);
+  resetIcmpErrors(AREA_IN);
   packets = 0;
   bytes = 0;
   for (let i = 0; i < count; i++) {
@@ -131,10 +131,9 @@ export function takeIn(count: i32): i32 {
       drop(AREA_IN, TRUNCATED, 1);
       continue;
     }
-    // The kernel joined datagrams of one size, the last of which may be shorter.
-    const joined =
-      load<u64>(message, MESSAGE_CONTROL_LENGTH) > 0 && load<u32>(control, 8) === SOL_UDP && load<u32>(control, 12) === UDP_GRO;
-    const size = joined ? load<i32>(control, 16) : length;
+    // UDP GRO coalesces datagrams of one size. The last may be shorter.
+    const isGro = load<u64>(message, MESSAGE_CONTROL_LENGTH) > 0 && load<u32>(control, 8) === SOL_UDP && load<u32>(control, 12) === UDP_GRO;
+    const size = isGro ? load<i32>(control, 16) : length;
     let at = AREA_IN + ARENA + i * IN_BUFFER_BYTES;
     for (let left = length; left > 0; left -= size) {
       takeDatagram(at, min(left, size), name);
@@ -144,7 +143,7 @@ export function takeIn(count: i32): i32 {
   }
   clear(count);
   release();
-  pass(AREA_IN, packets, bytes);
-  finishJoined();
-  return layWrites();
+  countForwarded(AREA_IN, packets, bytes);
+  finishCoalesced();
+  return buildWriteIovecs();
 }

@@ -1,5 +1,4 @@
-// Lookups one after the other, as the packets of a batch need them. Measurements
-// compile this; the data path has its lookups between other work.
+// A loop of route lookups, which only the benchmarks compile.
 import { lookup4 } from "./routes";
 
 /** Looks up u32 addresses, and returns how many have a next hop. */

@@ -5,13 +5,12 @@ import { CHECKSUM, MALFORMED } from "./layout";
 export const TCP: u32 = 6;
 export const UDP: u32 = 17;
 
-/** Whether it is of IPv6. */
 export function isV6(at: i32): bool {
   return load<u8>(at) >> 4 === 6;
 }
 
-/** The packet's length by its own header, or -1 - reason where `length` bytes hold none. */
-export function measure(at: i32, length: i32): i32 {
+/** Validates the IP header, and returns the packet's length, or -1 - reason if it is invalid. */
+export function packetLength(at: i32, length: i32): i32 {
   if (length < 20) return -1 - MALFORMED;
   const first = <i32>load<u8>(at);
   if (first >> 4 === 6) {
@@ -24,13 +23,12 @@ export function measure(at: i32, length: i32): i32 {
   return sum(at, header) === 0xffff ? total : -1 - CHECKSUM;
 }
 
-/** How many more routers it may pass. */
+/** The TTL or hop limit. */
 export function hopsLeft(at: i32): i32 {
   return isV6(at) ? load<u8>(at, 7) : load<u8>(at, 8);
 }
 
-/** One router more is passed. */
-export function passRouter(at: i32): void {
+export function decrementTtl(at: i32): void {
   if (isV6(at)) {
     store<u8>(at, load<u8>(at, 7) - 1, 7);
     return;

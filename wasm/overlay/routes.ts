@@ -1,9 +1,8 @@
-// Route lookup by longest prefix. src/flannel/udp/routes.ts makes of nested
-// networks ranges that don't overlap, so what is left is a search.
+// Longest-prefix route lookup. src/flannel/udp/routes.ts flattens the CIDRs into disjoint ranges, so this is a binary search.
 import { BUCKETS4, FIRST4, HOPS4, HOPS6, ROUTES4, ROUTES6, SHIFT4, SPAN4, STARTS4, STARTS6, TABLE, USING } from "./layout";
 
-/** Takes hold of the table in force: the backend writes to none that is in use. */
-export function hold(): i32 {
+/** Marks the active table as in use, so that the backend does not overwrite it. */
+export function acquire(): i32 {
   let table: i32;
   do {
     table = atomic.load<i32>(TABLE);

@@ -1,5 +1,5 @@
-// Filter and score of every node for a batch of pods. The memory is described
-// in layout.ts; src/scheduler/kernel-twin.ts is the same in TypeScript.
+// The scheduler's kernel: filters and scores every node for a batch of pods. Start with layout.ts, which describes the
+// memory, and `schedule` at the end of this file. src/scheduler/kernel-twin.ts is the same in TypeScript.
 
 import {
   FLAG_PRESENT,
@@ -22,6 +22,7 @@ import {
   POD_EXTRA,
   POD_FEASIBLE,
   POD_IGNORED,
+  POD_INPUTS,
   POD_MASK,
   POD_NODE,
   POD_NONZERO_BYTE,
@@ -38,7 +39,6 @@ import {
   POD_WEIGHT_BALANCE,
   POD_WEIGHT_FIT,
   POD_WEIGHT_TAINTS,
-  POD_WISHES,
   TOPOLOGY_BASE,
   VERDICT_ABSENT,
   VERDICT_MASK_SHIFT,
@@ -47,7 +47,7 @@ import {
   VERDICT_UNSCHEDULABLE,
 } from "./layout";
 import { baseScore, filter } from "./scalar";
-import { addPlaced, judge } from "./topology";
+import { addPlaced, applyTopology } from "./topology";
 import { put, word } from "./words";
 
 /** Lanes of two f64 masks as one i32 mask of four rows. */
@@ -92,25 +92,25 @@ function balanceChange(after: v128, before: v128): v128 {
   return f64x2.floor(f64x2.add(f64x2.mul(f64x2.sub(after, before), f64x2.splat(0.5)), f64x2.splat(75)));
 }
 
-// What the last pod found, for one that follows and wants the same.
+// The previous pod's results, which an identical pod reuses.
 let feasible: i32 = 0;
-let mostTaints: i32 = 0;
-let mostPreferred: i32 = 0;
+let maxTaints: i32 = 0;
+let maxPreferred: i32 = 0;
 let best: i32 = -1;
 let ties: i32 = 0;
 let chosen: i32 = -1;
 
-/** Filters rows and gives them, in `scores`, those that do not depend on others. Adds to what was found. */
-function look(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
-  if (ASC_FEATURE_SIMD) lookByFours(header, pod, from, to, scores);
+/** Filters rows, and writes their unnormalized scores to `scores`. Adds to the running totals. */
+function filterAndScore(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
+  if (ASC_FEATURE_SIMD) filterAndScoreSimd(header, pod, from, to, scores);
   else {
     // Whole groups of four, so that both builds leave the same bytes.
     for (let row = from; row < ((to + 3) & ~3); row++) put(scores, row, filter(header, pod, row) ? baseScore(header, pod, row) : -1);
-    compare(header, pod, from, (to + 3) & ~3, scores);
+    findMaxima(header, pod, from, (to + 3) & ~3, scores);
   }
 }
 
-function lookByFours(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
+function filterAndScoreSimd(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
   const resources = <i32>word(header, HEADER_RESOURCES);
   const stride = <usize>word(header, HEADER_STRIDE);
   const alloc = <usize>word(header, HEADER_ALLOC);
@@ -183,11 +183,11 @@ function lookByFours(header: usize, pod: usize, from: i32, to: i32, scores: usiz
     feasible += popcnt(i32x4.bitmask(fits));
     if (taintTable !== 0) {
       const counted = v128.and(soft, fits);
-      mostTaints = max(mostTaints, largest(counted));
+      maxTaints = max(maxTaints, largest(counted));
     }
     if (preferred !== 0) {
       const counted = v128.and(v128.load(preferred + at4), fits);
-      mostPreferred = max(mostPreferred, largest(counted));
+      maxPreferred = max(maxPreferred, largest(counted));
     }
 
     const memoryAt = stride + at8;
@@ -240,14 +240,14 @@ function lookByFours(header: usize, pod: usize, from: i32, to: i32, scores: usiz
 }
 
 /** Adds the scores that depend on the maximum over all feasible rows. */
-function rank(header: usize, pod: usize, from: i32, to: i32): void {
+function addNormalizedScores(header: usize, pod: usize, from: i32, to: i32): void {
   const taints = <usize>word(header, HEADER_TAINTS);
   const scores = <usize>word(header, HEADER_SCORE);
   const taintTable = <usize>word(pod, POD_TAINTS);
   const preferred = <usize>word(pod, POD_PREFERRED);
   const taintWeight = <i32>word(pod, POD_WEIGHT_TAINTS);
   const affinityWeight = <i32>word(pod, POD_WEIGHT_AFFINITY);
-  const plain = mostTaints === 0 && mostPreferred === 0;
+  const plain = maxTaints === 0 && maxPreferred === 0;
   for (let i = from; i < to; i++) {
     const at = (<usize>i) << 2;
     let score = load<i32>(scores + at);
@@ -255,35 +255,32 @@ function rank(header: usize, pod: usize, from: i32, to: i32): void {
     if (plain) score += 100 * taintWeight;
     else {
       let taint = 100;
-      if (mostTaints > 0) taint = 100 - (100 * load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2))) / mostTaints;
+      if (maxTaints > 0) taint = 100 - (100 * load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2))) / maxTaints;
       let affinity = 0;
-      if (mostPreferred > 0) affinity = (100 * load<i32>(preferred + at)) / mostPreferred;
+      if (maxPreferred > 0) affinity = (100 * load<i32>(preferred + at)) / maxPreferred;
       score += taint * taintWeight + affinity * affinityWeight;
     }
     store<i32>(scores + at, score);
-    count(score);
+    trackBest(score);
   }
 }
 
-function count(score: i32): void {
+function trackBest(score: i32): void {
   if (score > best) {
     best = score;
     ties = 1;
   } else if (score === best) ties++;
 }
 
-/** Whether two pods that stand one after the other want the same. */
-function wantsTheSame(pod: usize): bool {
-  for (let at: usize = POD_WISHES << 2; at < <usize>POD_BYTES; at += 4)
+/** Whether the pod's inputs equal the previous pod's. */
+function equalsPreviousPod(pod: usize): bool {
+  for (let at: usize = POD_INPUTS << 2; at < <usize>POD_BYTES; at += 4)
     if (load<u32>(pod + at) !== load<u32>(pod - POD_BYTES + at)) return false;
   return true;
 }
 
-/**
- * Brings what the pod before found up to date, of which only its own row can have changed. Returns false where that
- * changes what other rows are compared with.
- */
-function lookAgain(header: usize, pod: usize, rows: i32): bool {
+/** Updates the previous pod's results, in which only its chosen row can have changed. Returns false if that affects normalization. */
+function rescoreChosen(header: usize, pod: usize, rows: i32): bool {
   if (chosen < 0) return true;
   const scores = <usize>word(header, HEADER_SCORE);
   const from = chosen & ~3;
@@ -293,34 +290,34 @@ function lookAgain(header: usize, pod: usize, rows: i32): bool {
     feasible--;
     if (score === best) ties--;
   }
-  look(header, pod, from, from + 4, scores);
-  if (load<i32>(scores + ((<usize>chosen) << 2)) < 0 && (mostTaints > 0 || mostPreferred > 0)) return false;
+  filterAndScore(header, pod, from, from + 4, scores);
+  if (load<i32>(scores + ((<usize>chosen) << 2)) < 0 && (maxTaints > 0 || maxPreferred > 0)) return false;
   if (ties > 0) {
-    rank(header, pod, from, from + 4);
+    addNormalizedScores(header, pod, from, from + 4);
     return true;
   }
-  // Nobody else was as good.
+  // No other row had the best score, so search for the new best.
   best = -1;
-  rank(header, pod, from, from + 4);
+  addNormalizedScores(header, pod, from, from + 4);
   best = -1;
   ties = 0;
   for (let i = 0; i < rows; i++) {
     const score = load<i32>(scores + ((<usize>i) << 2));
-    if (score >= 0) count(score);
+    if (score >= 0) trackBest(score);
   }
   return true;
 }
 
-function forget(): void {
+function resetTotals(): void {
   feasible = 0;
-  mostTaints = 0;
-  mostPreferred = 0;
+  maxTaints = 0;
+  maxPreferred = 0;
   best = -1;
   ties = 0;
 }
 
-/** What the rows that are left are compared with: the most taints, the most weight. */
-function compare(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
+/** Counts the feasible rows, and finds the maxima by which taint and affinity scores are normalized. */
+function findMaxima(header: usize, pod: usize, from: i32, to: i32, scores: usize): void {
   const taints = <usize>word(header, HEADER_TAINTS);
   const taintTable = <usize>word(pod, POD_TAINTS);
   const preferred = <usize>word(pod, POD_PREFERRED);
@@ -328,42 +325,42 @@ function compare(header: usize, pod: usize, from: i32, to: i32, scores: usize): 
     const at = (<usize>i) << 2;
     if (load<i32>(scores + at) < 0) continue;
     feasible++;
-    if (taintTable !== 0) mostTaints = max(mostTaints, load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2)));
-    if (preferred !== 0) mostPreferred = max(mostPreferred, load<i32>(preferred + at));
+    if (taintTable !== 0) maxTaints = max(maxTaints, load<i32>(taintTable + ((<usize>load<i32>(taints + at)) << 2)));
+    if (preferred !== 0) maxPreferred = max(maxPreferred, load<i32>(preferred + at));
   }
 }
 
-/** Rules out the rows beside the only one. */
-function leave(header: usize, only: i32): void {
+/** Rejects the other rows in the group of four that contains `only`. */
+function rejectOthers(header: usize, only: i32): void {
   const scores = <usize>word(header, HEADER_SCORE);
   const from = only & ~3;
   for (let i = from; i < from + 4; i++) if (i !== only) store<i32>(scores + ((<usize>i) << 2), -1);
 }
 
-function one(header: usize, pod: usize, commit: bool, again: bool): void {
+function scheduleOne(header: usize, pod: usize, commit: bool, isRepeat: bool): void {
   const scores = <usize>word(header, HEADER_SCORE);
   const topology = <usize>word(pod, POD_TOPOLOGY);
   const only = <i32>word(pod, POD_ONLY) - 1;
   const from = only < 0 ? 0 : only & ~3;
   const rows = only < 0 ? <i32>word(header, HEADER_ROWS) : from + 4;
   if (topology !== 0) {
-    // Where one pod goes changes what all rows are worth to the next, but not what they have left.
+    // A placement changes every row's topology score, but only one row's base score.
     const base = <usize>word(topology, TOPOLOGY_BASE);
-    if (!again) look(header, pod, 0, rows, base);
-    else if (chosen >= 0) look(header, pod, chosen & ~3, (chosen & ~3) + 4, base);
-    forget();
-    judge(topology, base, scores, rows);
-    compare(header, pod, 0, rows, scores);
-    rank(header, pod, 0, rows);
-  } else if (!again || !lookAgain(header, pod, rows)) {
-    forget();
-    look(header, pod, from, rows, scores);
+    if (!isRepeat) filterAndScore(header, pod, 0, rows, base);
+    else if (chosen >= 0) filterAndScore(header, pod, chosen & ~3, (chosen & ~3) + 4, base);
+    resetTotals();
+    applyTopology(topology, base, scores, rows);
+    findMaxima(header, pod, 0, rows, scores);
+    addNormalizedScores(header, pod, 0, rows);
+  } else if (!isRepeat || !rescoreChosen(header, pod, rows)) {
+    resetTotals();
+    filterAndScore(header, pod, from, rows, scores);
     if (only >= 0) {
-      forget();
-      leave(header, only);
-      compare(header, pod, from, rows, scores);
+      resetTotals();
+      rejectOthers(header, only);
+      findMaxima(header, pod, from, rows, scores);
     }
-    rank(header, pod, from, rows);
+    addNormalizedScores(header, pod, from, rows);
   }
 
   chosen = -1;
@@ -400,14 +397,13 @@ function one(header: usize, pod: usize, commit: bool, again: bool): void {
 }
 
 /**
- * Filters and scores all rows for `count` pods that stand one after the other
- * at `pods`, and picks a row for each. With `commit`, what a pod requests is in
- * use on its row before the next pod is looked at. A pod that wants what the one
- * before wanted costs little: only the row that this got is looked at again.
+ * Picks a row for each of `trackBest` consecutive pods at `pods`. With `commit`, a pod's requests are added to its row
+ * before the next is evaluated. For a pod that equals the previous one, only the previously chosen row is evaluated
+ * again.
  */
 export function schedule(header: usize, pods: usize, count: i32, commit: bool): void {
   for (let p = 0; p < count; p++) {
     const pod = pods + <usize>p * POD_BYTES;
-    one(header, pod, commit, p > 0 && word(pod, POD_ONLY) === 0 && wantsTheSame(pod));
+    scheduleOne(header, pod, commit, p > 0 && word(pod, POD_ONLY) === 0 && equalsPreviousPod(pod));
   }
 }

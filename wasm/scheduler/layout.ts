@@ -76,36 +76,36 @@ export const POD_BEST_EFFORT = 11;
 export const POD_NONZERO_BYTE = 48;
 /** One f64 for each resource; 0 is not checked. */
 export const POD_REQUEST_BYTE = 64;
-/** Bits of VERDICT that do not count for it: filters that its profile has not. */
+/** The VERDICT bits of the filters that the pod's profile disables. */
 export const POD_IGNORED = 56;
-// How much each score counts for it; all below 2 ** 10.
+// The score plugins' weights, all below 2 ** 10.
 export const POD_WEIGHT_FIT = 57;
 export const POD_WEIGHT_BALANCE = 58;
 export const POD_WEIGHT_TAINTS = 59;
 export const POD_WEIGHT_AFFINITY = 60;
-/** Where other pods let it go: see below. 0: anywhere. */
+/** The offset of the batch's topology, or 0 if it has none. */
 export const POD_TOPOLOGY = 61;
-/** 1 + the only row that is looked at, where it is known that no other will do. 0: all rows. */
+/** 1 + the only row to evaluate, for a pod that is pinned to a node. 0 evaluates all rows. */
 export const POD_ONLY = 62;
 /** 1 when balance is scored by how much the pod changes it, as since Kubernetes 1.36. */
 export const POD_BALANCE_CHANGE = 63;
 /** 64 + 20 × 8 + 8 × 4 */
 export const POD_BYTES = 256;
-/** The first of the words that say what the pod wants; all to the end of the pod do. */
-export const POD_WISHES = POD_NODE;
+/** Pods are identical if they are equal from this word to their end. */
+export const POD_INPUTS = POD_NODE;
 
-// What other pods mean for a batch of equal ones: u32 words, then terms of TERM_WORDS each. Every term has counts of
-// its own, by domain, which follow the batch.
+// The topology has a batch's affinity and spread terms: u32 words, then terms of TERM_WORDS each. Each term has its own
+// counts by domain, which are updated as pods are placed.
 export const TOPOLOGY_TERMS = 0;
 /** i32 by row: scores without topology, kept from one pod to the next. */
 export const TOPOLOGY_BASE = 1;
-/** f64 by row, for what is being added up. */
+/** f64 by row: scratch space for sums. */
 export const TOPOLOGY_SUMS = 2;
 /** f64 by n: the logarithm of n + 2. */
 export const TOPOLOGY_LOGARITHMS = 3;
-/** 1 when a pod that wants to be near others like it may be the first of them. */
+/** 1 if the pod matches its own required affinity, and so may be the first of its group. */
 export const TOPOLOGY_MAY_BE_FIRST = 4;
-/** 1 when rows without one of the domains of TERM_EVEN score nothing by them. */
+/** 1 if a row that lacks the domain of any TERM_SOFT_SPREAD gets a spread score of 0. */
 export const TOPOLOGY_NEEDS_ALL = 5;
 export const TOPOLOGY_WEIGHT_SPREAD = 6;
 export const TOPOLOGY_WEIGHT_AFFINITY = 7;
@@ -116,13 +116,13 @@ export const TERM_KIND = 0;
 export const TERM_DOMAINS = 1;
 /** i32 by domain. */
 export const TERM_COUNTS = 2;
-/** i32 by row: the domain whose count a pod of the batch adds to, -1 for none. 0: to none at all. */
+/** i32 by row: the domain in which a placed pod is counted, or -1. The offset is 0 if the pods match no domain. */
 export const TERM_ADDS = 3;
-/** TERM_SPREAD: how many more than the fewest a domain may have. TERM_LIKES: weight. TERM_EVEN: added for each row. */
+/** TERM_SPREAD: the allowed skew. TERM_PREFERRED: the weight. TERM_SOFT_SPREAD: a constant that is added for each row. */
 export const TERM_VALUE = 4;
-/** TERM_SPREAD: i32, the domains of which the fewest is looked for. TERM_EVEN: i32 by domain, for marks. */
+/** TERM_SPREAD: the i32 domains over which the minimum is taken. TERM_SOFT_SPREAD: i32 scratch space by domain. */
 export const TERM_LIST = 5;
-/** Of TERM_LIST; 0 where the fewest is 0. */
+/** The length of TERM_LIST. 0 makes the minimum 0. */
 export const TERM_LIST_LENGTH = 6;
 /** How many domains have counts. */
 export const TERM_SIZE = 7;
@@ -130,12 +130,12 @@ export const TERM_WORDS = 8;
 
 // Kinds of terms. The first three rule rows out, the others score them.
 export const TERM_SPREAD = 1;
-export const TERM_NEAR = 2;
-export const TERM_APART = 3;
-export const TERM_LIKES = 4;
-export const TERM_EVEN = 5;
-/** As TERM_EVEN, where each row is a domain of its own. */
-export const TERM_EVEN_ROWS = 6;
+export const TERM_AFFINITY = 2;
+export const TERM_ANTI_AFFINITY = 3;
+export const TERM_PREFERRED = 4;
+export const TERM_SOFT_SPREAD = 5;
+/** Like TERM_SOFT_SPREAD, with each row as its own domain. */
+export const TERM_SOFT_SPREAD_ROWS = 6;
 
 export const NODE_ANY = -1;
 export const NODE_UNKNOWN = -2;

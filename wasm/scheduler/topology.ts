@@ -1,18 +1,18 @@
-// What pods that are there, and those of the batch before, mean for the next one.
-// layout.ts describes the terms; src/scheduler/topology-twin.ts is the same in TypeScript.
+// Applies inter-pod affinity and topology spread to the next pod of a batch. layout.ts describes the terms, and
+// src/scheduler/topology-twin.ts is the same in TypeScript.
 import {
   TERM_ADDS,
-  TERM_APART,
+  TERM_AFFINITY,
+  TERM_ANTI_AFFINITY,
   TERM_COUNTS,
   TERM_DOMAINS,
-  TERM_EVEN,
-  TERM_EVEN_ROWS,
   TERM_KIND,
-  TERM_LIKES,
   TERM_LIST,
   TERM_LIST_LENGTH,
-  TERM_NEAR,
+  TERM_PREFERRED,
   TERM_SIZE,
+  TERM_SOFT_SPREAD,
+  TERM_SOFT_SPREAD_ROWS,
   TERM_SPREAD,
   TERM_VALUE,
   TERM_WORDS,
@@ -34,42 +34,42 @@ function term(topology: usize, index: i32): usize {
   return topology + ((<usize>(TOPOLOGY_WORDS + index * TERM_WORDS)) << 2);
 }
 
-/** A place for a sum of each row. */
+/** The address of a row's sum. */
 function sumAt(sums: usize, row: i32): usize {
   return sums + ((<usize>row) << 3);
 }
 
-/** The fewest pods of a domain that counts. */
-function fewest(t: usize): i32 {
+/** The minimum count over the term's listed domains. */
+function minMatchNum(t: usize): i32 {
   const length = <i32>word(t, TERM_LIST_LENGTH);
   if (length === 0) return 0;
   const list = <usize>word(t, TERM_LIST);
   const counts = <usize>word(t, TERM_COUNTS);
-  let least = i32.MAX_VALUE;
-  for (let i = 0; i < length; i++) least = min(least, at(counts, at(list, i)));
-  return least;
+  let lowest = i32.MAX_VALUE;
+  for (let i = 0; i < length; i++) lowest = min(lowest, at(counts, at(list, i)));
+  return lowest;
 }
 
-/** Rules out rows whose domain has more pods than `most`, or fewer than `least`; and those without one unless they may. */
-function keep(t: usize, scores: usize, rows: i32, least: i32, most: i32, without: bool): void {
+/** Rejects rows whose domain's count is outside [lowest, highest]. Rows without a domain pass only with `allowsMissing`. */
+function filterByCount(t: usize, scores: usize, rows: i32, lowest: i32, highest: i32, allowsMissing: bool): void {
   const domains = <usize>word(t, TERM_DOMAINS);
   const counts = <usize>word(t, TERM_COUNTS);
   for (let i = 0; i < rows; i++) {
     const domain = at(domains, i);
-    let stays = without;
+    let stays = allowsMissing;
     if (domain >= 0) {
       const count = at(counts, domain);
-      stays = count >= least && count <= most;
+      stays = count >= lowest && count <= highest;
     }
     if (!stays) store<i32>(scores + ((<usize>i) << 2), -1);
   }
 }
 
-/** Whether none of the pods that it wants to be near is anywhere. */
+/** Whether no existing pod matches the required affinity terms. */
 function isAlone(topology: usize, terms: i32): bool {
   for (let k = 0; k < terms; k++) {
     const t = term(topology, k);
-    if (word(t, TERM_KIND) !== TERM_NEAR) continue;
+    if (word(t, TERM_KIND) !== TERM_AFFINITY) continue;
     const size = <i32>word(t, TERM_SIZE);
     const counts = <usize>word(t, TERM_COUNTS);
     for (let d = 0; d < size; d++) if (at(counts, d) !== 0) return false;
@@ -77,14 +77,14 @@ function isAlone(topology: usize, terms: i32): bool {
   return true;
 }
 
-/** Adds from 0 to 100 for how much the pods around are liked. */
-function addLikes(topology: usize, terms: i32, scores: usize, rows: i32): void {
+/** Adds InterPodAffinity's weighted score. */
+function addAffinityScores(topology: usize, terms: i32, scores: usize, rows: i32): void {
   const sums = <usize>word(topology, TOPOLOGY_SUMS);
   const weight = <i32>word(topology, TOPOLOGY_WEIGHT_AFFINITY);
   let found = false;
   for (let k = 0; k < terms; k++) {
     const t = term(topology, k);
-    if (word(t, TERM_KIND) !== TERM_LIKES) continue;
+    if (word(t, TERM_KIND) !== TERM_PREFERRED) continue;
     if (!found) memory.fill(sums, 0, (<usize>rows) << 3);
     found = true;
     const domains = <usize>word(t, TERM_DOMAINS);
@@ -96,39 +96,39 @@ function addLikes(topology: usize, terms: i32, scores: usize, rows: i32): void {
     }
   }
   if (!found) return;
-  let least = Infinity;
-  let most = -Infinity;
+  let lowest = Infinity;
+  let highest = -Infinity;
   for (let i = 0; i < rows; i++) {
     if (at(scores, i) < 0) continue;
     const sum = load<f64>(sumAt(sums, i));
-    least = min(least, sum);
-    most = max(most, sum);
+    lowest = min(lowest, sum);
+    highest = max(highest, sum);
   }
-  if (!(most > least)) return;
+  if (!(highest > lowest)) return;
   for (let i = 0; i < rows; i++) {
     const score = at(scores, i);
     if (score < 0) continue;
-    const part = <i32>floor(100 * ((load<f64>(sumAt(sums, i)) - least) / (most - least)));
+    const part = <i32>floor(100 * ((load<f64>(sumAt(sums, i)) - lowest) / (highest - lowest)));
     store<i32>(scores + ((<usize>i) << 2), score + weight * part);
   }
 }
 
-/** Gives 0 to the rows that are left and have all the domains that count, and what stays below it to the others. */
-function begin(topology: usize, terms: i32, scores: usize, sums: usize, rows: i32): void {
+/** Sets the sums of the scored rows to 0, and those of all other rows to -Infinity. */
+function initSums(topology: usize, terms: i32, scores: usize, sums: usize, rows: i32): void {
   for (let i = 0; i < rows; i++) store<f64>(sumAt(sums, i), at(scores, i) < 0 ? -Infinity : 0);
   if (word(topology, TOPOLOGY_NEEDS_ALL) === 0) return;
   for (let k = 0; k < terms; k++) {
     const t = term(topology, k);
-    if (<i32>word(t, TERM_KIND) < TERM_EVEN) continue;
+    if (<i32>word(t, TERM_KIND) < TERM_SOFT_SPREAD) continue;
     const domains = <usize>word(t, TERM_DOMAINS);
     for (let i = 0; i < rows; i++) if (at(domains, i) < 0) store<f64>(sumAt(sums, i), -Infinity);
   }
 }
 
-/** How many domains those rows are in; those without one count as one more. */
-function domainsLeft(t: usize, sums: usize, rows: i32): i32 {
+/** The number of domains among the scored rows. Rows without a domain count as one more. */
+function topologySize(t: usize, sums: usize, rows: i32): i32 {
   let found = 0;
-  if (word(t, TERM_KIND) === TERM_EVEN_ROWS) {
+  if (word(t, TERM_KIND) === TERM_SOFT_SPREAD_ROWS) {
     for (let i = 0; i < rows; i++) found += <i32>(load<f64>(sumAt(sums, i)) >= 0);
     return found;
   }
@@ -141,61 +141,61 @@ function domainsLeft(t: usize, sums: usize, rows: i32): i32 {
   return found;
 }
 
-/** Adds from 0 to 100 for how few of the pods that are to be spread are around. */
-function addEvenness(topology: usize, terms: i32, scores: usize, rows: i32): void {
+/** Adds PodTopologySpread's weighted score. */
+function addSpreadScores(topology: usize, terms: i32, scores: usize, rows: i32): void {
   const sums = <usize>word(topology, TOPOLOGY_SUMS);
   const logarithms = <usize>word(topology, TOPOLOGY_LOGARITHMS);
   const weight = <i32>word(topology, TOPOLOGY_WEIGHT_SPREAD);
   let found = false;
-  for (let k = 0; k < terms; k++) found = found || <i32>word(term(topology, k), TERM_KIND) >= TERM_EVEN;
+  for (let k = 0; k < terms; k++) found = found || <i32>word(term(topology, k), TERM_KIND) >= TERM_SOFT_SPREAD;
   if (!found) return;
-  begin(topology, terms, scores, sums, rows);
+  initSums(topology, terms, scores, sums, rows);
   for (let k = 0; k < terms; k++) {
     const t = term(topology, k);
-    if (<i32>word(t, TERM_KIND) < TERM_EVEN) continue;
+    if (<i32>word(t, TERM_KIND) < TERM_SOFT_SPREAD) continue;
     const domains = <usize>word(t, TERM_DOMAINS);
     const counts = <usize>word(t, TERM_COUNTS);
     const value = <f64>(<i32>word(t, TERM_VALUE));
-    const factor = load<f64>(sumAt(logarithms, domainsLeft(t, sums, rows)));
+    const factor = load<f64>(sumAt(logarithms, topologySize(t, sums, rows)));
     for (let i = 0; i < rows; i++) {
       const domain = at(domains, i);
       if (domain >= 0) store<f64>(sumAt(sums, i), load<f64>(sumAt(sums, i)) + (<f64>at(counts, domain) * factor + value));
     }
   }
-  let least = Infinity;
-  let most: f64 = 0;
+  let lowest = Infinity;
+  let highest: f64 = 0;
   for (let i = 0; i < rows; i++) {
     const sum = floor(load<f64>(sumAt(sums, i)) + 0.5);
     if (!(sum >= 0)) continue;
     store<f64>(sumAt(sums, i), sum);
-    least = min(least, sum);
-    most = max(most, sum);
+    lowest = min(lowest, sum);
+    highest = max(highest, sum);
   }
   for (let i = 0; i < rows; i++) {
     const sum = load<f64>(sumAt(sums, i));
     if (!(sum >= 0)) continue;
-    const part = most === 0 ? 100 : <i32>floor((100 * (most + least - sum)) / most);
+    const part = highest === 0 ? 100 : <i32>floor((100 * (highest + lowest - sum)) / highest);
     store<i32>(scores + ((<usize>i) << 2), at(scores, i) + weight * part);
   }
 }
 
-/** Takes the scores of `base`, rules out rows where other pods keep it away, and adds what they say of the rest. */
-export function judge(topology: usize, base: usize, scores: usize, rows: i32): void {
+/** Copies `base` to `scores`, applies the topology's filters, and adds its scores. */
+export function applyTopology(topology: usize, base: usize, scores: usize, rows: i32): void {
   const terms = <i32>word(topology, TOPOLOGY_TERMS);
   memory.copy(scores, base, (<usize>rows) << 2);
   const isFirst = word(topology, TOPOLOGY_MAY_BE_FIRST) !== 0 && isAlone(topology, terms);
   for (let k = 0; k < terms; k++) {
     const t = term(topology, k);
     const kind = word(t, TERM_KIND);
-    if (kind === TERM_SPREAD) keep(t, scores, rows, 0, fewest(t) + <i32>word(t, TERM_VALUE), false);
-    else if (kind === TERM_NEAR) keep(t, scores, rows, isFirst ? 0 : 1, i32.MAX_VALUE, false);
-    else if (kind === TERM_APART) keep(t, scores, rows, 0, 0, true);
+    if (kind === TERM_SPREAD) filterByCount(t, scores, rows, 0, minMatchNum(t) + <i32>word(t, TERM_VALUE), false);
+    else if (kind === TERM_AFFINITY) filterByCount(t, scores, rows, isFirst ? 0 : 1, i32.MAX_VALUE, false);
+    else if (kind === TERM_ANTI_AFFINITY) filterByCount(t, scores, rows, 0, 0, true);
   }
-  addEvenness(topology, terms, scores, rows);
-  addLikes(topology, terms, scores, rows);
+  addSpreadScores(topology, terms, scores, rows);
+  addAffinityScores(topology, terms, scores, rows);
 }
 
-/** A pod of the batch is on the row now. */
+/** Updates the counts after a pod is placed on `row`. */
 export function addPlaced(topology: usize, row: i32): void {
   const terms = <i32>word(topology, TOPOLOGY_TERMS);
   for (let k = 0; k < terms; k++) {

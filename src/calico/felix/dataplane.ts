@@ -61,7 +61,7 @@ export class Dataplane {
     });
     if (scripts.length === 0) return 0;
     this.#applied++;
-    await this.#nft.carryOut(scripts.map(({ script }) => script));
+    await this.#nft.applyScripts(scripts.map(({ script }) => script));
     for (const { table, script } of scripts) {
       script.commit();
       this.#kept.set(table, undefined);
@@ -108,7 +108,7 @@ export class Dataplane {
       const known = this.#kept.get(table) ?? found[i];
       this.#kept.set(table, known);
       if (found[i] !== undefined && found[i] === known) return;
-      table.distrust();
+      table.invalidate();
       well = false;
     });
     return well;
@@ -118,7 +118,7 @@ export class Dataplane {
   async clear(): Promise<void> {
     this.#applied++;
     for (const table of this.#kept.keys()) {
-      table.distrust();
+      table.invalidate();
       await this.#nft.delete(table.id);
     }
     this.#kept.clear();

@@ -94,7 +94,7 @@ export class FlowRecorder {
     const generation = nftablesGeneration();
     if (generation !== undefined && generation === this.#generation) return;
     for (const table of this.#tables) {
-      if ((await this.#nft.list(table.id, true)) === undefined) table.distrust();
+      if ((await this.#nft.list(table.id, true)) === undefined) table.invalidate();
       const script = table.script();
       if (!script) continue;
       await this.#nft.apply(script.text);

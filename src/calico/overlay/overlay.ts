@@ -6,7 +6,7 @@ import type { Clock } from "../../client/clock.ts";
 import { InformerFactory } from "../../client/informer.ts";
 import { nodes } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { carryOut } from "../../network/host.ts";
+import { runCommands } from "../../network/host.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
 import { forwardingChanges, type ListedForwarding, type ListedNeighbor, neighborChanges } from "../../network/kernel/neighbors.ts";
@@ -256,14 +256,14 @@ export class Overlay {
     const scope = { protocol: PROTOCOL, networks: [{ family, base: 0n, prefix: 0 }], devices };
     // Routes come last: the kernel would ask for the gateway's MAC address, which nobody answers.
     if (usesVxlan) {
-      done.push(...(await carryOut(this.#ip, "bridge", forwardingChanges(links[family], way.vteps, forwarding!.rows), problems)));
+      done.push(...(await runCommands(this.#ip, "bridge", forwardingChanges(links[family], way.vteps, forwarding!.rows), problems)));
       const found = neighbors!.rows as ListedNeighbor[];
-      done.push(...(await carryOut(this.#ip, "ip", neighborChanges(links[family], way.vteps, found), problems)));
+      done.push(...(await runCommands(this.#ip, "ip", neighborChanges(links[family], way.vteps, found), problems)));
     }
-    done.push(...(await carryOut(this.#ip, "ip", routeChanges(way.routes, listed, scope), problems)));
+    done.push(...(await runCommands(this.#ip, "ip", routeChanges(way.routes, listed, scope), problems)));
     // After the routes over it.
     if (!usesVxlan && neighbors!.failed === undefined) {
-      done.push(...(await carryOut(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
+      done.push(...(await runCommands(this.#ip, "ip", [`link delete ${links[family]}`], problems)));
       await this.#forget(family);
     }
     if (own.length === 0 && problems.length === 0) this.#clean.add(family);

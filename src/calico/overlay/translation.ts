@@ -1,7 +1,7 @@
 // Keeps the tables of NAT as pools ask for them, or none at all.
 import type { Family } from "../../api/rules/ip.ts";
-import { KeptTables } from "../../network/kept-tables.ts";
 import { Nft } from "../../network/nft.ts";
+import { StaticTables } from "../../network/static-tables.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { type NatOptions, natBase } from "./nat.ts";
 
@@ -10,7 +10,7 @@ const families = { IPv4: "ip", IPv6: "ip6" } as const;
 export class Translation {
   readonly #name: string;
   readonly #nft = new Nft();
-  #kept = new KeptTables(this.#nft, nftablesGeneration, []);
+  #kept = new StaticTables(this.#nft, nftablesGeneration, []);
   /** What the tables are made of. */
   #rules = "";
 
@@ -34,7 +34,7 @@ export class Translation {
     if (rules !== this.#rules) {
       const needed = new Set<string>(tables.map(({ id }) => id.family));
       for (const family of Object.values(families)) if (!needed.has(family)) await this.#nft.delete({ family, name: this.#name });
-      this.#kept = new KeptTables(this.#nft, nftablesGeneration, tables);
+      this.#kept = new StaticTables(this.#nft, nftablesGeneration, tables);
       this.#rules = rules;
     }
     return this.#kept.ensure();

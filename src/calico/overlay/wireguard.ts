@@ -4,7 +4,7 @@ import { parseDuration } from "../../api/codec/time.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { type Address, type Family, formatAddress, type Network, overlaps, parseAddress, widthOf } from "../../api/rules/ip.ts";
 import type { ApiTransport } from "../../client/transport.ts";
-import { carryOut } from "../../network/host.ts";
+import { runCommands } from "../../network/host.ts";
 import { IpRoute } from "../../network/iproute.ts";
 import type { ListedRoute } from "../../network/kernel/routes.ts";
 import { WireGuardDevice } from "../../network/wireguard/device.ts";
@@ -99,7 +99,7 @@ async function syncTable(
   const ip = new IpRoute();
   const [all] = await ip.list<ListedRoute>("ip", ["route show table all"]);
   const found = all!.rows.filter((route) => route.table === String(table) && route.dst.includes(":") === (family === "IPv6"));
-  return carryOut(ip, "ip", tableChanges(table, links[family], wanted, found), problems);
+  return runCommands(ip, "ip", tableChanges(table, links[family], wanted, found), problems);
 }
 
 /** Removes the rule, the routes and the device, where they exist. */

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { configMaps, namespaces, nodes, services } from "../../client/resources.ts";
-import { configurationOfConfigMap, usualConfiguration } from "../../dns/configuration.ts";
+import { configurationOfConfigMap, defaultConfiguration } from "../../dns/configuration.ts";
 import { defaultCorefile } from "../../dns/corefile/default.ts";
 import { MemoryApi } from "../../testing/memory-api.ts";
 import { find } from "./objects.ts";
@@ -66,7 +66,7 @@ test("disabling the add-ons removes their unchanged objects, and enabling them b
 test("the default Corefile configures what the server does without one", () => {
   const file = "/etc/resolv.conf";
   const { servers, notes } = configurationOfConfigMap({ Corefile: defaultCorefile("cluster.local") }, "cluster.local", file);
-  const [usual] = usualConfiguration({ ttl: 5, pods: "insecure", cacheTtl: 30 }, { file }).servers;
+  const [usual] = defaultConfiguration({ ttl: 5, pods: "insecure", cacheTtl: 30 }, { file }).servers;
   // A Corefile has no setting for the TTL of stale answers.
   expect(servers).toEqual([{ ...usual!, cache: { ...usual!.cache, stale: { ...usual!.cache.stale!, answerTtl: 0 } } }]);
   expect(notes).toEqual([]);

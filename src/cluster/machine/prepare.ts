@@ -31,9 +31,9 @@ export async function firewallKeeper(
   links: readonly string[],
   node: (BridgedNode & Pick<PodNetwork, "sysctls">) | undefined,
 ): Promise<Component> {
-  const { FirewallKeeper } = await import("../../network/firewall/keeper.ts");
-  return new FirewallKeeper(proxyTable(cluster.id), links, {
-    mend: () => mendNetwork(cluster, node),
+  const { FirewallReconciler } = await import("../../network/firewall/reconciler.ts");
+  return new FirewallReconciler(proxyTable(cluster.id), links, {
+    repair: () => mendNetwork(cluster, node),
     tables: transitTables(hasIPv6(cluster)),
   });
 }

@@ -3,8 +3,8 @@
 // per address family, shared by all clusters, drops that transit traffic.
 import { existsSync } from "node:fs";
 import { networkInterfaces } from "node:os";
-import { KeptTables } from "../../network/kept-tables.ts";
 import { Nft } from "../../network/nft.ts";
+import { StaticTables } from "../../network/static-tables.ts";
 import type { NftBase } from "../../network/table.ts";
 import { nftablesGeneration } from "../../platform/linux/nft-generation.ts";
 import { runSync } from "../../platform/process.ts";
@@ -61,14 +61,14 @@ const transitBase = (links: readonly string[]): NftBase => ({
 });
 
 /** The tables for a cluster that starts: none for a family that the machine forwarded before kubun. */
-export function transitTables(hasIPv6: boolean): KeptTables {
+export function transitTables(hasIPv6: boolean): StaticTables {
   const used = hasIPv6 ? (["ip", "ip6"] as const) : (["ip"] as const);
   // Control planes without a node can run without nft.
   const families = which("nft") ? used.filter((family) => valueBeforeKubun(switches[family]) === "0") : [];
   guarded.add(Object.fromEntries(families.map((family) => [family, connectedLinks().join(" ")])));
   const links = guarded.read();
   const tables = families.map((family) => ({ id: { family, name: TABLE }, base: transitBase(links[family]!.split(" ").filter(Boolean)) }));
-  return new KeptTables(new Nft(), nftablesGeneration, tables);
+  return new StaticTables(new Nft(), nftablesGeneration, tables);
 }
 
 export function removeTransitTables(): void {

@@ -80,6 +80,6 @@ export async function checkNetwork(
     throw new UsageError(
       `--wireguard: this machine's kernel has no WireGuard (${failed}): try 'modprobe wireguard', or use Linux 5.6 or later`,
     );
-  const lacking = await (await podNetwork({ network, wireguard })).lacking();
+  const lacking = await (await podNetwork({ network, wireguard })).checkKernel();
   if (lacking) throw new UsageError(`${flagsOf(network)}: ${lacking}, or choose another`);
 }

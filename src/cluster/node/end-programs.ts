@@ -34,7 +34,7 @@ async function endProgramsOf(home: NodeHome, cluster: ClusterFile, ending: Endin
       runtime: cluster.runtime === undefined || cluster.runtime === "none" ? "embedded" : cluster.runtime,
       externalEndpoint: cluster.runtimeEndpoint ?? "",
     },
-    (await podNetwork(cluster)).endingPrograms,
+    (await podNetwork(cluster)).teardownPrograms,
     () => {},
   );
   const waiting = (names: string[], seconds: number) =>

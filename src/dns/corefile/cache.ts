@@ -1,15 +1,15 @@
 // `cache` (github.com/coredns/coredns/plugin/cache).
-import type { CacheConfig, Keeping } from "../model/config.ts";
-import type { Directive } from "./blocks.ts";
-import { count, durationOf, eachOption, failed, numberOf, zoneOf, zonesOr } from "./values.ts";
+import type { CacheConfig, CacheLimits } from "../model/config.ts";
+import type { Directive } from "./parser.ts";
+import { checkArgCount, directiveError, durationOf, eachOption, numberOf, zoneOf, zonesOr } from "./values.ts";
 
 const DAY = 86_400;
-const nothing: Keeping = { ttl: 0, min: 0, capacity: 0, except: [""] };
-/** What holds without the directive. */
-export const withoutCache: CacheConfig = { success: nothing, denial: nothing, failure: 0 };
+const disabled: CacheLimits = { ttl: 0, min: 0, capacity: 0, except: [""] };
+/** The configuration without a `cache` directive. */
+export const withoutCache: CacheConfig = { success: disabled, denial: disabled, failure: 0 };
 
-function keeping(option: Directive, before: Keeping): Keeping {
-  count(option, option, 1, 3);
+function parseLimits(option: Directive, before: CacheLimits): CacheLimits {
+  checkArgCount(option, option, 1, 3);
   const [capacity, ttl, min] = option.args;
   return {
     ...before,
@@ -21,22 +21,22 @@ function keeping(option: Directive, before: Keeping): Keeping {
 
 /** serve_stale [DURATION] [immediate|verify [TIMEOUT]] */
 function stale(option: Directive): CacheConfig["stale"] {
-  count(option, option, 0, 3);
+  checkArgCount(option, option, 0, 3);
   const [duration, mode = "immediate", timeout] = option.args;
-  if (mode !== "immediate" && mode !== "verify") throw failed(option, `${JSON.stringify(mode)} is neither immediate nor verify`);
-  if (mode === "immediate" && timeout !== undefined) throw failed(option, "immediate takes no timeout");
+  if (mode !== "immediate" && mode !== "verify") throw directiveError(option, `${JSON.stringify(mode)} is neither immediate nor verify`);
+  if (mode === "immediate" && timeout !== undefined) throw directiveError(option, "immediate takes no timeout");
   const wait = timeout === undefined ? 0 : durationOf(timeout, option);
   return {
     for: duration === undefined ? 3_600_000 : durationOf(duration, option),
-    patience: mode === "immediate" ? 0 : wait || Number.POSITIVE_INFINITY,
+    clientTimeout: mode === "immediate" ? 0 : wait || Number.POSITIVE_INFINITY,
     answerTtl: 0,
   };
 }
 
 function prefetch(option: Directive): CacheConfig["prefetch"] {
-  count(option, option, 1, 3);
+  checkArgCount(option, option, 1, 3);
   const [amount, within, left = "10%"] = option.args;
-  if (!left.endsWith("%")) throw failed(option, `${JSON.stringify(left)} is not a percentage such as 10%`);
+  if (!left.endsWith("%")) throw directiveError(option, `${JSON.stringify(left)} is not a percentage such as 10%`);
   return {
     amount: numberOf(amount, option, [0, 1_000_000]),
     within: within === undefined ? 60_000 : durationOf(within, option),
@@ -44,24 +44,24 @@ function prefetch(option: Directive): CacheConfig["prefetch"] {
   };
 }
 
-/** @param zones those of the server block */
+/** @param zones The zones of the server block. */
 export function cache(directive: Directive, zones: readonly string[]): CacheConfig {
   const [first] = directive.args;
-  const most = /^\d+$/.test(first ?? "") ? numberOf(first, directive, [1, DAY]) : undefined;
-  const only = zonesOr(directive.args.slice(most === undefined ? 0 : 1), zones, directive);
+  const maxTtl = /^\d+$/.test(first ?? "") ? numberOf(first, directive, [1, DAY]) : undefined;
+  const only = zonesOr(directive.args.slice(maxTtl === undefined ? 0 : 1), zones, directive);
   if (only !== zones && only.join() !== zones.join())
-    throw failed(directive, "zone arguments are not supported: put the directive in a server block for those zones");
+    throw directiveError(directive, "zone arguments are not supported: put the directive in a server block for those zones");
   let config: CacheConfig = {
-    success: { ttl: most ?? 3600, min: 5, capacity: 9984, except: [] },
-    denial: { ttl: most ?? 1800, min: 5, capacity: 9984, except: [] },
+    success: { ttl: maxTtl ?? 3600, min: 5, capacity: 9984, except: [] },
+    denial: { ttl: maxTtl ?? 1800, min: 5, capacity: 9984, except: [] },
     failure: 5,
   };
   eachOption(directive, {
     success: (option) => {
-      config = { ...config, success: keeping(option, config.success) };
+      config = { ...config, success: parseLimits(option, config.success) };
     },
     denial: (option) => {
-      config = { ...config, denial: keeping(option, config.denial) };
+      config = { ...config, denial: parseLimits(option, config.denial) };
     },
     serve_stale: (option) => {
       config = { ...config, stale: stale(option) };
@@ -71,12 +71,12 @@ export function cache(directive: Directive, zones: readonly string[]): CacheConf
     },
     servfail: (option) => {
       const failure = durationOf(option.args[0], option) / 1000;
-      if (failure > 300) throw failed(option, "failures may be cached for at most 5 minutes (RFC 2308)");
+      if (failure > 300) throw directiveError(option, "failures may be cached for at most 5 minutes (RFC 2308)");
       config = { ...config, failure };
     },
     disable: (option) => {
       const [which, ...names] = option.args;
-      if (which !== "success" && which !== "denial") throw failed(option, "takes success or denial first");
+      if (which !== "success" && which !== "denial") throw directiveError(option, "takes success or denial first");
       const except = names.length === 0 ? [""] : names.map((name) => zoneOf(name, option));
       config = { ...config, [which]: { ...config[which], except } };
     },

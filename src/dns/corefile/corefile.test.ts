@@ -45,7 +45,7 @@ const KUBEADM = `.:53 {
 }
 `;
 
-test("the Corefile of a cluster by kubeadm is followed, and what has its place elsewhere is told of", () => {
+test("kubeadm's Corefile is accepted, with warnings for the settings that flags control", () => {
   const { servers, notes } = read(KUBEADM);
   expect(servers).toEqual([
     {
@@ -93,42 +93,42 @@ test("server blocks have zones of their own, snippets, files, variables and comm
   expect(servers[1]!.hosts).toMatchObject({ lines: ["192.0.2.7 seven.test"], zones: [""], fallthrough: [""] });
 });
 
-describe("refused with its line is", () => {
+describe("an error names the line of", () => {
   const rows: [what: string, text: string, error: string][] = [
+    ["an unknown plugin", ". {\n errors\n dnssec\n}", 'line 3: plugin "dnssec" is not supported; supported plugins are cache, errors, '],
     [
-      "a plugin that is not there",
-      ". {\n errors\n dnssec\n}",
-      'line 3: plugin "dnssec" is not supported; supported plugins are cache, errors, ',
-    ],
-    [
-      "an option that is not there",
+      "an unknown option",
       ". {\n cache {\n  keepttl\n }\n}",
       'line 3: cache: option "keepttl" is not supported; supported options are success, ',
     ],
-    ["an option by the name of a method", ". {\n cache {\n  toString\n }\n}", 'line 3: cache: option "toString" is not supported'],
-    ["a block without an end", ". {\n errors\n", "line 1: the block that starts here is not closed"],
-    ["a quotation without an end", '. {\n log "x\n}', "line 2: unterminated quoted string"],
+    ["an option named like an Object method", ". {\n cache {\n  toString\n }\n}", 'line 3: cache: option "toString" is not supported'],
+    ["an unclosed block", ". {\n errors\n", "line 1: the block that starts here is not closed"],
+    ["an unterminated quoted string", '. {\n log "x\n}', "line 2: unterminated quoted string"],
     ["a port", ".:1053 {\n}", "line 1: server block: the port is set by --listen: remove :1053"],
     ["another protocol", "tls://. {\n}", "line 1: server block: tls:// is not served"],
     ["a network that ends within a label", "10.0.0.0/12 {\n}", "line 1: server block: 10.0.0.0/12 does not end on a label boundary"],
-    ["a zone of two blocks", "a.test {\n}\nb.test a.test {\n}", "line 3: the server block on line 1 already serves the zone a.test"],
-    ["DNS over HTTPS", ". {\n forward . https://dns.test\n}", 'line 2: forward: "https://dns.test" uses https://'],
     [
-      "a file that can't be there",
-      ". {\n forward . /secret/x\n}",
-      "line 2: forward: /secret/x cannot be read by a Corefile in a ConfigMap",
+      "a zone that two blocks serve",
+      "a.test {\n}\nb.test a.test {\n}",
+      "line 3: the server block on line 1 already serves the zone a.test",
     ],
+    ["DNS over HTTPS", ". {\n forward . https://dns.test\n}", 'line 2: forward: "https://dns.test" uses https://'],
+    ["an inaccessible file", ". {\n forward . /secret/x\n}", "line 2: forward: /secret/x cannot be read by a Corefile in a ConfigMap"],
     [
       "another domain of the cluster",
       ". {\n kubernetes k8s.test\n}",
       "line 2: kubernetes: the cluster's domain is cluster.local, not k8s.test",
     ],
-    ["a group that a pattern has not", ". {\n rewrite name regex (.*)\\.a {2}.b\n}", 'line 2: rewrite: {2} in "{2}.b" refers to a group'],
+    [
+      "a reference to a missing regex group",
+      ". {\n rewrite name regex (.*)\\.a {2}.b\n}",
+      'line 2: rewrite: {2} in "{2}.b" refers to a group',
+    ],
     ["a field that can't be rewritten", ". {\n rewrite edns0 nsid set\n}", 'line 2: rewrite: "edns0" can\'t be rewritten'],
-    ["a number that is none", ". {\n cache {\n  success many\n }\n}", 'line 3: success: "many" is not a number from 1 to'],
-    ["a time that is none", ". {\n cache {\n  serve_stale soon\n }\n}", 'line 3: serve_stale: "soon" is not a duration such as 30s'],
+    ["an invalid number", ". {\n cache {\n  success many\n }\n}", 'line 3: success: "many" is not a number from 1 to'],
+    ["an invalid duration", ". {\n cache {\n  serve_stale soon\n }\n}", 'line 3: serve_stale: "soon" is not a duration such as 30s'],
     ["a file that imports itself", ". {\n import loop.conf\n}", "loop.conf:1: import loop.conf: import cycle"],
-    ["a snippet that is not there", ". {\n import none\n}", "line 2: import none: no such snippet or file"],
+    ["an unknown snippet", ". {\n import none\n}", "line 2: import none: no such snippet or file"],
     ["nothing", "# only this", "line 1: has no server block"],
   ];
   test.each(rows)("%s", (_, text, error) => {
@@ -136,7 +136,7 @@ describe("refused with its line is", () => {
   });
 });
 
-test("the Corefile of the documents is one", () => {
+test("the Corefile in the documentation is valid", () => {
   const page = readFileSync(join(import.meta.dirname, "../../../docs/dns.md"), "utf8");
   const text = /^ {2}Corefile: \|\n((?: {4}.*\n)+)/m.exec(page)![1]!;
   expect(read(text.replaceAll(/^ {4}/gm, ""))).toBeDefined();

@@ -1,5 +1,5 @@
-// A Corefile as the configuration of the name server. What can't be done here is
-// refused with its line, so that no answer differs without a word.
+// Turns a Corefile into the DNS server's configuration. Unsupported directives are rejected with their line, so that
+// responses never differ silently from CoreDNS's.
 import {
   type AnswerClass,
   ConfigError,
@@ -8,11 +8,11 @@ import {
   type LogConfig,
   type ServerConfig,
 } from "../model/config.ts";
-import { type Block, blocksOf, type Directive, type Sources } from "./blocks.ts";
 import { cache, withoutCache } from "./cache.ts";
 import { type ForwardContext, forward } from "./forward.ts";
+import { type Block, type Directive, parseServerBlocks, type Sources } from "./parser.ts";
 import { rewriteRule } from "./rewrite.ts";
-import { count, eachOption, failed, numberOf, zoneOf, zonesOr } from "./values.ts";
+import { checkArgCount, directiveError, eachOption, numberOf, zoneOf, zonesOr } from "./values.ts";
 
 export interface CorefileContext extends Sources, Pick<ForwardContext, "read" | "check"> {
   /** The cluster's domain: "cluster.local". */
@@ -21,30 +21,30 @@ export interface CorefileContext extends Sources, Pick<ForwardContext, "read" | 
 
 export interface Corefile {
   servers: ServerConfig[];
-  /** What has no effect here, a line each. */
+  /** A warning for each setting that has no effect. */
   notes: string[];
 }
 
 type Draft = { -readonly [K in keyof ServerConfig]: ServerConfig[K] } & { rewrites: ServerConfig["rewrites"][number][] };
 
-/** "example.org:53", ".:53", "10.0.0.0/8". The port is not for the file to say. */
+/** Parses "example.org:53", ".:53" or "10.0.0.0/8". Only --listen can set another port. */
 function serverZone(key: string, at: Directive): string {
   const [, scheme = "dns", zone = "", port = "53"] = /^(?:([a-z0-9]+):\/\/)?(.*?)(?::(\d+))?$/.exec(key) ?? [];
-  if (scheme !== "dns") throw failed(at, `${scheme}:// is not served, only DNS over UDP and TCP`);
-  if (port !== "53") throw failed(at, `the port is set by --listen: remove :${port}`);
+  if (scheme !== "dns") throw directiveError(at, `${scheme}:// is not served, only DNS over UDP and TCP`);
+  if (port !== "53") throw directiveError(at, `the port is set by --listen: remove :${port}`);
   return zoneOf(zone, at);
 }
 
 const classes: readonly AnswerClass[] = ["all", "success", "denial", "error"];
 
 function log(directive: Directive): LogConfig {
-  if (directive.args.some((a) => a.includes("{"))) throw failed(directive, "custom log formats are not supported");
+  if (directive.args.some((a) => a.includes("{"))) throw directiveError(directive, "custom log formats are not supported");
   let found: AnswerClass[] = [];
   eachOption(directive, {
     class: (option) => {
       for (const name of option.args) {
         const known = classes.find((c) => c === name);
-        if (!known) throw failed(option, `${JSON.stringify(name)} is not one of ${classes.join(", ")}`);
+        if (!known) throw directiveError(option, `${JSON.stringify(name)} is not one of ${classes.join(", ")}`);
         found = [...found, known];
       }
     },
@@ -58,16 +58,24 @@ function kubernetes(
   { domain }: CorefileContext,
   notes: (at: Directive) => void,
 ): KubernetesConfig {
-  const own = zonesOr(directive.args, zones, directive);
+  const served = zonesOr(directive.args, zones, directive);
   const isReverse = (zone: string) => zone.endsWith(".arpa");
-  const other = own.find((zone) => !isReverse(zone) && zone !== domain && zone !== "");
+  const other = served.find((zone) => !isReverse(zone) && zone !== domain && zone !== "");
   if (other !== undefined)
-    throw failed(directive, `the cluster's domain is ${domain}, not ${other}: rewrite name suffix .${other} .${domain} answers for both`);
-  let config: KubernetesConfig = { reverse: own.some((zone) => isReverse(zone) || zone === ""), pods: "disabled", ttl: 5, fallthrough: [] };
+    throw directiveError(
+      directive,
+      `the cluster's domain is ${domain}, not ${other}: rewrite name suffix .${other} .${domain} answers for both`,
+    );
+  let config: KubernetesConfig = {
+    reverse: served.some((zone) => isReverse(zone) || zone === ""),
+    pods: "disabled",
+    ttl: 5,
+    fallthrough: [],
+  };
   eachOption(directive, {
     pods: (option) => {
       const mode = (["disabled", "insecure", "verified"] as const).find((m) => m === option.args[0]);
-      if (!mode) throw failed(option, "takes disabled, insecure or verified");
+      if (!mode) throw directiveError(option, "takes disabled, insecure or verified");
       config = { ...config, pods: mode };
     },
     ttl: (option) => {
@@ -88,7 +96,7 @@ function hosts(directive: Directive, zones: readonly string[], { check }: Corefi
   try {
     check(file);
   } catch (error) {
-    throw failed(directive, (error as Error).message);
+    throw directiveError(directive, (error as Error).message);
   }
   const lines: string[] = [];
   let config: HostsConfig = { file, lines, zones: zonesOr(names, zones, directive), ttl: 3600, reverse: true, fallthrough: [] };
@@ -100,11 +108,11 @@ function hosts(directive: Directive, zones: readonly string[], { check }: Corefi
       config = { ...config, ttl: numberOf(option.args[0], option, [1, 65_535]) };
     },
     no_reverse: (option) => {
-      count(option, option, 0);
+      checkArgCount(option, option, 0);
       config = { ...config, reverse: false };
     },
-    // A file is read again soon after it has changed, whatever is said.
-    reload: (option) => count(option, option, 1),
+    // The interval is ignored: a changed file is always reloaded promptly.
+    reload: (option) => checkArgCount(option, option, 1),
   };
   const isEntry = ({ name }: Directive) => /^[\d.]+$|:/.test(name);
   for (const option of directive.options.filter(isEntry)) lines.push([option.name, ...option.args].join(" "));
@@ -112,8 +120,8 @@ function hosts(directive: Directive, zones: readonly string[], { check }: Corefi
   return config;
 }
 
-/** What the name server does whether a Corefile asks for it or not. */
-const always: Readonly<Record<string, string>> = {
+/** Plugins that are always on, each with the warning for its ignored arguments. */
+const alwaysEnabled: Readonly<Record<string, string>> = {
   errors: "",
   loop: "",
   reload: "",
@@ -123,7 +131,7 @@ const always: Readonly<Record<string, string>> = {
   prometheus: "it is served at --metrics-host and --metrics-port",
 };
 
-const plugins = [...Object.keys(always), "cache", "forward", "hosts", "kubernetes", "log", "rewrite"].sort().join(", ");
+const plugins = [...Object.keys(alwaysEnabled), "cache", "forward", "hosts", "kubernetes", "log", "rewrite"].sort().join(", ");
 
 function server(block: Block, context: CorefileContext, note: (at: Directive, what: string) => void): ServerConfig {
   const at: Directive = { name: "server block", args: [], options: [], line: block.line };
@@ -131,7 +139,7 @@ function server(block: Block, context: CorefileContext, note: (at: Directive, wh
   const draft: Draft = { zones, rewrites: [], forwards: [], cache: withoutCache };
   const seen = new Set<string>();
   for (const d of block.directives) {
-    if (seen.has(d.name) && !["forward", "rewrite", "log"].includes(d.name)) throw failed(d, "appears twice in a server block");
+    if (seen.has(d.name) && !["forward", "rewrite", "log"].includes(d.name)) throw directiveError(d, "appears twice in a server block");
     seen.add(d.name);
     if (d.name === "cache") draft.cache = cache(d, zones);
     else if (d.name === "forward") draft.forwards = [...draft.forwards, forward(d, { ...context, note })];
@@ -140,21 +148,21 @@ function server(block: Block, context: CorefileContext, note: (at: Directive, wh
       draft.kubernetes = kubernetes(d, zones, context, (option) => note(option, "it has no effect in CoreDNS either"));
     else if (d.name === "log") draft.log = log(d);
     else if (d.name === "rewrite") draft.rewrites = [...draft.rewrites, rewriteRule(d)];
-    else if (Object.hasOwn(always, d.name)) {
+    else if (Object.hasOwn(alwaysEnabled, d.name)) {
       if (d.name === "loadbalance" && d.args.length > 0 && d.args[0] !== "round_robin")
-        throw failed(d, `${d.args[0]} is not supported, only round_robin is`);
-      const isUsual = d.name === "prometheus" && d.args.join() === ":9153";
-      if (always[d.name] && !isUsual && d.args.length + d.options.length > 0) note(d, always[d.name]!);
+        throw directiveError(d, `${d.args[0]} is not supported, only round_robin is`);
+      const isDefault = d.name === "prometheus" && d.args.join() === ":9153";
+      if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0) note(d, alwaysEnabled[d.name]!);
     } else throw new ConfigError(d.line, `plugin ${JSON.stringify(d.name)} is not supported; supported plugins are ${plugins}`, d.file);
   }
   return draft;
 }
 
-/** Throws a ConfigError for what is no Corefile, or asks for what is not there. */
+/** Throws a ConfigError if the Corefile is malformed or uses something unsupported. */
 export function readCorefile(text: string, context: CorefileContext): Corefile {
   const notes: string[] = [];
   const note = ({ name, line }: Directive, what: string) => notes.push(`line ${line}: ${name}: ${what}`);
-  const blocks = blocksOf(text, context);
+  const blocks = parseServerBlocks(text, context);
   if (blocks.length === 0) throw new ConfigError(1, "has no server block");
   const servers = blocks.map((block) => server(block, context, note));
   const taken = new Map<string, number>();

@@ -1,19 +1,18 @@
 // `forward` (github.com/coredns/coredns/plugin/forward).
 import type { ForwardConfig } from "../model/config.ts";
 import { parseUpstream, type UpstreamAddress, type UpstreamTls } from "../model/upstream.ts";
-import type { Directive } from "./blocks.ts";
-import { count, eachOption, failed, numberOf, zoneOf } from "./values.ts";
+import type { Directive } from "./parser.ts";
+import { checkArgCount, directiveError, eachOption, numberOf, zoneOf } from "./values.ts";
 
 const policies = ["random", "round_robin", "sequential"] as const;
-/** Questions under way without the option. */
-const MOST = 100_000;
+const DEFAULT_MAX_CONCURRENT = 100_000;
 
 export interface ForwardContext {
-  /** Text of a file. Throws an Error in words. */
+  /** Throws an Error with a user-facing message. */
   read(path: string): string;
-  /** Throws an Error in words for a file that can never be there. */
+  /** Throws if the Corefile cannot refer to this path. */
   check(path: string): void;
-  /** Tells of what has nothing to do here. */
+  /** Warns that an option has no effect. */
   note(at: Directive, what: string): void;
 }
 
@@ -23,7 +22,7 @@ function tlsOf({ args }: Directive, at: Directive, { read }: ForwardContext): Up
     try {
       return path === undefined ? undefined : read(path);
     } catch (error) {
-      throw failed(at, (error as Error).message);
+      throw directiveError(at, (error as Error).message);
     }
   };
   const [first, second, third] = args;
@@ -33,42 +32,42 @@ function tlsOf({ args }: Directive, at: Directive, { read }: ForwardContext): Up
 
 export function forward(directive: Directive, context: ForwardContext): ForwardConfig {
   const [zone, ...to] = directive.args;
-  if (zone === undefined || to.length === 0) throw failed(directive, "takes a zone and its upstream servers");
+  if (zone === undefined || to.length === 0) throw directiveError(directive, "takes a zone and its upstream servers");
   let except: string[] = [];
   let policy: ForwardConfig["policy"] = "random";
-  let maxConcurrent = MOST;
+  let maxConcurrent = DEFAULT_MAX_CONCURRENT;
   let tcp = false;
   let tls: UpstreamTls = {};
-  const tunes = (option: Directive) => context.note(option, "upstream health checks are not configurable");
+  const ignoreHealthOption = (option: Directive) => context.note(option, "upstream health checks are not configurable");
   eachOption(directive, {
     except: (option) => {
-      count(option, option, 1, Number.POSITIVE_INFINITY);
+      checkArgCount(option, option, 1, Number.POSITIVE_INFINITY);
       except = [...except, ...option.args.map((name) => zoneOf(name, option))];
     },
     policy: (option) => {
       const found = policies.find((p) => p === option.args[0]);
-      if (!found) throw failed(option, `takes ${policies.join(", ")}`);
+      if (!found) throw directiveError(option, `takes ${policies.join(", ")}`);
       policy = found;
     },
     max_concurrent: (option) => {
-      maxConcurrent = numberOf(option.args[0], option, [0, 1_000_000]) || MOST;
+      maxConcurrent = numberOf(option.args[0], option, [0, 1_000_000]) || DEFAULT_MAX_CONCURRENT;
     },
     force_tcp: (option) => {
-      count(option, option, 0);
+      checkArgCount(option, option, 0);
       tcp = true;
     },
-    prefer_udp: (option) => count(option, option, 0),
+    prefer_udp: (option) => checkArgCount(option, option, 0),
     tls: (option) => {
-      count(option, option, 0, 3);
+      checkArgCount(option, option, 0, 3);
       tls = { ...tls, ...tlsOf(option, option, context) };
     },
     tls_servername: (option) => {
-      count(option, option, 1);
+      checkArgCount(option, option, 1);
       tls = { ...tls, name: option.args[0]! };
     },
-    health_check: tunes,
-    max_fails: tunes,
-    expire: tunes,
+    health_check: ignoreHealthOption,
+    max_fails: ignoreHealthOption,
+    expire: ignoreHealthOption,
   });
   const server = (text: string): UpstreamAddress | { file: string } => {
     try {
@@ -79,7 +78,7 @@ export function forward(directive: Directive, context: ForwardContext): ForwardC
       const found = parseUpstream(text);
       return found.tls ? { ...found, tls: { ...tls, ...found.tls } } : { ...found, ...(tcp ? { tcp } : {}) };
     } catch (error) {
-      throw failed(directive, (error as Error).message);
+      throw directiveError(directive, (error as Error).message);
     }
   };
   return { zone: zoneOf(zone, directive), except, to: to.map(server), policy, maxConcurrent };

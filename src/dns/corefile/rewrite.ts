@@ -1,35 +1,37 @@
 // `rewrite` (github.com/coredns/coredns/plugin/rewrite).
 import { type AnswerRewrite, ConfigError, type NameMatch, type RewriteRule } from "../model/config.ts";
 import { typeNumber } from "../model/types.ts";
-import type { Directive } from "./blocks.ts";
-import { failed } from "./values.ts";
+import type { Directive } from "./parser.ts";
+import { directiveError } from "./values.ts";
 
 const fqdn = (name: string) => `${name.toLowerCase().replace(/\.$/, "")}.`;
 const kinds = ["exact", "prefix", "suffix", "substring", "regex"];
 
 function patternOf(text: string, at: Directive): RegExp {
-  // Go has the flags in front.
+  // Go writes flags inline, as in "(?i)".
   const [, flags = "", rest = text] = /^\(\?([ims]+)\)(.*)$/s.exec(text) ?? [];
   try {
     return new RegExp(rest, flags);
   } catch (error) {
-    throw failed(at, (error as Error).message);
+    throw directiveError(at, (error as Error).message);
   }
 }
 
 function checkGroups(pattern: RegExp, to: string, at: Directive): void {
   const groups = new RegExp(`${pattern.source}|`, pattern.flags).exec("")!.length - 1;
   for (const [text, n] of to.matchAll(/\{(\d+)\}/g))
-    if (Number(n) > groups) throw failed(at, `${text} in ${JSON.stringify(to)} refers to a group that ${pattern.source} does not have`);
+    if (Number(n) > groups)
+      throw directiveError(at, `${text} in ${JSON.stringify(to)} refers to a group that ${pattern.source} does not have`);
 }
 
-/** A match, which names its kind where it is not an exact one, and what follows it. */
-function matchOf(args: readonly string[], at: Directive, behind: number): { match: NameMatch; rest: readonly string[] } {
-  const hasKind = args.length > behind + 1;
+/** Parses "[TYPE] PATTERN", which at least `trailing` further arguments must follow. The default type is exact. */
+function matchOf(args: readonly string[], at: Directive, trailing: number): { match: NameMatch; rest: readonly string[] } {
+  const hasKind = args.length > trailing + 1;
   const kind = hasKind ? args[0]!.toLowerCase() : "exact";
   const [text, ...rest] = hasKind ? args.slice(1) : args;
-  if (!kinds.includes(kind)) throw failed(at, `${JSON.stringify(args[0])} is not a match type; supported types are ${kinds.join(", ")}`);
-  if (text === undefined || rest.length < behind) throw failed(at, "has too few arguments");
+  if (!kinds.includes(kind))
+    throw directiveError(at, `${JSON.stringify(args[0])} is not a match type; supported types are ${kinds.join(", ")}`);
+  if (text === undefined || rest.length < trailing) throw directiveError(at, "has too few arguments");
   if (kind === "regex") return { match: { kind, pattern: patternOf(text, at) }, rest };
   return { match: { kind: kind as Exclude<NameMatch["kind"], "regex">, text: fqdn(text) }, rest };
 }
@@ -37,30 +39,30 @@ function matchOf(args: readonly string[], at: Directive, behind: number): { matc
 function answersOf(args: readonly string[], at: Directive): { auto: boolean; answers: AnswerRewrite[] } {
   const answers: AnswerRewrite[] = [];
   let auto = false;
-  if (args.length > 0 && args[0] !== "answer") throw failed(at, `expected "answer", got ${JSON.stringify(args[0])}`);
+  if (args.length > 0 && args[0] !== "answer") throw directiveError(at, `expected "answer", got ${JSON.stringify(args[0])}`);
   for (let i = 0; i < args.length; ) {
     if (args[i] === "answer") i++;
     const of = args[i++];
     if (of === "auto") auto = true;
     else if (of === "name" || of === "value") {
       const [from, to] = [args[i++], args[i++]];
-      if (from === undefined || to === undefined) throw failed(at, `answer ${of} takes two arguments`);
+      if (from === undefined || to === undefined) throw directiveError(at, `answer ${of} takes two arguments`);
       const pattern = patternOf(from, at);
       checkGroups(pattern, to, at);
       answers.push({ of, pattern, to: fqdn(to) });
-    } else throw failed(at, `answer takes auto, name or value, not ${JSON.stringify(of ?? "nothing")}`);
+    } else throw directiveError(at, `answer takes auto, name or value, not ${JSON.stringify(of ?? "nothing")}`);
   }
-  if (auto && answers.some((a) => a.of === "name")) throw failed(at, "answer auto and answer name are mutually exclusive");
+  if (auto && answers.some((a) => a.of === "name")) throw directiveError(at, "answer auto and answer name are mutually exclusive");
   return { auto, answers };
 }
 
-const LONGEST_TTL = 2 ** 31 - 1;
+const MAX_TTL = 2 ** 31 - 1;
 
 export function rewriteRule(directive: Directive): RewriteRule {
-  // In a block the rule's parts stand one a line.
+  // A rule's arguments may be spread over the lines of a block.
   const words = [...directive.args, ...directive.options.flatMap((o) => [o.name, ...o.args])];
-  const goesOn = words[0] === "continue";
-  const [field = "", ...args] = goesOn || words[0] === "stop" ? words.slice(1) : words;
+  const continues = words[0] === "continue";
+  const [field = "", ...args] = continues || words[0] === "stop" ? words.slice(1) : words;
   const at = directive;
   switch (field) {
     case "name": {
@@ -68,20 +70,21 @@ export function rewriteRule(directive: Directive): RewriteRule {
       const [to = "", ...options] = rest;
       if (match.kind === "regex") checkGroups(match.pattern, to, at);
       const { auto, answers } = answersOf(options, at);
-      return { goesOn, rewrite: { field, match, to: fqdn(to), auto: auto || match.kind === "exact", answers } };
+      return { continues, rewrite: { field, match, to: fqdn(to), auto: auto || match.kind === "exact", answers } };
     }
     case "ttl": {
       const { match, rest } = matchOf(args, at, 1);
       const [, min, dash, max] = /^(\d*)(-?)(\d*)$/.exec(rest[0]!) ?? [];
       if (rest.length > 1 || (!min && !max))
-        throw failed(at, `${JSON.stringify(rest.join(" "))} is not a TTL such as 30, 30-300, 30- or -300`);
-      const least = Number(min || 0);
-      return { goesOn, rewrite: { field, match, min: least, max: dash ? Number(max || LONGEST_TTL) : least } };
+        throw directiveError(at, `${JSON.stringify(rest.join(" "))} is not a TTL such as 30, 30-300, 30- or -300`);
+      const minTtl = Number(min || 0);
+      return { continues, rewrite: { field, match, min: minTtl, max: dash ? Number(max || MAX_TTL) : minTtl } };
     }
     case "type": {
       const [from, to] = args.map((text) => typeNumber(text.toUpperCase()));
-      if (args.length !== 2 || from === undefined || to === undefined) throw failed(at, "type takes two record types, such as ANY HINFO");
-      return { goesOn, rewrite: { field, from, to } };
+      if (args.length !== 2 || from === undefined || to === undefined)
+        throw directiveError(at, "type takes two record types, such as ANY HINFO");
+      return { continues, rewrite: { field, from, to } };
     }
     default:
       throw new ConfigError(at.line, `rewrite: ${JSON.stringify(field)} can't be rewritten, only name, ttl and type can`, at.file);

@@ -1,12 +1,12 @@
-// Values in a Corefile: names of zones, numbers, times. What is none is refused
-// with its line.
+// Parses the zones, numbers and durations of a Corefile. Errors name the line.
 import { type Address, bytesOf, parseNetwork } from "../../api/rules/ip.ts";
 import { ConfigError } from "../model/config.ts";
-import type { Directive } from "./blocks.ts";
+import type { Directive } from "./parser.ts";
 
-export const failed = ({ line, file, name }: Directive, what: string): ConfigError => new ConfigError(line, `${name}: ${what}`, file);
+export const directiveError = ({ line, file, name }: Directive, what: string): ConfigError =>
+  new ConfigError(line, `${name}: ${what}`, file);
 
-/** The names below in-addr.arpa or ip6.arpa of a network; undefined where it does not end with a label. */
+/** A CIDR's reverse zone. Undefined if its prefix does not end on a label boundary. */
 function reverseZone(text: string): string | undefined {
   const { family, base, prefix } = parseNetwork(text);
   const bits = family === "IPv4" ? 8 : 4;
@@ -23,26 +23,26 @@ export function zoneOf(text: string, at: Directive): string {
     try {
       zone = reverseZone(text);
     } catch (error) {
-      throw failed(at, (error as Error).message);
+      throw directiveError(at, (error as Error).message);
     }
     if (zone === undefined)
-      throw failed(at, `${text} does not end on a label boundary: use a prefix length that is a multiple of 8, or of 4 for IPv6`);
+      throw directiveError(at, `${text} does not end on a label boundary: use a prefix length that is a multiple of 8, or of 4 for IPv6`);
     return zone;
   }
   const name = text.toLowerCase().replace(/\.$/, "");
   if (name !== "" && !name.split(".").every((label) => /^[^\s{}]{1,63}$/.test(label)))
-    throw failed(at, `${JSON.stringify(text)} is not a domain name`);
+    throw directiveError(at, `${JSON.stringify(text)} is not a domain name`);
   return name;
 }
 
-/** Those that are named, or else those of the block around them. */
-export const zonesOr = (args: readonly string[], all: readonly string[], at: Directive): readonly string[] =>
-  args.length === 0 ? all : args.map((text) => zoneOf(text, at));
+/** Parses `args` as zones, or returns `fallback` if there are none. */
+export const zonesOr = (args: readonly string[], fallback: readonly string[], at: Directive): readonly string[] =>
+  args.length === 0 ? fallback : args.map((text) => zoneOf(text, at));
 
-export function numberOf(text: string | undefined, at: Directive, [least, most]: readonly [number, number]): number {
+export function numberOf(text: string | undefined, at: Directive, [min, max]: readonly [number, number]): number {
   const n = Number(text);
-  if (text === undefined || !/^\d+$/.test(text) || n < least || n > most)
-    throw failed(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a number from ${least} to ${most}`);
+  if (text === undefined || !/^\d+$/.test(text) || n < min || n > max)
+    throw directiveError(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a number from ${min} to ${max}`);
   return n;
 }
 
@@ -52,18 +52,18 @@ const units: Readonly<Record<string, number>> = { ns: 1e-6, us: 1e-3, µs: 1e-3,
 export function durationOf(text: string | undefined, at: Directive): number {
   const parts = [...(text ?? "").matchAll(/(\d+(?:\.\d+)?)(ns|us|µs|ms|s|m|h)/g)];
   if (text !== "0" && (parts.length === 0 || parts.map((p) => p[0]).join("") !== text))
-    throw failed(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a duration such as 30s`);
+    throw directiveError(at, `${text === undefined ? "needs" : `${JSON.stringify(text)} is not`} a duration such as 30s`);
   return parts.reduce((sum, [, n, unit]) => sum + Number(n) * units[unit!]!, 0);
 }
 
 /** Throws a ConfigError for arguments that are too many, or too few. */
-export function count({ args }: Directive, at: Directive, least: number, most = least): void {
-  if (args.length >= least && args.length <= most) return;
-  const wanted = least === most ? (most === 0 ? "no" : String(most)) : `${least} to ${most === Number.POSITIVE_INFINITY ? "any" : most}`;
-  throw failed(at, `takes ${wanted} argument${most === 1 ? "" : "s"}, not ${args.length}`);
+export function checkArgCount({ args }: Directive, at: Directive, min: number, max = min): void {
+  if (args.length >= min && args.length <= max) return;
+  const wanted = min === max ? (max === 0 ? "no" : String(max)) : `${min} to ${max === Number.POSITIVE_INFINITY ? "any" : max}`;
+  throw directiveError(at, `takes ${wanted} argument${max === 1 ? "" : "s"}, not ${args.length}`);
 }
 
-/** Calls what an option's name stands for. Throws a ConfigError for one that is not there. */
+/** Calls each option's handler in `table`. Throws a ConfigError on an unknown option. */
 export function eachOption(directive: Directive, table: Readonly<Record<string, (option: Directive) => void>>): void {
   for (const option of directive.options) {
     const read = Object.hasOwn(table, option.name) ? table[option.name] : undefined;
@@ -73,7 +73,7 @@ export function eachOption(directive: Directive, table: Readonly<Record<string, 
         `${directive.name}: option ${JSON.stringify(option.name)} is not supported; supported options are ${Object.keys(table).join(", ")}`,
         option.file,
       );
-    if (option.options.length > 0) throw failed(option, "takes no block");
+    if (option.options.length > 0) throw directiveError(option, "takes no block");
     read(option);
   }
 }

@@ -1,10 +1,10 @@
-// What a question gets.
+// An encoded response.
 export interface Answer {
   bytes: Uint8Array;
   rcode: number;
   type: number;
-  /** Other orders of the same answer, given in turn to the same question. */
+  /** The same response with its records rotated, for round-robin. */
   rotations?: readonly Uint8Array[];
-  /** Valid while the zone is of this generation; undefined when it may not be given again. */
+  /** The zone generation for which the response may be reused. Undefined if it may not. */
   generation?: number;
 }

@@ -1,15 +1,14 @@
-// What the name server does with questions: one block for each set of zones, as
-// CoreDNS has them. Names are in lower case and without their last dot.
+// The parsed configuration: one server block per set of zones, as in CoreDNS. Names are in lower case, without the trailing dot.
 import type { UpstreamAddress } from "./upstream.ts";
 
 export interface ServerConfig {
-  /** The most specific zone of all blocks has a question; "" is every name's. */
+  /** A query goes to the block with the most specific zone. "" is the root zone. */
   zones: readonly string[];
   log?: LogConfig;
   rewrites: readonly RewriteRule[];
   hosts?: HostsConfig;
   kubernetes?: KubernetesConfig;
-  /** The first whose zone has the name is asked. */
+  /** The first entry whose zone contains the name is used. */
   forwards: readonly ForwardConfig[];
   cache: CacheConfig;
 }
@@ -22,19 +21,19 @@ export interface LogConfig {
 }
 
 export interface KubernetesConfig {
-  /** Whether names of addresses below in-addr.arpa and ip6.arpa are the cluster's too. */
+  /** Whether to serve in-addr.arpa and ip6.arpa too. */
   reverse: boolean;
   pods: "disabled" | "insecure" | "verified";
   /** Seconds. */
   ttl: number;
-  /** Zones in which a name that is not there is looked for elsewhere. */
+  /** Zones in which an unknown name is passed to the next plugin. */
   fallthrough: readonly string[];
 }
 
 export interface HostsConfig {
-  /** As /etc/hosts is written. */
+  /** A file in the format of /etc/hosts. */
   file?: string;
-  /** Lines like those of the file, which add to it. */
+  /** Inline entries in the same format. */
   lines: readonly string[];
   zones: readonly string[];
   ttl: number;
@@ -44,46 +43,46 @@ export interface HostsConfig {
 
 export interface ForwardConfig {
   zone: string;
-  /** Zones in that one whose names it does not pass on. */
+  /** Subdomains that are not forwarded. */
   except: readonly string[];
-  /** Servers, and files that list some as resolv.conf does. */
+  /** Upstream servers, and resolv.conf files that list them. */
   to: readonly (UpstreamAddress | { file: string })[];
-  /** Which of those that answer is asked first. */
+  /** The order in which healthy servers are tried. */
   policy: "sequential" | "random" | "round_robin";
-  /** Questions under way at the same time; more are refused. */
+  /** Queries beyond this many in flight are refused. */
   maxConcurrent: number;
 }
 
-export interface Keeping {
-  /** Seconds that an answer is kept at most, and at least. */
+export interface CacheLimits {
+  /** The maximum and minimum TTL, in seconds. */
   ttl: number;
   min: number;
-  /** Answers. */
+  /** The maximum number of entries. */
   capacity: number;
-  /** Zones whose answers are not kept. */
+  /** Zones that are not cached. */
   except: readonly string[];
 }
 
 export interface CacheConfig {
-  success: Keeping;
-  denial: Keeping;
-  /** Seconds that a failure is kept. */
+  success: CacheLimits;
+  denial: CacheLimits;
+  /** Seconds for which SERVFAIL is cached. */
   failure: number;
-  /** What becomes of answers past their end (RFC 8767). */
+  /** Serve-stale (RFC 8767). */
   stale?: {
-    /** Milliseconds that they may be given. */
+    /** Milliseconds for which an expired entry may be served. */
     for: number;
-    /** Milliseconds that a client waits for a new answer before. */
-    patience: number;
-    /** The TTL, in seconds, that they are given with. */
+    /** Milliseconds to wait for a fresh response before serving the stale one. */
+    clientTimeout: number;
+    /** The TTL of stale responses, in seconds. */
     answerTtl: number;
   };
-  /** Answers that are asked for so often are asked for anew before they end. */
+  /** Refreshes popular entries before they expire. */
   prefetch?: {
-    /** Questions without a gap of `within` milliseconds. */
+    /** An entry is popular after this many hits without a gap of `within` milliseconds. */
     amount: number;
     within: number;
-    /** The part of the TTL that is left then. */
+    /** The fraction of the TTL that remains when the refresh starts. */
     left: number;
   };
 }
@@ -91,7 +90,7 @@ export interface CacheConfig {
 /** Which names a rule is for. Strings end with a dot, as in CoreDNS: they match whole labels at that end. */
 export type NameMatch = { kind: "exact" | "prefix" | "suffix" | "substring"; text: string } | { kind: "regex"; pattern: RegExp };
 
-/** Names in the answer that match get another: "{1}" is what the first group found. */
+/** Rewrites matching names in the response. "{1}" in `to` is the first capture group. */
 export interface AnswerRewrite {
   of: "name" | "value";
   pattern: RegExp;
@@ -99,8 +98,8 @@ export interface AnswerRewrite {
 }
 
 export interface RewriteRule {
-  /** Whether rules behind it are tried as well. */
-  goesOn: boolean;
+  /** Whether later rules also apply. */
+  continues: boolean;
   rewrite:
     | { field: "name"; match: NameMatch; to: string; auto: boolean; answers: readonly AnswerRewrite[] }
     | { field: "ttl"; match: NameMatch; min: number; max: number }
@@ -111,7 +110,7 @@ export interface RewriteRule {
 export const isWithin = (name: string, zones: readonly string[]): boolean =>
   zones.some((zone) => zone === "" || name === zone || name.endsWith(`.${zone}`));
 
-/** A configuration that asks for something that is not there. */
+/** An invalid or unsupported configuration. */
 export class ConfigError extends Error {
   constructor(line: number, what: string, file?: string) {
     super(`${file ? `${file}:${line}` : `line ${line}`}: ${what}`);

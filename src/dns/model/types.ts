@@ -1,4 +1,4 @@
-// Numbers of record types, by the names that people write (RFC 1035 and others).
+// Record type codes by mnemonic (RFC 1035 and others).
 
 const numbers: Readonly<Record<string, number>> = {
   ...{ A: 1, NS: 2, CNAME: 5, SOA: 6, PTR: 12, HINFO: 13, MX: 15, TXT: 16, AAAA: 28, SRV: 33, NAPTR: 35, DNAME: 39 },
@@ -6,7 +6,7 @@ const numbers: Readonly<Record<string, number>> = {
 };
 const names = new Map(Object.entries(numbers).map(([name, number]) => [number, name]));
 
-/** Also of "TYPE65"; undefined for what is none. */
+/** Also accepts the generic form "TYPE65". Returns undefined for an unknown name. */
 export function typeNumber(name: string): number | undefined {
   const [, plain] = /^TYPE(\d{1,5})$/.exec(name) ?? [];
   return plain === undefined ? numbers[name] : Number(plain);

@@ -1,28 +1,28 @@
-// Where another name server is, and how it is spoken to.
+// The address and transport of an upstream DNS server.
 import { isIP } from "node:net";
 
 export interface UpstreamAddress {
   /** An IPv6 address may have a zone: "fe80::1%eth0". */
   host: string;
   port: number;
-  /** Asked over TCP alone. */
+  /** Use only TCP. */
   tcp?: boolean;
-  /** Asked over TLS (RFC 7858). */
+  /** Use DNS over TLS (RFC 7858). */
   tls?: UpstreamTls;
 }
 
 export interface UpstreamTls {
-  /** The name that its certificate has to be for; its address without. */
+  /** The server name to verify. Default: the address. */
   name?: string;
-  /** PEM of the authorities that may have signed that, in place of the system's. */
+  /** PEM CAs that replace the system's. */
   ca?: string;
-  /** PEM of what this server shows of itself. */
+  /** The PEM client certificate. */
   cert?: string;
   key?: string;
 }
 
-/** The same text for the same server. */
-export function nameOf({ host, port, tls }: UpstreamAddress): string {
+/** A canonical name for the server. */
+export function upstreamName({ host, port, tls }: UpstreamAddress): string {
   const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
   return tls ? `tls://${address}` : address;
 }
@@ -35,7 +35,7 @@ export function parseUpstream(text: string): UpstreamAddress {
   const [, scheme = "dns", rest = ""] = /^(?:([a-z0-9]+):\/\/)?(.*)$/.exec(text) ?? [];
   const fail = (why: string) => new RangeError(`${JSON.stringify(text)} ${why}`);
   if (scheme !== "dns" && scheme !== "tls") throw fail(`uses ${scheme}://, but only dns:// and tls:// are supported`);
-  // In a link-local address a percent sign has the interface behind it.
+  // A percent sign may also introduce the zone of a link-local address, so require a dotted name.
   const [, plainRest = rest, name] = scheme === "tls" ? (/^(.*?)%([^%:\]]*[a-z][^%:\]]*\.[^%:\]]+)$/i.exec(rest) ?? []) : [];
   const [, bracketed, plain, port = scheme === "tls" ? "853" : "53"] =
     /^(?:\[([^\]]+)\]|([^:]+))(?::(\d+))?$/.exec(isIP(plainRest) === 6 ? `[${plainRest}]` : plainRest) ?? [];

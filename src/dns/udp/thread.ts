@@ -1,5 +1,5 @@
-// UDP by a thread of its own, which gives again what was answered once: the thread
-// of all the rest may be busy with other things, and has a call for each datagram.
+// Serves UDP from a worker thread that repeats cached responses. The main thread, which may be busy and needs a system
+// call per datagram, handles only cache misses.
 import { closeSync } from "node:fs";
 import { type Address, bytesOf, formatAddress } from "../../api/rules/ip.ts";
 import { sendDatagram } from "../../platform/linux/datagram-batch.ts";
@@ -8,25 +8,25 @@ import { Wake } from "../../platform/linux/wake.ts";
 import type { Logger } from "../../platform/log.ts";
 import { threadFile } from "../../platform/threads.ts";
 import type { Answer } from "../model/answer.ts";
-import type { Udp, UdpOptions } from "./plain.ts";
-import { LONGEST, type Question, type WorkerMessage, type WorkerTask } from "./worker.ts";
+import type { UdpOptions, UdpServer } from "./main-thread.ts";
+import { MAX_DATAGRAM_SIZE, type Question, type WorkerMessage, type WorkerTask } from "./worker.ts";
 
-/** Bytes of datagrams that may wait, thousands of questions. */
-const BUFFER = 4 << 20;
-const MAX_REFUSED = 1000;
+/** The socket buffer holds thousands of queries. */
+const SOCKET_BUFFER_SIZE = 4 << 20;
+const MAX_UNSENT = 1000;
 /** Milliseconds until a full socket is tried again. */
-const AGAIN = 5;
+const SEND_RETRY_DELAY = 5;
 
-/** Of a sockaddr_in or sockaddr_in6. */
-function textOf(socket: Uint8Array): string {
+/** Formats the IP address of a sockaddr_in or sockaddr_in6. */
+function formatSockaddr(socket: Uint8Array): string {
   const big = (bytes: Uint8Array) => BigInt(`0x${Buffer.from(bytes).toString("hex")}`);
   if (socket.length === 16) return formatAddress({ family: "IPv4", value: big(socket.subarray(4, 8)) });
   const value = big(socket.subarray(8, 24));
-  // A client of IPv4 at a socket of both.
+  // A dual-stack socket shows IPv4 clients as IPv4-mapped addresses.
   return formatAddress(value >> 32n === 0xffffn ? { family: "IPv4", value: value & 0xffff_ffffn } : { family: "IPv6", value });
 }
 
-export class UdpThread implements Udp {
+export class UdpThread implements UdpServer {
   readonly port: number;
   readonly #options: UdpOptions;
   readonly #log: Logger;
@@ -36,13 +36,13 @@ export class UdpThread implements Udp {
   #posted = new Int32Array(new SharedArrayBuffer(4));
   #worker: Worker;
   #closed = false;
-  #refused: { answer: Uint8Array; to: Uint8Array }[] = [];
+  #unsent: { answer: Uint8Array; to: Uint8Array }[] = [];
 
   /** Throws an Error with code EADDRINUSE or EACCES. */
   constructor(host: Address, port: number, options: UdpOptions) {
     this.#options = options;
     this.#log = options.log;
-    const { fd, port: bound } = openDatagramSocket(socketAddress(bytesOf(host), port), BUFFER, false);
+    const { fd, port: bound } = openDatagramSocket(socketAddress(bytesOf(host), port), SOCKET_BUFFER_SIZE, false);
     this.#socket = fd;
     this.port = bound;
     this.#worker = this.#start();
@@ -54,9 +54,9 @@ export class UdpThread implements Udp {
     worker.onmessage = ({ data }: MessageEvent<Question[] | "ended">) => {
       if (data === "ended") return this.#ended.resolve();
       setImmediate(() => {
-        if (!this.#closed) this.#tell("ready");
+        if (!this.#closed) this.#post("ready");
       });
-      for (const question of data) this.#ask(question);
+      for (const question of data) this.#resolve(question);
     };
     worker.onerror = (event) => {
       this.#log.error("UDP worker thread failed; restarting it", event.message);
@@ -69,43 +69,43 @@ export class UdpThread implements Udp {
     return worker;
   }
 
-  #tell(message: WorkerMessage): void {
+  #post(message: WorkerMessage): void {
     this.#worker.postMessage(message);
     Atomics.add(this.#posted, 0, 1);
     this.#wake.wake();
   }
 
-  #ask({ data, from }: Question): void {
+  #resolve({ data, from }: Question): void {
     if (this.#closed) return;
-    const answer = this.#options.answer(data, textOf(from));
+    const answer = this.#options.answer(data, formatSockaddr(from));
     if (answer instanceof Promise) void answer.then((a) => a && this.#send(a.bytes, from));
     else if (answer) {
-      this.#remember(data, answer);
+      this.#store(data, answer);
       this.#send(answer.bytes, from);
     }
   }
 
-  #remember(data: Uint8Array, answer: Answer): void {
+  #store(data: Uint8Array, answer: Answer): void {
     const { bytes, rotations = [bytes], generation } = answer;
-    if (generation === undefined || !this.#options.isCommon(data) || rotations.some((r) => r.length > LONGEST)) return;
+    if (generation === undefined || !this.#options.isCacheable(data) || rotations.some((r) => r.length > MAX_DATAGRAM_SIZE)) return;
     const question = Buffer.from(data.buffer, data.byteOffset, data.length).toString("latin1", 2);
-    this.#tell({ question, answers: rotations, generation, count: this.#options.kindOf(data, answer) });
+    this.#post({ question, answers: rotations, generation, count: this.#options.kindOf(data, answer) });
   }
 
-  /** What the socket does not take now goes out when it can; past a bound it is lost, as UDP may be. */
+  /** Queues the datagram if the socket is full, and drops it if the queue is. */
   #send(answer: Uint8Array, to: Uint8Array): void {
-    if (this.#closed || sendDatagram(this.#socket, to, answer) || this.#refused.length >= MAX_REFUSED) return;
-    this.#refused.push({ answer, to });
-    if (this.#refused.length === 1)
+    if (this.#closed || sendDatagram(this.#socket, to, answer) || this.#unsent.length >= MAX_UNSENT) return;
+    this.#unsent.push({ answer, to });
+    if (this.#unsent.length === 1)
       setTimeout(() => {
-        for (const { answer: again, to: whom } of this.#refused.splice(0)) this.#send(again, whom);
-      }, AGAIN);
+        for (const { answer: bytes, to: client } of this.#unsent.splice(0)) this.#send(bytes, client);
+      }, SEND_RETRY_DELAY);
   }
 
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;
-    this.#tell("end");
+    this.#post("end");
     await this.#ended.promise;
     this.#worker.terminate();
     closeSync(this.#socket);

@@ -7,16 +7,16 @@ import { until } from "../../testing/until.ts";
 import type { Answer } from "../model/answer.ts";
 import { newCounts, takeCounts } from "../model/counts.ts";
 import { TURN } from "../model/fair-queue.ts";
-import { PlainUdp, type Udp, type UdpOptions } from "./plain.ts";
+import { MainThreadUdp, type UdpOptions, type UdpServer } from "./main-thread.ts";
 import { UdpThread } from "./thread.ts";
 
-const ways: Record<string, (options: UdpOptions) => Promise<Udp>> = {
-  "on a thread of its own": async (options) => new UdpThread({ family: "IPv4", value: 0x7f000001n }, 0, options),
-  "on the thread of all the rest": (options) => PlainUdp.open({ host: "127.0.0.1", port: 0 }, options),
+const servers: Record<string, (options: UdpOptions) => Promise<UdpServer>> = {
+  "on a worker thread": async (options) => new UdpThread({ family: "IPv4", value: 0x7f000001n }, 0, options),
+  "on the main thread": (options) => MainThreadUdp.open({ host: "127.0.0.1", port: 0 }, options),
 };
 
-/** Sends questions one by one, each with another id, and gives what comes back as text behind that. */
-async function asking(port: number) {
+/** A client that sends queries one by one with new IDs, and returns each response's text after the ID. */
+async function connectClient(port: number) {
   let next = Promise.withResolvers<Buffer>();
   const socket = await connectUdp({ host: "127.0.0.1", port }, { data: (_, data) => next.resolve(Buffer.from(data)), error: () => {} });
   let id = 0;
@@ -30,34 +30,34 @@ async function asking(port: number) {
   return { ask, [Symbol.dispose]: () => socket.close() };
 }
 
-for (const [name, open] of Object.entries(ways))
-  test(`${name}, an answer is given again in all its orders until the zone changes, and counted`, async () => {
+for (const [name, open] of Object.entries(servers))
+  test(`${name}, a response is cached with its rotations until the zone changes, and is counted`, async () => {
     const generation = new Uint32Array(new SharedArrayBuffer(4)).fill(1);
     const counts = newCounts(2);
-    const asked: string[] = [];
+    const queries: string[] = [];
     const answer = (data: Uint8Array, from: string): Answer | Promise<Answer> => {
       const bytes = (text: string) => Buffer.concat([data.slice(0, 2), Buffer.from(text)]);
       const question = Buffer.from(data).toString("latin1", 2);
-      asked.push(`${question} from ${from}`);
+      queries.push(`${question} from ${from}`);
       if (question.startsWith("elsewhere")) return Promise.resolve({ bytes: bytes("there"), rcode: 0, type: 1 });
       const at = generation[0]!;
       return { bytes: bytes(`first ${at}`), rotations: [bytes(`first ${at}`), bytes(`second ${at}`)], rcode: 0, type: 1, generation: at };
     };
-    const udp = await open({ answer, isCommon: () => true, kindOf: () => 1, counts, generation, log: logger("dns") });
-    using client = await asking(udp.port);
+    const udp = await open({ answer, isCacheable: () => true, kindOf: () => 1, counts, generation, log: logger("dns") });
+    using client = await connectClient(udp.port);
     try {
       const found: string[] = [];
-      // The thread hears of an answer soon after it was given.
+      // The worker caches a response shortly after it is sent.
       while (!found.includes("second 1")) found.push(await client.ask("a question"));
-      const before = asked.length;
+      const before = queries.length;
       expect([await client.ask("a question"), await client.ask("a question")]).toEqual(["first 1", "second 1"]);
-      expect(asked.length).toBe(before);
+      expect(queries.length).toBe(before);
       expect(takeCounts(counts, 1).answers).toBe(found.length + 2 - before);
       Atomics.store(generation, 0, 2);
       expect(await client.ask("a question")).toBe("first 2");
       expect(await client.ask("elsewhere ..")).toBe("there");
       expect(await client.ask("elsewhere ..")).toBe("there");
-      expect(asked.filter((q) => q === "elsewhere .. from 127.0.0.1")).toHaveLength(2);
+      expect(queries.filter((q) => q === "elsewhere .. from 127.0.0.1")).toHaveLength(2);
     } finally {
       await udp.close();
     }
@@ -65,18 +65,18 @@ for (const [name, open] of Object.entries(ways))
     const { port } = udp;
     if (port > 0)
       await (
-        await PlainUdp.open(
+        await MainThreadUdp.open(
           { host: "127.0.0.1", port },
-          { answer, isCommon: () => true, kindOf: () => 0, counts, generation, log: logger("dns") },
+          { answer, isCacheable: () => true, kindOf: () => 0, counts, generation, log: logger("dns") },
         )
       ).close();
   });
 
-for (const [name, open] of Object.entries(ways))
+for (const [name, open] of Object.entries(servers))
   test(`${name}, a flood of new names gets a few answers per turn of the event loop`, async () => {
     const FLOOD = 150;
     const perTurn: number[] = [];
-    const asked: string[] = [];
+    const queries: string[] = [];
     let inTurn = 0;
     const answer = (_: Uint8Array, from: string) => {
       if (inTurn++ === 0)
@@ -84,19 +84,19 @@ for (const [name, open] of Object.entries(ways))
           perTurn.push(inTurn);
           inTurn = 0;
         });
-      asked.push(from);
+      queries.push(from);
       return undefined;
     };
     const [generation, counts] = [new Uint32Array(new SharedArrayBuffer(4)), newCounts(1)];
-    const udp = await open({ answer, isCommon: () => true, kindOf: () => 0, counts, generation, log: logger("dns") });
+    const udp = await open({ answer, isCacheable: () => true, kindOf: () => 0, counts, generation, log: logger("dns") });
     const [flooder, other] = await Promise.all(["127.0.0.1", "127.0.0.2"].map((hostname) => Bun.udpSocket({ hostname })));
     try {
       // Few enough for a socket's default buffer, and all are sent before this thread answers one.
       for (let i = 0; i < FLOOD; i++) flooder!.send(`..name ${i}......`, udp.port, "127.0.0.1");
       other!.send("..another name", udp.port, "127.0.0.1");
-      await until("all to be handled", () => asked.length === FLOOD + 1 && inTurn === 0);
+      await until("all to be handled", () => queries.length === FLOOD + 1 && inTurn === 0);
       expect(Math.max(...perTurn)).toBeLessThanOrEqual(2 * TURN);
-      expect(asked).toContain("127.0.0.2");
+      expect(queries).toContain("127.0.0.2");
     } finally {
       for (const socket of [flooder, other]) socket!.close();
       await udp.close();

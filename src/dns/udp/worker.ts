@@ -1,5 +1,5 @@
-// The thread that answers over UDP what was answered before, while the rest of the
-// process may be busy. What it doesn't know it hands on, a few at a time, and learns the answer.
+// The UDP worker thread: answers repeated queries from its cache, passes misses to the main thread in small batches,
+// and caches their responses.
 
 import { readSync } from "node:fs";
 import { DatagramBatch, Poll } from "../../platform/linux/datagram-batch.ts";
@@ -7,73 +7,71 @@ import { countAnswer } from "../model/counts.ts";
 import { FairQueue, TURN } from "../model/fair-queue.ts";
 
 export interface WorkerTask {
-  /** The socket, and an eventfd that wakes the worker. Both stay the caller's. */
+  /** The socket, and an eventfd that wakes the worker. The main thread closes both. */
   socket: number;
   wake: number;
-  /** The zone's, and how many messages were sent to the worker. */
+  /** The zone's generation, and the number of messages posted to the worker. */
   generation: Uint32Array;
   posted: Int32Array;
-  /** Answers of each kind. */
+  /** The response counters of model/counts.ts. */
   counts: Int32Array;
 }
 
-/** An answer that may be given again while the zone is of its generation. */
-export interface Known {
+/** A response that is valid for one generation of the zone. */
+export interface CachedResponse {
   /** The question without its id. */
   question: string;
-  /** Each in its turn. */
+  /** The rotations, which are served round-robin. */
   answers: readonly Uint8Array[];
   generation: number;
-  /** Its kind's place among the counts. */
+  /** The index of its kind in `counts`. */
   count: number;
 }
 
-/** One that the worker does not know, and the address that it came from, as the kernel writes it. */
+/** A cache miss, with the client's sockaddr. */
 export interface Question {
   data: Uint8Array;
   from: Uint8Array;
 }
 
 /** "ready": the main thread has handled the last questions, and has had a turn for its other work. */
-export type WorkerMessage = Known | "ready" | "end";
+export type WorkerMessage = CachedResponse | "ready" | "end";
 
 /** The IP address of a sockaddr_in or sockaddr_in6, without the port. */
 const sourceOf = (from: Uint8Array): string => String.fromCharCode(...(from.length === 16 ? from.subarray(4, 8) : from.subarray(8, 24)));
 
-/** Datagrams in a call. */
+/** The number of datagrams per system call. */
 const BATCH = 64;
-/** No question is longer, nor an answer that is given again. */
-export const LONGEST = 4096;
+/** Limits both queries and cached responses. */
+export const MAX_DATAGRAM_SIZE = 4096;
 const HEADER = 12;
-/** Questions known by their bytes. */
-const MAX_KNOWN = 20_000;
+const MAX_CACHED = 20_000;
 
 declare const self: Worker;
 
-/** Until it is told to end. */
-class Answering {
+class UdpWorker {
   readonly #task: WorkerTask;
-  readonly #batch = new DatagramBatch(BATCH, LONGEST);
-  readonly #known = new Map<string, Known & { turn: number }>();
-  readonly #unknown = new FairQueue<Question>();
+  readonly #batch = new DatagramBatch(BATCH, MAX_DATAGRAM_SIZE);
+  readonly #cache = new Map<string, CachedResponse & { turn: number }>();
+  readonly #misses = new FairQueue<Question>();
   #isMainReady = true;
   #generation = 0;
-  #heard = 0;
+  #received = 0;
   #ended = false;
 
   constructor(task: WorkerTask) {
     this.#task = task;
   }
 
-  hear(message: WorkerMessage): void {
-    this.#heard++;
+  onMessage(message: WorkerMessage): void {
+    this.#received++;
     if (message === "end") this.#ended = true;
     else if (message === "ready") this.#isMainReady = true;
     else {
       this.#refresh();
-      // A question that came twice before it was known is reported twice, which must not restart its rotation.
-      if (message.generation === this.#generation && !this.#known.has(message.question))
-        this.#known.set(message.question, { ...message, turn: 1 });
+      // A query that missed twice is reported twice, which must not restart its rotation.
+      if (message.generation === this.#generation && !this.#cache.has(message.question))
+        this.#cache.set(message.question, { ...message, turn: 1 });
     }
   }
 
@@ -85,19 +83,19 @@ class Answering {
       if (poll.has(0)) this.#answer();
       if (poll.has(1)) {
         readSync(wake, new Uint8Array(8));
-        // Messages come while nothing else runs.
-        while (this.#heard < Atomics.load(posted, 0)) await new Promise((resolve) => setImmediate(resolve));
+        // Messages are delivered only while this loop yields.
+        while (this.#received < Atomics.load(posted, 0)) await new Promise((resolve) => setImmediate(resolve));
       }
-      if (!this.#isMainReady || this.#unknown.size === 0) continue;
+      if (!this.#isMainReady || this.#misses.size === 0) continue;
       this.#isMainReady = false;
-      postMessage(this.#unknown.take(TURN));
+      postMessage(this.#misses.take(TURN));
     }
   }
 
   #refresh(): void {
     const now = Atomics.load(this.#task.generation, 0);
-    if (now === this.#generation && this.#known.size <= MAX_KNOWN) return;
-    this.#known.clear();
+    if (now === this.#generation && this.#cache.size <= MAX_CACHED) return;
+    this.#cache.clear();
     this.#generation = now;
   }
 
@@ -108,24 +106,24 @@ class Answering {
     this.#refresh();
     for (let i = 0; i < count; i++) {
       const data = batch.datagram(i);
-      const known = this.#known.get(data.toString("latin1", 2));
-      if (known) {
-        const answer = batch.answer(i, known.answers[known.turn++ % known.answers.length]!);
+      const cached = this.#cache.get(data.toString("latin1", 2));
+      if (cached) {
+        const answer = batch.answer(i, cached.answers[cached.turn++ % cached.answers.length]!);
         answer[0] = data[0]!;
         answer[1] = data[1]!;
-        countAnswer(counts, known.count, data.length, answer.length);
+        countAnswer(counts, cached.count, data.length, answer.length);
       } else if (data.length >= HEADER) {
         const from = Uint8Array.from(batch.sender(i));
-        this.#unknown.push(sourceOf(from), { data: Uint8Array.from(data), from });
+        this.#misses.push(sourceOf(from), { data: Uint8Array.from(data), from });
       }
     }
     batch.send(socket);
   }
 }
 
-let answering: Answering | undefined;
+let worker: UdpWorker | undefined;
 self.onmessage = ({ data }: MessageEvent<WorkerTask | WorkerMessage>) => {
-  if (answering) return answering.hear(data as WorkerMessage);
-  answering = new Answering(data as WorkerTask);
-  void answering.run().then(() => postMessage("ended"));
+  if (worker) return worker.onMessage(data as WorkerMessage);
+  worker = new UdpWorker(data as WorkerTask);
+  void worker.run().then(() => postMessage("ended"));
 };

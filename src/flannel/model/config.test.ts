@@ -10,7 +10,7 @@ const ipv4 = (text: string, from: SubnetsFrom = "etcd") => range(parseNetworkCon
 const ipv6 = (fields: string) =>
   range(parseNetworkConfig(`{"EnableIPv4": false, "EnableIPv6": true, "Backend": {"Type": "vxlan"}, ${fields}}`, "etcd").ipv6!);
 
-const refusal = (text: string, from: SubnetsFrom = "etcd"): string => {
+const errorOf = (text: string, from: SubnetsFrom = "etcd"): string => {
   try {
     parseNetworkConfig(text, from);
   } catch (error) {
@@ -36,7 +36,7 @@ test("the subnets that are handed out can be chosen", () => {
   );
 });
 
-test("names are read in any letter case, the last one wins, and null says nothing", () => {
+test("field names are case-insensitive, the last duplicate wins, and null means absent", () => {
   const text =
     '{"network": "10.9.0.0/16", "NETWORK": "10.3.0.0/16", "subnetlen": null, "backend": {"type": "VXLAN", "vni": 7, "directrouting": true}}';
   const config = parseNetworkConfig(text, "etcd");
@@ -59,7 +59,7 @@ test("without a backend it is udp, as upstream has it", () => {
   expect(parseNetworkConfig('{"Network": "10.3.0.0/16", "Backend": {"Type": "host-gw"}}', "etcd").backend).toEqual({ type: "host-gw" });
 });
 
-test("what is wrong with a network is said in upstream's words, and with the value", () => {
+test("an invalid network is reported with upstream's message and the value", () => {
   const cases: [string, string][] = [
     ["{}", "please define a correct Network parameter in the flannel config"],
     ['{"Network": "0.0.0.0/0"}', "please define a correct Network parameter in the flannel config"],
@@ -87,10 +87,10 @@ test("what is wrong with a network is said in upstream's words, and with the val
       "please define a correct IPv6Network parameter in the flannel config",
     ],
   ];
-  for (const [text, message] of cases) expect(refusal(text)).toBe(message);
+  for (const [text, message] of cases) expect(errorOf(text)).toBe(message);
 });
 
-test("values of another kind are named with what they should be", () => {
+test("a value of the wrong type is reported with the expected type", () => {
   const cases: [string, string][] = [
     ['{"Network": "10.3.0.0"}', 'Network must be an IPv4 CIDR, such as "10.5.0.0/16", not "10.3.0.0"'],
     ['{"Network": "fd00::/48"}', 'Network must be an IPv4 CIDR, such as "10.5.0.0/16", not "fd00::/48"'],
@@ -106,7 +106,7 @@ test("values of another kind are named with what they should be", () => {
     ],
     ["[]", 'the configuration must be an object, such as {"Network": …}, not []'],
   ];
-  for (const [text, message] of cases) expect(refusal(text)).toBe(message);
+  for (const [text, message] of cases) expect(errorOf(text)).toBe(message);
 });
 
 test("the wireguard backend has flanneld's defaults, and an invalid PSK is not shown", () => {
@@ -120,21 +120,21 @@ test("the wireguard backend has flanneld's defaults, and an invalid PSK is not s
     keepalive: 0,
     mode: "separate",
   });
-  expect(refusal(text(', "PSK": "secret"'))).toBe("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
-  expect(refusal(text(', "Mode": "both"'))).toStartWith('Backend.Mode must be "separate"');
+  expect(errorOf(text(', "PSK": "secret"'))).toBe("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
+  expect(errorOf(text(', "Mode": "both"'))).toStartWith('Backend.Mode must be "separate"');
 });
 
-test("a backend that there is none of names those that there are", () => {
+test("an unknown backend is reported with the supported ones", () => {
   for (const type of ["ipip", "ipsec", "alloc", "extension", "tencent-vpc", "calico"])
-    expect(refusal(`{"Network": "10.3.0.0/16", "Backend": {"Type": "${type}"}}`)).toBe(
+    expect(errorOf(`{"Network": "10.3.0.0/16", "Backend": {"Type": "${type}"}}`)).toBe(
       `unknown backend type: ${type}: set Backend.Type to udp, vxlan, wireguard or host-gw, on all hosts`,
     );
-  expect(refusal('{"Network": "10.3.0.0/16", "Backend": {}}')).toBe(
+  expect(errorOf('{"Network": "10.3.0.0/16", "Backend": {}}')).toBe(
     "Backend has no Type: set Backend.Type to udp, vxlan, wireguard or host-gw, on all hosts",
   );
 });
 
-test("text that is no JSON is told by line and column, with what people take for JSON", () => {
+test("invalid JSON is reported with line, column and a hint for common mistakes", () => {
   const cases: [string, string][] = [
     ["", "line 1, column 1: unexpected end of JSON input: it is empty"],
     ['\uFEFF{"Network": "10.3.0.0/16"}', "line 1: JSON does not allow a byte order mark: save the file as UTF-8 without one"],
@@ -152,10 +152,10 @@ test("text that is no JSON is told by line and column, with what people take for
     ],
     ['{"Network": "10.3.0.0/16"', "line 1, column 26: unexpected end of JSON input"],
   ];
-  for (const [text, message] of cases) expect(refusal(text)).toBe(message);
+  for (const [text, message] of cases) expect(errorOf(text)).toBe(message);
 });
 
 test("where nodes have their subnets from Kubernetes, only the network counts", () => {
   expect(ipv4('{"Network": "10.244.0.0/24", "SubnetLen": 31, "SubnetMin": "1.2.3.4"}', "nodes")).toStartWith("10.244.0.0/24 ");
-  expect(refusal("{}", "nodes")).toBe("please define a correct Network parameter in the flannel config");
+  expect(errorOf("{}", "nodes")).toBe("please define a correct Network parameter in the flannel config");
 });

@@ -16,12 +16,12 @@ import {
 import { KEY } from "../../network/wireguard/keys.ts";
 import type { BackendConfig, NetworkConfig, SubnetRange } from "./types.ts";
 
-/** A configuration that no flannel can work with. The message says what is wrong, and where. */
+/** An invalid network configuration. */
 export class NetworkConfigError extends Error {
   override name = "NetworkConfigError";
 }
 
-/** Who cuts the network into subnets: flannel itself, in etcd, or Kubernetes, which gives each node its podCIDR. */
+/** Who allocates subnets: flannel in etcd, or Kubernetes as each node's podCIDR. */
 export type SubnetsFrom = "etcd" | "nodes";
 
 /**
@@ -55,14 +55,17 @@ function parseJson(text: string): unknown {
   } catch (error) {
     if (!(error instanceof JsonSyntaxError)) throw error;
     const before = text.slice(0, error.at).split("\n");
-    throw new NetworkConfigError(`line ${before.length}, column ${before.at(-1)!.length + 1}: ${error.message}${advice(text, error.at)}`, {
-      cause: error,
-    });
+    throw new NetworkConfigError(
+      `line ${before.length}, column ${before.at(-1)!.length + 1}: ${error.message}${syntaxHint(text, error.at)}`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 
-/** What people who write JSON by hand take for it. */
-function advice(text: string, at: number): string {
+/** A hint for common mistakes in hand-written JSON. */
+function syntaxHint(text: string, at: number): string {
   if (text.trim() === "") return ": it is empty";
   if (/^(\/\/|\/\*|#)/.test(text.slice(at))) return ": JSON does not allow comments";
   if (text[at] === "'") return ": JSON strings need double quotes";
@@ -70,7 +73,7 @@ function advice(text: string, at: number): string {
   return "";
 }
 
-/** Members of an object by their names in any letter case, as Go's decoder finds them: the last one wins, and null is as absent. */
+/** Reads fields as Go's decoder does: names are case-insensitive, the last duplicate wins, and null means absent. */
 class Fields {
   readonly #members = new Map<string, unknown>();
   readonly #path: string;
@@ -86,27 +89,27 @@ class Fields {
     return this.#members.get(name.toLowerCase());
   }
 
-  #wrong(name: string, expected: string): never {
+  #invalid(name: string, expected: string): never {
     fail(`${this.#path}${this.#path && "."}${name} must be ${expected}, not ${JSON.stringify(this.get(name))}`);
   }
 
   flag(name: string, fallback: boolean): boolean {
     const value = this.get(name) ?? fallback;
-    return typeof value === "boolean" ? value : this.#wrong(name, "true or false, without quotes");
+    return typeof value === "boolean" ? value : this.#invalid(name, "true or false, without quotes");
   }
 
   /** A whole number from 0 to `max`. */
-  whole(name: string, fallback: number, max: number): number {
+  integer(name: string, fallback: number, max: number): number {
     const value = this.get(name) ?? fallback;
     return typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= max
       ? value
-      : this.#wrong(name, `a whole number from 0 to ${max}, without quotes`);
+      : this.#invalid(name, `a whole number from 0 to ${max}, without quotes`);
   }
 
-  /** @param shape what it has to be like, and the words for that */
+  /** @param shape A pattern that the value must match, and its description for the error message. */
   text(name: string, fallback: string, shape: { like: RegExp; words: string } = { like: /^/, words: "a string" }): string {
     const value = this.get(name) ?? fallback;
-    return typeof value === "string" && shape.like.test(value) ? value : this.#wrong(name, shape.words);
+    return typeof value === "string" && shape.like.test(value) ? value : this.#invalid(name, shape.words);
   }
 
   network(name: string, family: Family): Network | undefined {
@@ -119,8 +122,8 @@ class Fields {
       if (!(error instanceof RangeError)) throw error;
     }
     if (network?.family !== family)
-      this.#wrong(name, `an ${family} CIDR, such as ${family === "IPv4" ? '"10.5.0.0/16"' : '"fd00:5::/48"'}`);
-    // What upstream takes for an absent one.
+      this.#invalid(name, `an ${family} CIDR, such as ${family === "IPv4" ? '"10.5.0.0/16"' : '"fd00:5::/48"'}`);
+    // Upstream treats the zero network as absent.
     return network.base === 0n && network.prefix === 0 ? undefined : network;
   }
 
@@ -129,7 +132,7 @@ class Fields {
     const value = this.get(name);
     if (value === undefined) return 0n;
     const address = parseAddress(String(value));
-    return address?.family === family ? address.value : this.#wrong(name, `an ${family} address`);
+    return address?.family === family ? address.value : this.#invalid(name, `an ${family} address`);
   }
 }
 
@@ -137,14 +140,14 @@ interface FamilyRules {
   family: Family;
   /** What the names of its fields begin with. */
   prefix: "" | "IPv6";
-  /** A host's subnet where the network has room for four of them. */
-  usualLen: number;
+  /** The default SubnetLen, if the network holds at least four such subnets. */
+  defaultLen: number;
 }
 
-const ipv4: FamilyRules = { family: "IPv4", prefix: "", usualLen: 24 };
-const ipv6: FamilyRules = { family: "IPv6", prefix: "IPv6", usualLen: 64 };
+const ipv4: FamilyRules = { family: "IPv4", prefix: "", defaultLen: 24 };
+const ipv6: FamilyRules = { family: "IPv6", prefix: "IPv6", defaultLen: 64 };
 
-function subnetRange(fields: Fields, { family, prefix, usualLen }: FamilyRules, from: SubnetsFrom): SubnetRange {
+function subnetRange(fields: Fields, { family, prefix, defaultLen }: FamilyRules, from: SubnetsFrom): SubnetRange {
   const name = (field: string) => `${prefix}${field}`;
   const width = widthOf(family);
   const network = fields.network(name("Network"), family);
@@ -153,25 +156,25 @@ function subnetRange(fields: Fields, { family, prefix, usualLen }: FamilyRules, 
   if (from === "nodes")
     return {
       network,
-      subnetLen: Math.max(network.prefix, usualLen),
+      subnetLen: Math.max(network.prefix, defaultLen),
       subnetMin: network.base,
-      subnetMax: last(Math.max(network.prefix, usualLen)),
+      subnetMax: last(Math.max(network.prefix, defaultLen)),
     };
 
-  // A subnet has a tunnel and a bridge; the first of the network is not used, so that two would leave one.
-  const longest = width - 2;
-  let subnetLen = fields.whole(name("SubnetLen"), 0, width);
-  if (subnetLen > longest) fail(`SubnetLen must be less than /${longest + 1}: ${name("SubnetLen")} is ${subnetLen}`);
+  // A subnet needs addresses for the tunnel and the bridge. The network needs four subnets, because the first is not used.
+  const maxLen = width - 2;
+  let subnetLen = fields.integer(name("SubnetLen"), 0, width);
+  if (subnetLen > maxLen) fail(`SubnetLen must be less than /${maxLen + 1}: ${name("SubnetLen")} is ${subnetLen}`);
   if (subnetLen > 0 && subnetLen < network.prefix + 2)
     fail(
       `network must be able to accommodate at least four subnets: ${formatNetwork(network)} has too few of /${subnetLen}, so make ${name("SubnetLen")} ${network.prefix + 2} or more`,
     );
   if (subnetLen === 0) {
-    if (network.prefix > longest - 2)
+    if (network.prefix > maxLen - 2)
       fail(
-        `${prefix ? "IPv6Network" : "network"} is too small. Minimum useful network prefix is /${longest - 2}: ${name("Network")} is ${formatNetwork(network)}`,
+        `${prefix ? "IPv6Network" : "network"} is too small. Minimum useful network prefix is /${maxLen - 2}: ${name("Network")} is ${formatNetwork(network)}`,
       );
-    subnetLen = Math.max(usualLen, network.prefix + 2);
+    subnetLen = Math.max(defaultLen, network.prefix + 2);
   }
 
   const size = 1n << BigInt(width - subnetLen);
@@ -184,7 +187,7 @@ function subnetRange(fields: Fields, { family, prefix, usualLen }: FamilyRules, 
       fail(`${name(field)} is not on a SubnetLen boundary: ${shown} is within a /${subnetLen}, and not its first address`);
     return value;
   };
-  // An interface with the network's own address would be in the way of it.
+  // Skip the first subnet, whose device would get the network's own address.
   const subnetMin = bound("SubnetMin", network.base + size);
   const subnetMax = bound("SubnetMax", last(subnetLen));
   if (subnetMin > subnetMax)
@@ -194,20 +197,20 @@ function subnetRange(fields: Fields, { family, prefix, usualLen }: FamilyRules, 
   return { network, subnetLen, subnetMin, subnetMax };
 }
 
-const PORTS = 65_535;
+const MAX_PORT = 65_535;
 
-/** An odd first byte would make addresses those of groups. */
+/** An odd first byte would give multicast addresses. */
 const macPrefix = { like: /^[\da-f][02468ace]-[\da-f]{2}$/i, words: 'the first two bytes of a host\'s MAC address, such as "0E-2A"' };
 
 const modes = { like: /^(separate|auto|ipv4|ipv6)$/, words: '"separate", "auto", "ipv4" or "ipv6"' };
 
 const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig> = {
-  udp: (fields) => ({ type: "udp", port: fields.whole("Port", 8285, PORTS) }),
+  udp: (fields) => ({ type: "udp", port: fields.integer("Port", 8285, MAX_PORT) }),
   vxlan: (fields) => ({
     type: "vxlan",
-    vni: fields.whole("VNI", 1, 2 ** 24 - 1),
-    port: fields.whole("Port", 0, PORTS),
-    mtu: fields.whole("MTU", 0, 65_535),
+    vni: fields.integer("VNI", 1, 2 ** 24 - 1),
+    port: fields.integer("Port", 0, MAX_PORT),
+    mtu: fields.integer("MTU", 0, 65_535),
     gbp: fields.flag("GBP", false),
     learning: fields.flag("Learning", false),
     directRouting: fields.flag("DirectRouting", false),
@@ -220,18 +223,17 @@ const backends: Record<BackendConfig["type"], (fields: Fields) => BackendConfig>
       fail("Backend.PSK must be 32 bytes in base64, as 'wg genpsk' prints them");
     return {
       type: "wireguard",
-      port: fields.whole("ListenPort", 51820, PORTS),
-      portV6: fields.whole("ListenPortV6", 51821, PORTS),
-      mtu: fields.whole("MTU", 0, 65_535),
+      port: fields.integer("ListenPort", 51820, MAX_PORT),
+      portV6: fields.integer("ListenPortV6", 51821, MAX_PORT),
+      mtu: fields.integer("MTU", 0, 65_535),
       psk,
-      keepalive: fields.whole("PersistentKeepaliveInterval", 0, 65_535),
+      keepalive: fields.integer("PersistentKeepaliveInterval", 0, 65_535),
       mode: fields.text("Mode", "separate", modes) as "separate" | "auto" | "ipv4" | "ipv6",
     };
   },
   "host-gw": () => ({ type: "host-gw" }),
 };
 
-/** Whether it is one of the backends that there are here. */
 export const isBackendType = (type: string): type is BackendConfig["type"] => Object.hasOwn(backends, type);
 
 function backend(config: Fields): BackendConfig {

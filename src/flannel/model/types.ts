@@ -1,5 +1,4 @@
-// What the parts of flannel agree on: who has which subnet (leases), and how
-// packets get there (backends).
+// Flannel's main interfaces: a SubnetManager tracks the leases, and a Backend forwards packets.
 import type { Network } from "../../api/rules/ip.ts";
 
 /** What `/coreos.com/network/config` or net-conf.json says, after it was checked and defaults are filled in. */
@@ -39,7 +38,7 @@ export type BackendConfig =
       type: "wireguard";
       port: number;
       portV6: number;
-      /** Of the path between hosts; 0 is the interface's. */
+      /** The underlay's MTU. 0 uses the interface's. */
       mtu: number;
       /** The preshared key in base64; "" for none. */
       psk: string;
@@ -50,7 +49,7 @@ export type BackendConfig =
     }
   | { type: "host-gw" };
 
-/** What a host tells the others, in upstream's encoding of each backend. */
+/** What a host publishes in its lease, in upstream's encoding. */
 export interface LeaseAttributes {
   publicIP?: string;
   publicIPv6?: string;
@@ -64,29 +63,27 @@ export interface Lease {
   ipv4?: Network;
   ipv6?: Network;
   attributes: LeaseAttributes;
-  /** Of the host's own lease, when it ends unless it is renewed, in milliseconds since 1970; absent where it does not end by itself. */
+  /** When the host's own lease expires, in milliseconds since the epoch. Absent if it never does. */
   expires?: number;
 }
 
 /** The table of leases, from etcd or from Node objects. Every decision on routes comes from it. */
 export interface SubnetManager {
-  /** Waits for a store that is away; throws on a configuration that is wrong. */
+  /** Retries while the store is down. Throws if the configuration is invalid. */
   networkConfig(signal: AbortSignal): Promise<NetworkConfig>;
   /**
-   * What the table has of this host from before: public addresses only where an
-   * administrator set them there, which go before flags; and a backend's data, so
-   * that a VTEP keeps its MAC address. Empty where there is nothing.
+   * This host's stored attributes: public IPs that an administrator set, which override flags, and backend data, so
+   * that a VTEP keeps its MAC address.
    */
-  remembered(signal: AbortSignal): Promise<Partial<LeaseAttributes>>;
-  /** This host's lease: the one it had before, where that still fits. */
-  acquire(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease>;
+  storedAttributes(signal: AbortSignal): Promise<Partial<LeaseAttributes>>;
+  /** Acquires this host's lease, reusing its previous subnet if that is still valid. */
+  acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease>;
   /**
-   * Calls back with the leases of all other hosts, whole, at first and after each
-   * change, and keeps the host's own lease until the signal. While the table can't
-   * be read, the last one holds. Rejects when the own lease was lost to another host.
+   * Calls `changed` with all other hosts' leases, initially and after each change, and renews the host's own lease
+   * until `signal` aborts. Outages cause no call. Rejects if the lease is lost to another host.
    */
-  follow(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
-  /** What keeps it from working, in words; undefined when nothing does. */
+  watchLeases(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void>;
+  /** Returns why the manager is not ready, or undefined. */
   notReady(): string | undefined;
 }
 
@@ -98,22 +95,21 @@ export interface ExternalInterface {
   /** The host's addresses on it. */
   address?: string;
   addressV6?: string;
-  /** Where other hosts reach this one, which may be an address that is translated on the way. */
+  /** The addresses that other hosts use, which may be behind NAT. */
   publicIP?: string;
   publicIPv6?: string;
 }
 
-/** One way to bring packets to other hosts. Made for a configuration and an interface, before the host has its lease. */
+/** Forwards packets to other hosts. It is created before the host has its lease. */
 export interface Backend {
-  /** Of pods: the interface's, less what the backend puts around a packet. */
+  /** The pods' MTU: the interface's, minus the encapsulation overhead. */
   readonly mtu: number;
   readonly attributes: LeaseAttributes;
-  /** Takes the host's own subnet; from here on packets come and go. Idempotent. */
+  /** Configures the backend for the host's own subnet. Idempotent. */
   join(own: Lease): Promise<void>;
   /**
-   * Brings the kernel to what these leases of others ask for. Called after every
-   * change and in intervals: what somebody removed comes back. Returns what was
-   * done, in words.
+   * Syncs the kernel with other hosts' leases, and describes the changes. Called after every change, and periodically
+   * to repair drift.
    */
   apply(others: readonly Lease[]): Promise<string[]>;
   /** Metrics in Prometheus' format, where it has any. */

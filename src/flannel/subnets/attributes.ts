@@ -1,17 +1,16 @@
-// What a lease says of its host, as upstream writes it into etcd
-// (pkg/lease.LeaseAttrs).
+// Encodes and decodes lease attributes in upstream's etcd format (pkg/lease.LeaseAttrs).
 import { type Family, formatAddress, parseAddress } from "../../api/rules/ip.ts";
 import { isBackendType } from "../model/config.ts";
 import type { LeaseAttributes } from "../model/types.ts";
 
-/** The name in a lease. Upstream's udp backend leaves it out, and so does this one. */
-export const writtenType = (type: LeaseAttributes["backendType"]): string => (type === "udp" ? "" : type);
+/** As upstream, a lease omits the type of the udp backend. */
+export const encodeBackendType = (type: LeaseAttributes["backendType"]): string => (type === "udp" ? "" : type);
 
-/** Undefined for a backend that there is none of here. */
-export const readType = (text: string): LeaseAttributes["backendType"] | undefined =>
+/** Returns undefined for an unsupported backend. */
+export const decodeBackendType = (text: string): LeaseAttributes["backendType"] | undefined =>
   text === "" ? "udp" : isBackendType(text) ? text : undefined;
 
-/** The address in canonical form; undefined where the text is none of the family, or the one that stands for none. */
+/** Returns the canonical address, or undefined if it is invalid, of another family or unspecified. */
 export function publicAddress(text: unknown, family: Family): string | undefined {
   const address = typeof text === "string" ? parseAddress(text) : undefined;
   return address?.family === family && address.value !== 0n ? formatAddress(address) : undefined;
@@ -21,13 +20,13 @@ export function encodeAttributes(a: LeaseAttributes): string {
   return JSON.stringify({
     PublicIP: a.publicIP ?? "0.0.0.0",
     PublicIPv6: a.publicIPv6 ?? null,
-    BackendType: writtenType(a.backendType) || undefined,
+    BackendType: encodeBackendType(a.backendType) || undefined,
     BackendData: a.backendData ?? undefined,
     BackendV6Data: a.backendV6Data ?? undefined,
   });
 }
 
-/** What a value says: at least whose it is, where it tells of a backend that there is none of here. */
+/** `publicIP` identifies the owner even if the backend is unsupported. */
 export type Decoded = { publicIP?: string } & ({ attributes: LeaseAttributes } | { attributes?: undefined; trouble: string });
 
 export function decodeAttributes(text: string): Decoded {
@@ -44,7 +43,7 @@ export function decodeAttributes(text: string): Decoded {
   if (!publicIP && !publicIPv6) return { trouble: "it has no public IP address" };
   const host = publicIP ? { publicIP } : {};
   const written = fields.backendtype ?? "";
-  const backendType = typeof written === "string" ? readType(written) : undefined;
+  const backendType = typeof written === "string" ? decodeBackendType(written) : undefined;
   if (!backendType) return { ...host, trouble: `its backend is ${JSON.stringify(written)}, which is not supported` };
   const attributes: LeaseAttributes = {
     backendType,

@@ -1,25 +1,24 @@
-// Which subnet a host gets: the one it has, the one it had, or a free one.
-// Pure: chance comes in as a function.
+// Chooses a host's subnet: its current one, its previous one, or a random free one.
 import { type Network, overlaps, parseNetwork, sizeOf, widthOf } from "../../api/rules/ip.ts";
 import type { NetworkConfig, SubnetRange } from "../model/types.ts";
 import type { SubnetPair } from "./keys.ts";
 
-/** A lease as it stands in the store. */
-export interface Held extends SubnetPair {
-  /** Undefined where the value can't be read; its subnet is taken all the same. */
+/** A lease as it is stored in etcd. */
+export interface StoredLease extends SubnetPair {
+  /** Undefined if the value is invalid. The subnet still counts as leased. */
   publicIP?: string;
   /** The store's revision when the lease was first taken. */
   createRevision: number;
 }
 
-export type Choice<T extends Held> =
-  /** The host's own lease, which is still right. */
+export type Choice<T extends StoredLease> =
+  /** The host's existing lease is still valid. */
   | { take: "own"; held: T }
-  /** The host's own lease is not what the configuration allows now, or overlaps an older one: it has to go, and then another is chosen. */
+  /** The host's lease no longer fits the configuration, or overlaps an older one. Delete it and choose again. */
   | { take: "away"; held: T }
   | { take: "new"; subnets: SubnetPair };
 
-/** How many free subnets chance is given to choose from: upstream's number. */
+/** As upstream, the choice is among this many free subnets. */
 const CANDIDATES = 100;
 
 /**
@@ -29,27 +28,27 @@ const CANDIDATES = 100;
  * @param random from 0 to less than 1
  * @throws Error "out of subnets"
  */
-export function choose<T extends Held>(
+export function chooseSubnet<T extends StoredLease>(
   config: NetworkConfig,
   table: readonly T[],
   publicIP: string,
   previous: Partial<SubnetPair> | undefined,
   random: () => number,
 ): Choice<T> {
-  // One that crashed while it took a subnet may have left another one behind.
+  // A crash during an earlier acquisition may have left a second lease.
   const all = table.filter((held) => held.publicIP === publicIP);
   const own = all.find((held) => previous?.ipv4 && sameNetwork(held.ipv4, previous.ipv4)) ?? all[0];
-  if (own) return { take: fits(config, own) && !table.some((held) => precedes(held, own)) ? "own" : "away", held: own };
+  if (own) return { take: isSubnetConfigCompat(config, own) && !table.some((held) => precedes(held, own)) ? "own" : "away", held: own };
   if (previous?.ipv4) {
     const before = { ...previous, ipv4: previous.ipv4 };
-    if (fits(config, before) && !table.some((held) => collide(held, before))) return { take: "new", subnets: before };
+    if (isSubnetConfigCompat(config, before) && !table.some((held) => collide(held, before))) return { take: "new", subnets: before };
   }
   const pick = (range: SubnetRange, taken: (Network | undefined)[]): Network => {
     const free = freeSubnets(range, taken, CANDIDATES);
     if (free.length === 0) throw new Error("out of subnets");
     return { family: range.network.family, base: free[Math.floor(random() * free.length)]!, prefix: range.subnetLen };
   };
-  // Pods can't have the addresses that hosts reach each other by.
+  // Subnets must not contain the hosts' public IPs.
   const hosts = [publicIP, ...table.map((held) => held.publicIP)].map((ip) => (ip ? parseNetwork(`${ip}/32`) : undefined));
   const ipv4 = pick(config.ipv4!, [...table.map((held) => held.ipv4), ...hosts]);
   if (!config.ipv6) return { take: "new", subnets: { ipv4 } };
@@ -63,37 +62,38 @@ export function choose<T extends Held>(
 export const sameNetwork = (a: Network, b: Network) => a.base === b.base && a.prefix === b.prefix;
 
 /**
- * Whether a lease has what another one has too, and had it first. Keys tell
- * hosts apart that want the same, but not where two chose the same subnet of one
- * family and not of the other, or subnets of other lengths.
+ * Whether `held` overlaps `other` and is older. etcd's keys prevent identical leases, but not overlaps in only one
+ * family or between different lengths.
  */
-export const precedes = (held: Held, other: Held): boolean => held.createRevision < other.createRevision && collide(held, other);
+export const precedes = (held: StoredLease, other: StoredLease): boolean =>
+  held.createRevision < other.createRevision && collide(held, other);
 
 /** Whether two leases share an address, of either family. */
 export const collide = (a: SubnetPair, b: SubnetPair): boolean =>
   overlaps(a.ipv4, b.ipv4) || (a.ipv6 !== undefined && b.ipv6 !== undefined && overlaps(a.ipv6, b.ipv6));
 
 /** Whether the configuration would hand out these subnets. */
-export const fits = (config: NetworkConfig, { ipv4, ipv6 }: SubnetPair): boolean => within(config.ipv4, ipv4) && within(config.ipv6, ipv6);
+export const isSubnetConfigCompat = (config: NetworkConfig, { ipv4, ipv6 }: SubnetPair): boolean =>
+  within(config.ipv4, ipv4) && within(config.ipv6, ipv6);
 
 const within = (range: SubnetRange | undefined, subnet: Network | undefined): boolean =>
   range && subnet
     ? subnet.prefix === range.subnetLen && subnet.base >= range.subnetMin && subnet.base <= range.subnetMax
     : !range && !subnet;
 
-/** The first subnets of a range that touch nothing that is taken, at most so many. */
-export function freeSubnets(range: SubnetRange, taken: readonly (Network | undefined)[], most: number): bigint[] {
+/** The first `limit` subnets of the range that overlap none of `taken`. */
+export function freeSubnets(range: SubnetRange, taken: readonly (Network | undefined)[], limit: number): bigint[] {
   const size = 1n << BigInt(widthOf(range.network.family) - range.subnetLen);
   const blocks = taken.filter((n) => n !== undefined).sort((a, b) => (a.base < b.base ? -1 : a.base > b.base ? 1 : 0));
   const free: bigint[] = [];
   let at = range.subnetMin;
   const fillUpTo = (end: bigint) => {
-    for (; at + size <= end && at <= range.subnetMax && free.length < most; at += size) free.push(at);
+    for (; at + size <= end && at <= range.subnetMax && free.length < limit; at += size) free.push(at);
   };
   for (const block of blocks) {
     fillUpTo(block.base);
     const end = block.base + sizeOf(block);
-    // Past a block that is larger than a subnet, or lies askew in some.
+    // Round up, because the block may be larger than a subnet, or unaligned.
     if (end > at) at = ((end + size - 1n) / size) * size;
   }
   fillUpTo(range.subnetMax + size);

@@ -1,4 +1,4 @@
-// What a host does over days, on a clock that a test moves.
+// Leases over several days of simulated time.
 import { afterEach, beforeEach, expect, test } from "bun:test";
 import { formatNetwork, parseNetwork } from "../../api/rules/ip.ts";
 import { SimulatedClock } from "../../client/clock.ts";
@@ -33,7 +33,7 @@ afterEach(async () => {
   restoreLog();
 });
 
-/** Lets all happen that needs no time. */
+/** Runs all pending work without advancing the clock. */
 async function settle(): Promise<void> {
   for (let i = 0; i < 10; i++) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -49,26 +49,26 @@ interface Running {
   manager: EtcdSubnetManager;
   own: Lease;
   subnet: string;
-  /** Subnets of other hosts, each time that they were told. */
-  told: string[][];
+  /** The other hosts' subnets, for each callback. */
+  updates: string[][];
   stop(): void;
   ended: Promise<string>;
 }
 
 async function run(n: number, options: Partial<EtcdSubnetManagerOptions> = {}): Promise<Running> {
   const manager = new EtcdSubnetManager({ store, clock, random: () => 0, ...options });
-  const own = await manager.acquire(await manager.networkConfig(never), host(n), never);
+  const own = await manager.acquireLease(await manager.networkConfig(never), host(n), never);
   const stopping = new AbortController();
   stop.push(stopping);
-  const told: string[][] = [];
+  const updates: string[][] = [];
   const ended = manager
-    .follow(own, (others) => void told.push(others.map((lease) => formatNetwork(lease.ipv4!))), stopping.signal)
+    .watchLeases(own, (others) => void updates.push(others.map((lease) => formatNetwork(lease.ipv4!))), stopping.signal)
     .then(
       () => "stopped",
       (error: Error) => `${error.name}: ${error.message}`,
     );
   await settle();
-  return { manager, own, subnet: formatNetwork(own.ipv4!), told, stop: () => stopping.abort(), ended };
+  return { manager, own, subnet: formatNetwork(own.ipv4!), updates, stop: () => stopping.abort(), ended };
 }
 
 test("hosts take a subnet each, and learn of each other as they come and go", async () => {
@@ -77,7 +77,7 @@ test("hosts take a subnet each, and learn of each other as they come and go", as
   await remove(store, `${PREFIX}/subnets/10.5.9.0-24`);
   await put(store, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
   await settle();
-  expect([a.told, b.told]).toEqual([
+  expect([a.updates, b.updates]).toEqual([
     [[], ["10.5.2.0/24"], ["10.5.2.0/24", "10.5.9.0/24"]],
     [["10.5.1.0/24"], ["10.5.1.0/24", "10.5.9.0/24"]],
   ]);
@@ -85,7 +85,7 @@ test("hosts take a subnet each, and learn of each other as they come and go", as
   expect(await a.ended).toBe("stopped");
 });
 
-test("a lease lasts while its host is there, and a day longer", async () => {
+test("a lease lasts while its host runs, and expires a day after its last renewal", async () => {
   const [a, b] = [await run(1), await run(2)];
   expect(a.own.expires).toBe(clock.now() + 24 * HOUR);
   const renewals: number[] = [];
@@ -98,13 +98,13 @@ test("a lease lasts while its host is there, and a day longer", async () => {
   await pass(22.5 * HOUR);
   expect(renewals).toEqual([]);
   await pass(50 * HOUR);
-  // Each an hour before its end.
+  // Each renewal is an hour before the expiry.
   expect(renewals).toEqual([23, 23, 46, 46, 69, 69]);
   b.stop();
   await pass(20 * HOUR);
-  expect(a.told.at(-1)).toEqual(["10.5.2.0/24"]);
+  expect(a.updates.at(-1)).toEqual(["10.5.2.0/24"]);
   await pass(4 * HOUR);
-  expect(a.told.at(-1)).toEqual([]);
+  expect(a.updates.at(-1)).toEqual([]);
   expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1) });
 });
 
@@ -126,7 +126,7 @@ test("a lease that is shorter than the margin is renewed at its half", () => {
   expect([renewIn(86_400, 3600), renewIn(86_400, 1439 * 60), renewIn(60, 3600)]).toEqual([82_800, 60, 30]);
 });
 
-test("a host has the same subnet again after a restart, by its address or by what it remembers", async () => {
+test("a host regains its subnet after a restart, by its address or its subnet.env", async () => {
   const first = await run(1, { random: () => 0.5 });
   first.stop();
   const second = await run(1);
@@ -138,7 +138,7 @@ test("a host has the same subnet again after a restart, by its address or by wha
   expect((await run(3, { previous })).subnet).toBe(first.subnet);
 });
 
-test("a host keeps its subnet when its backend becomes one that there is here", async () => {
+test("a host keeps its subnet when it switches from an unsupported backend", async () => {
   await put(
     store,
     `${PREFIX}/subnets/10.5.9.0-24`,
@@ -150,12 +150,12 @@ test("a host keeps its subnet when its backend becomes one that there is here", 
 test("a host keeps its subnet when its address changes", async () => {
   const a = await run(1, { random: () => 0.5 });
   a.stop();
-  const own = await a.manager.acquire(await a.manager.networkConfig(never), host(7), never);
+  const own = await a.manager.acquireLease(await a.manager.networkConfig(never), host(7), never);
   expect(formatNetwork(own.ipv4!)).toBe(a.subnet);
   expect(Object.values(await subnets(store))).toEqual([leaseOfHost(7)]);
 });
 
-test("a reservation is kept for its host, and has no end", async () => {
+test("a reservation is kept for its host, and never expires", async () => {
   await put(store, `${PREFIX}/subnets/10.5.77.0-24`, '{"PublicIP":"192.0.0.1"}');
   const a = await run(1);
   expect([a.subnet, a.own.expires]).toEqual(["10.5.77.0/24", undefined]);
@@ -163,7 +163,7 @@ test("a reservation is kept for its host, and has no end", async () => {
   expect(await subnets(store)).toEqual({ "10.5.77.0-24": leaseOfHost(1) });
 });
 
-test("a reservation under a name that no host would look for is nobody's, and its subnet is taken", async () => {
+test("a reservation with a non-canonical key belongs to no host, but blocks its subnet", async () => {
   await put(store, `${PREFIX}/subnets/10.5.1.1-24`, leaseOfHost(1));
   expect((await run(1)).subnet).toBe("10.5.2.0/24");
 });
@@ -176,18 +176,18 @@ test("a lease becomes a reservation when its key is written without a lease", as
   expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1) });
 });
 
-test("an own lease that is gone is taken again", async () => {
+test("a host reacquires its deleted lease", async () => {
   const [a, b] = [await run(1), await run(2)];
   await remove(store, `${PREFIX}/subnets/10.5.1.0-24`);
   await settle();
   expect(await subnets(store)).toEqual({ "10.5.1.0-24": leaseOfHost(1), "10.5.2.0-24": leaseOfHost(2) });
-  expect(b.told).toEqual([["10.5.1.0/24"], [], ["10.5.1.0/24"]]);
+  expect(b.updates).toEqual([["10.5.1.0/24"], [], ["10.5.1.0/24"]]);
   expect(logged.join("")).toContain("acquired the same subnet again");
   a.stop();
   expect(await a.ended).toBe("stopped");
 });
 
-test("who has lost its subnet is told to whom", async () => {
+test("a host that loses its subnet reports the new owner", async () => {
   const a = await run(1);
   await put(store, `${PREFIX}/subnets/10.5.1.0-24`, leaseOfHost(2));
   expect(await a.ended).toBe("LeaseLostError: the lease of 10.5.1.0/24 was lost to 192.0.0.2");
@@ -195,7 +195,7 @@ test("who has lost its subnet is told to whom", async () => {
   const b = await run(3);
   const other = { ...host(3), backendType: "vxlan", backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } } as const;
   const second = new EtcdSubnetManager({ store, clock });
-  await second.acquire(await second.networkConfig(never), other, never);
+  await second.acquireLease(await second.networkConfig(never), other, never);
   expect(await b.ended).toStartWith("LeaseLostError: another flannel with public IP 192.0.0.3 has taken over the lease of 10.5.2.0/24");
 
   const c = await run(4);
@@ -206,7 +206,7 @@ test("who has lost its subnet is told to whom", async () => {
   );
 });
 
-test("the last table holds while the store is away, and an own lease that ended meanwhile is taken again", async () => {
+test("the last leases stay in effect while etcd is down, and an expired own lease is reacquired", async () => {
   let away = false;
   const reach = <A extends unknown[], R>(call: (...args: A) => Promise<R>) => {
     return async (...args: A): Promise<R> => {
@@ -219,7 +219,7 @@ test("the last table holds while the store is away, and an own lease that ended 
     txn: reach(store.txn.bind(store)),
     leaseGrant: reach(store.leaseGrant.bind(store)),
     leaseKeepAlive: reach(store.leaseKeepAlive.bind(store)),
-    // A watch hears nothing through a broken connection.
+    // A broken connection delivers no watch events.
     watch: ((key, options, handler) =>
       store.watch(key, options, {
         closed: (reason) => handler.closed(reason),
@@ -227,21 +227,21 @@ test("the last table holds while the store is away, and an own lease that ended 
       })) satisfies StoreClient["watch"],
   });
   const [a, b] = [await run(1, { store: client }), await run(2)];
-  expect(a.told).toEqual([[], ["10.5.2.0/24"]]);
+  expect(a.updates).toEqual([[], ["10.5.2.0/24"]]);
   away = true;
   b.stop();
   await remove(store, `${PREFIX}/subnets/10.5.1.0-24`);
   await put(store, `${PREFIX}/subnets/10.5.3.0-24`, leaseOfHost(3));
   await pass(HOUR, 60_000);
-  expect(a.told.length).toBe(2);
+  expect(a.updates.length).toBe(2);
   expect(a.manager.notReady()).toBeUndefined();
   away = false;
   await pass(60_000, 1000);
-  expect(a.told.at(-1)).toEqual(["10.5.2.0/24", "10.5.3.0/24"]);
+  expect(a.updates.at(-1)).toEqual(["10.5.2.0/24", "10.5.3.0/24"]);
   expect(Object.keys(await subnets(store))).toEqual(["10.5.1.0-24", "10.5.2.0-24", "10.5.3.0-24"]);
 });
 
-test("a store that comes back from a backup is read anew, though its watch tells nothing", async () => {
+test("leases are relisted after etcd is restored from a backup, although the watch shows nothing", async () => {
   let current = store;
   const client = new Proxy<StoreClient>(store, {
     get: (_, name: keyof StoreClient) => (name === "watch" ? store.watch.bind(store) : (current[name] as () => unknown).bind(current)),
@@ -253,12 +253,12 @@ test("a store that comes back from a backup is read anew, though its watch tells
   await put(backup, `${PREFIX}/subnets/10.5.3.0-24`, leaseOfHost(3));
   current = backup;
   await pass(6 * 60_000, 60_000);
-  expect(a.told.at(-1)).toEqual(["10.5.3.0/24"]);
+  expect(a.updates.at(-1)).toEqual(["10.5.3.0/24"]);
   expect(await subnets(backup)).toEqual({ "10.5.1.0-24": leaseOfHost(1), "10.5.3.0-24": leaseOfHost(3) });
   await backup.close();
 });
 
-test("what is no lease of another host is left out, and said once", async () => {
+test("an invalid lease is skipped, and logged once", async () => {
   const a = await run(1);
   const entries = {
     "10.5.20.0-24": "{",
@@ -272,7 +272,7 @@ test("what is no lease of another host is left out, and said once", async () => 
   };
   for (const [name, value] of Object.entries(entries)) await put(store, `${PREFIX}/subnets/${name}`, value);
   await pass(HOUR, 60_000);
-  expect(a.told).toEqual([[], ["10.5.25.0/24"]]);
+  expect(a.updates).toEqual([[], ["10.5.25.0/24"]]);
   const troubles = logged.filter((line) => line.includes("Ignoring invalid subnet lease"));
   expect(troubles.map((line) => /lease="([^"]*)-2[45]: (.*)"/.exec(line)?.slice(1).join(" "))).toEqual([
     "10.5.20.0 its value is not JSON",
@@ -283,7 +283,7 @@ test("what is no lease of another host is left out, and said once", async () => 
   ]);
 });
 
-test("a configuration that is missing is waited for in words, and one that is wrong is refused", async () => {
+test("a missing configuration is waited for with a message, and an invalid one is rejected", async () => {
   await remove(store, `${PREFIX}/config`);
   const manager = new EtcdSubnetManager({ store, clock });
   const config = manager.networkConfig(never);
@@ -307,7 +307,7 @@ test("a configuration that is missing is waited for in words, and one that is wr
   await expect(manager.networkConfig(never)).rejects.toThrow("leases in etcd are keyed by IPv4 subnet");
 });
 
-test("what waits ends with its signal", async () => {
+test("aborting the signal ends any wait", async () => {
   await remove(store, `${PREFIX}/config`);
   const manager = new EtcdSubnetManager({ store, clock });
   const stopping = new AbortController();
@@ -317,10 +317,12 @@ test("what waits ends with its signal", async () => {
   await expect(config).rejects.toThrow("enough");
 });
 
-test("a host without an IPv4 address, and one that finds no subnet, are told so", async () => {
+test("a host without an IPv4 address or a free subnet gets an error", async () => {
   const manager = new EtcdSubnetManager({ store, clock });
   const config = await manager.networkConfig(never);
-  await expect(manager.acquire(config, { backendType: "host-gw" }, never)).rejects.toThrow("leases in etcd identify hosts by IPv4 address");
+  await expect(manager.acquireLease(config, { backendType: "host-gw" }, never)).rejects.toThrow(
+    "leases in etcd identify hosts by IPv4 address",
+  );
   await put(store, `${PREFIX}/subnets/10.5.0.0-16`, leaseOfHost(9));
-  await expect(manager.acquire(config, host(1), never)).rejects.toThrow("out of subnets");
+  await expect(manager.acquireLease(config, host(1), never)).rejects.toThrow("out of subnets");
 });

@@ -1,47 +1,46 @@
-// Leases that hosts take from each other in etcd: one for a subnet, for 24
-// hours after its host was last heard of.
+// The subnet manager for etcd: each host leases a subnet, which expires 24 hours after its last renewal.
 import { type Settings, withDefaults } from "../../api/options/settings.ts";
 import { type Clock, realClock, wait } from "../../client/clock.ts";
 import { type StoreClient, StoreError } from "../../client/etcd.ts";
 import { logger } from "../../platform/log.ts";
 import { NetworkConfigError } from "../model/config.ts";
 import type { Lease, LeaseAttributes, NetworkConfig, SubnetManager } from "../model/types.ts";
-import { choose, fits, sameNetwork } from "./choose.ts";
+import { chooseSubnet, isSubnetConfigCompat, sameNetwork } from "./choose.ts";
 import { type SubnetPair, subnetKey } from "./keys.ts";
-import { NotYet, Patience } from "./patience.ts";
 import { SubnetRegistry } from "./registry.ts";
+import { Retrier, RetryableError } from "./retry.ts";
 import { etcdLeaseOptions } from "./settings.ts";
 import { LeaseTable } from "./table.ts";
 
 export interface EtcdSubnetManagerOptions extends Partial<Settings<typeof etcdLeaseOptions>> {
   store: StoreClient;
-  /** What the host had when flannel last ran there, from subnet.env. */
+  /** The host's previous subnets, from subnet.env. */
   previous?: Partial<SubnetPair>;
   clock?: Clock;
   /** From 0 to less than 1. */
   random?: () => number;
 }
 
-/** Milliseconds after which the table is read whole again: a store that comes back from a backup tells a watch nothing of it. */
-const RESYNC = 5 * 60_000;
+/** Milliseconds between relists. A watch does not notice when etcd is restored from a backup. */
+const RELIST_PERIOD = 5 * 60_000;
 
 const log = logger("flannel");
 
-/** The host has no lease any more, and can't have what it had. */
+/** The host has lost its lease, and cannot reacquire the same subnet. */
 export class LeaseLostError extends Error {
   override name = "LeaseLostError";
 }
 
 export class EtcdSubnetManager implements SubnetManager {
   readonly #registry: SubnetRegistry;
-  /** What the host has or had. */
+  /** The host's current or previous subnets. */
   #previous: Partial<SubnetPair> | undefined;
-  /** The address that this process has leased it to. */
+  /** The public IP with which this process acquired them. */
   #leasedTo: string | undefined;
   readonly #renewMargin: number;
   readonly #clock: Clock;
   readonly #random: () => number;
-  readonly #patience: Patience;
+  readonly #retrier: Retrier;
 
   constructor(options: EtcdSubnetManagerOptions) {
     const { prefix, renewMargin } = withDefaults(etcdLeaseOptions, options);
@@ -50,31 +49,31 @@ export class EtcdSubnetManager implements SubnetManager {
     this.#renewMargin = renewMargin * 60;
     this.#clock = options.clock ?? realClock;
     this.#random = options.random ?? Math.random;
-    this.#patience = new Patience(this.#clock, log, (error) => error instanceof StoreError && error.reason !== "invalid");
+    this.#retrier = new Retrier(this.#clock, log, (error) => error instanceof StoreError && error.reason !== "invalid");
   }
 
   notReady(): string | undefined {
-    return this.#patience.waitingFor;
+    return this.#retrier.waitingFor;
   }
 
   networkConfig(signal: AbortSignal): Promise<NetworkConfig> {
-    return this.#patience.until("the store", signal, async () => {
+    return this.#retrier.until("the store", signal, async () => {
       const config = await this.#registry.config();
       if (config) return config;
       const command = `etcdctl put ${this.#registry.configKey} '{"Network": "10.5.0.0/16"}'`;
-      throw new NotYet(`flannel config not found in etcd store. Did you create your config using etcdv3 API? ${command}`);
+      throw new RetryableError(`flannel config not found in etcd store. Did you create your config using etcdv3 API? ${command}`);
     });
   }
 
-  async remembered(): Promise<Partial<LeaseAttributes>> {
+  async storedAttributes(): Promise<Partial<LeaseAttributes>> {
     return {};
   }
 
-  async acquire(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease> {
+  async acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease> {
     const { publicIP } = attributes;
     if (!publicIP)
       throw new Error("leases in etcd identify hosts by IPv4 address, and this host has none: set --public-ip or a different --iface");
-    return this.#patience.until("the store", signal, async () => {
+    return this.#retrier.until("the store", signal, async () => {
       for (;;) {
         signal.throwIfAborted();
         const { rows } = await this.#registry.list();
@@ -83,7 +82,7 @@ export class EtcdSubnetManager implements SubnetManager {
           (row) => row.publicIP === this.#leasedTo && this.#previous?.ipv4 && sameNetwork(row.ipv4, this.#previous.ipv4),
         );
         const address = (stillThere && this.#leasedTo) || publicIP;
-        const choice = choose(config, rows, address, this.#previous, this.#random);
+        const choice = chooseSubnet(config, rows, address, this.#previous, this.#random);
         if (choice.take === "away") {
           log.info("Existing subnet lease is not compatible with the network config; deleting it", { subnet: choice.held.name });
           await this.#registry.remove(choice.held, choice.held.modRevision);
@@ -91,8 +90,8 @@ export class EtcdSubnetManager implements SubnetManager {
         }
         const { ipv4, ipv6 } = choice.take === "own" ? choice.held : choice.subnets;
         const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
-        const taken = await this.#registry.take(subnets, attributes, choice.take === "own" ? choice.held : undefined);
-        // Another host was quicker: what it took is in the next list.
+        const taken = await this.#registry.putSubnet(subnets, attributes, choice.take === "own" ? choice.held : undefined);
+        // Another host won the race. The next list includes its lease.
         if (!taken) continue;
         this.#previous = subnets;
         this.#leasedTo = publicIP;
@@ -101,55 +100,55 @@ export class EtcdSubnetManager implements SubnetManager {
     });
   }
 
-  async follow(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+  async watchLeases(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
     const { ipv4, ipv6, attributes } = own;
     if (!ipv4) throw new Error("a lease in etcd must have an IPv4 subnet");
     const subnets: SubnetPair = { ipv4, ...(ipv6 ? { ipv6 } : {}) };
     const table = new LeaseTable(subnets, attributes);
     const renewal: Renewal = { lease: 0n, due: 0, by: 0 };
     const publish = () => {
-      for (const complaint of table.complaints()) log.warn("Ignoring invalid subnet lease", { lease: complaint });
-      const others = table.news();
+      for (const warning of table.takeWarnings()) log.warn("Ignoring invalid subnet lease", { lease: warning });
+      const others = table.takeChanges();
       if (others) changed(others);
     };
-    // Once there is a table, packets find their way by it, however long the store is away.
-    const quiet = new Patience(this.#clock, log, (error) => !(error instanceof LeaseLostError || error instanceof NetworkConfigError));
-    let patience = this.#patience;
+    // After the first list, an etcd outage does not affect readiness, because the routes keep working.
+    const background = new Retrier(this.#clock, log, (error) => !(error instanceof LeaseLostError || error instanceof NetworkConfigError));
+    let retrier = this.#retrier;
     try {
       while (!signal.aborted) {
-        const revision = await patience.until("the store", signal, async () => {
+        const revision = await retrier.until("the store", signal, async () => {
           for (;;) {
             signal.throwIfAborted();
             const listed = await this.#registry.list();
             table.replace(listed.rows);
-            if (!(await this.#keep(table, subnets, attributes, renewal))) continue;
+            if (!(await this.#maintainLease(table, subnets, attributes, renewal))) continue;
             publish();
             return listed.revision;
           }
         });
-        patience = quiet;
-        await this.#watch(table, publish, revision, Math.min(RESYNC, renewal.due - this.#clock.elapsed()), signal);
+        retrier = background;
+        await this.#watch(table, publish, revision, Math.min(RELIST_PERIOD, renewal.due - this.#clock.elapsed()), signal);
       }
     } catch (error) {
       if (!signal.aborted) throw error;
     }
   }
 
-  /** Renews the own lease when it is time to, and takes it again when it is gone. False where the table has to be read again. */
-  async #keep(table: LeaseTable, subnets: SubnetPair, attributes: LeaseAttributes, renewal: Renewal): Promise<boolean> {
-    const standing = table.standing();
-    if (standing.is === "lost") throw new LeaseLostError(standing.why);
-    if (standing.is === "gone") {
+  /** Renews the host's lease when it is due, and reacquires it if it is gone. Returns false if the leases must be relisted. */
+  async #maintainLease(table: LeaseTable, subnets: SubnetPair, attributes: LeaseAttributes, renewal: Renewal): Promise<boolean> {
+    const state = table.ownLeaseState();
+    if (state.is === "lost") throw new LeaseLostError(state.why);
+    if (state.is === "gone") {
       const config = await this.#registry.config();
-      if (config && !fits(config, subnets))
+      if (config && !isSubnetConfigCompat(config, subnets))
         throw new LeaseLostError(
           `the lease of ${subnetKey(subnets)} was lost, and the network configuration no longer contains that subnet`,
         );
-      if (await this.#registry.take(subnets, attributes))
+      if (await this.#registry.putSubnet(subnets, attributes))
         log.warn("Subnet lease was lost; acquired the same subnet again", { subnet: subnetKey(subnets) });
       return false;
     }
-    const { lease } = standing.row;
+    const { lease } = state.row;
     if (lease === 0n) renewal.due = Number.POSITIVE_INFINITY;
     else if (lease !== renewal.lease || this.#clock.elapsed() >= renewal.due || this.#clock.now() >= renewal.by) {
       const ttl = await this.#registry.renew(lease);
@@ -162,11 +161,11 @@ export class EtcdSubnetManager implements SubnetManager {
     return true;
   }
 
-  /** Applies what happens after a revision. Ends when the table has to be read again, after `longest` milliseconds at the latest. */
-  async #watch(table: LeaseTable, publish: () => void, revision: number, longest: number, signal: AbortSignal): Promise<void> {
-    const over = Promise.withResolvers<Error | undefined>();
-    const end = () => over.resolve(undefined);
-    const timer = this.#clock.after(longest, end);
+  /** Applies watch events after `revision`. Returns when a relist is needed, or after `timeout` milliseconds. */
+  async #watch(table: LeaseTable, publish: () => void, revision: number, timeout: number, signal: AbortSignal): Promise<void> {
+    const done = Promise.withResolvers<Error | undefined>();
+    const end = () => done.resolve(undefined);
+    const timer = this.#clock.after(timeout, end);
     signal.addEventListener("abort", end, { once: true });
     const watch = this.#registry.watch(
       revision,
@@ -175,9 +174,9 @@ export class EtcdSubnetManager implements SubnetManager {
         publish();
         if (own.includes(true)) end();
       },
-      ({ error, compacted }) => over.resolve(compacted === undefined ? error : undefined),
+      ({ error, compacted }) => done.resolve(compacted === undefined ? error : undefined),
     );
-    const error = await over.promise;
+    const error = await done.promise;
     timer.cancel();
     signal.removeEventListener("abort", end);
     watch.cancel();
@@ -190,9 +189,9 @@ export class EtcdSubnetManager implements SubnetManager {
 interface Renewal {
   /** The etcd lease that `due` is about. */
   lease: bigint;
-  /** When to renew it, on the clock's elapsed time, which nobody sets, */
+  /** When to renew, in monotonic time, which setting the clock does not affect. */
   due: number;
-  /** and in milliseconds since 1970, which go on while the machine sleeps. */
+  /** The same deadline in wall-clock time, which also advances during a suspend. */
   by: number;
 }
 

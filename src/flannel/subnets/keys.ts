@@ -12,7 +12,7 @@ const written = (network: Network) => formatNetwork(network).replace("/", "-");
 
 export const subnetKey = ({ ipv4, ipv6 }: SubnetPair): string => written(ipv4) + (ipv6 ? `&${written(ipv6)}` : "");
 
-/** Undefined for what names no subnet. */
+/** Returns undefined if the name is not a subnet key. */
 export function parseSubnetKey(name: string): SubnetPair | undefined {
   const match = /^([\d.]+)-(\d+)(?:&([a-f\d:.]+)-(\d+))?$/.exec(name);
   if (!match) return undefined;

@@ -35,8 +35,8 @@ afterAll(restoreLog);
 const createNode = (api: ApiTransport, name: string, podCIDR?: string) =>
   resource(api, nodes).create({ metadata: { name }, spec: podCIDR ? { podCIDR, podCIDRs: [podCIDR] } : {} });
 
-/** A way to an apiserver, which breaks and comes back. */
-class BreakableLine {
+/** A connection to the API server that can break and recover. */
+class BreakableConnection {
   #broken = new AbortController();
   readonly transport: ApiTransport;
 
@@ -61,14 +61,18 @@ class BreakableLine {
   }
 }
 
-/** Runs flannel's part on a node; `told` has each table that it was told, `ended` what it ended with. */
+/** Runs the subnet manager for a node, and records each update and its final result. */
 async function run(transport: ApiTransport, name: string, n: number) {
   const manager = new NodeSubnetManager({ transport, nodeName: name, netConf });
-  const own = await manager.acquire(await manager.networkConfig(), vxlan(n), never);
+  const own = await manager.acquireLease(await manager.networkConfig(), vxlan(n), never);
   const stopping = new AbortController();
-  const told: string[][] = [];
+  const updates: string[][] = [];
   const ended = manager
-    .follow(own, (others) => void told.push(others.map((l) => `${formatNetwork(l.ipv4!)} via ${l.attributes.publicIP}`)), stopping.signal)
+    .watchLeases(
+      own,
+      (others) => void updates.push(others.map((l) => `${formatNetwork(l.ipv4!)} via ${l.attributes.publicIP}`)),
+      stopping.signal,
+    )
     .then(
       () => "stopped",
       (error: Error) => error.message,
@@ -77,8 +81,8 @@ async function run(transport: ApiTransport, name: string, n: number) {
     stopping.abort();
     return ended;
   });
-  await until("the first table", () => told.length > 0);
-  return { manager, own, told, ended, stop: () => stopping.abort() };
+  await until("the first table", () => updates.length > 0);
+  return { manager, own, updates, ended, stop: () => stopping.abort() };
 }
 
 test("nodes learn of each other as they come, change and go", async () => {
@@ -87,27 +91,27 @@ test("nodes learn of each other as they come, change and go", async () => {
   await createNode(api, "b", "10.244.1.0/24");
   const a = await run(api, "a", 1);
   expect(formatNetwork(a.own.ipv4!)).toBe("10.244.0.0/24");
-  expect(a.told).toEqual([[]]);
+  expect(a.updates).toEqual([[]]);
   const b = await run(api, "b", 2);
-  await until("b is seen", () => a.told.length === 2);
-  expect([a.told.at(-1), b.told]).toEqual([["10.244.1.0/24 via 192.0.2.2"], [["10.244.0.0/24 via 192.0.2.1"]]]);
+  await until("b is seen", () => a.updates.length === 2);
+  expect([a.updates.at(-1), b.updates]).toEqual([["10.244.1.0/24 via 192.0.2.2"], [["10.244.0.0/24 via 192.0.2.1"]]]);
 
   const all = resource(api, nodes);
   await all.patch("b", "merge", { metadata: { labels: { zone: "1" } } });
   await all.patch("b", "merge", { metadata: { annotations: { [`${P}public-ip`]: "192.0.2.9" } } });
-  await until("b has another address, and takes it back", () => a.told.length === 4);
-  expect(a.told.slice(2)).toEqual([["10.244.1.0/24 via 192.0.2.9"], ["10.244.1.0/24 via 192.0.2.2"]]);
+  await until("b has another address, and takes it back", () => a.updates.length === 4);
+  expect(a.updates.slice(2)).toEqual([["10.244.1.0/24 via 192.0.2.9"], ["10.244.1.0/24 via 192.0.2.2"]]);
   b.stop();
   expect(await b.ended).toBe("stopped");
   await all.delete("b");
-  await until("b is gone", () => a.told.length === 5);
-  expect(a.told.at(-1)).toEqual([]);
+  await until("b is gone", () => a.updates.length === 5);
+  expect(a.updates.at(-1)).toEqual([]);
 });
 
-test("a node that is not registered or has no podCIDR is waited for in words", async () => {
+test("an unregistered node, or one without a podCIDR, is waited for with a message", async () => {
   const api = new MemoryApi();
   const manager = new NodeSubnetManager({ transport: api, nodeName: "late", netConf });
-  const acquired = manager.acquire(await manager.networkConfig(), vxlan(1), never);
+  const acquired = manager.acquireLease(await manager.networkConfig(), vxlan(1), never);
   await until("the words", () => manager.notReady() !== undefined);
   expect(manager.notReady()).toBe('node "late" not found: wait for its kubelet to register it, or correct NODE_NAME');
   await createNode(api, "late");
@@ -118,19 +122,19 @@ test("a node that is not registered or has no podCIDR is waited for in words", a
 
   const stopping = new AbortController();
   const other = new NodeSubnetManager({ transport: api, nodeName: "never", netConf });
-  const waiting = other.acquire(await other.networkConfig(), vxlan(1), stopping.signal);
+  const waiting = other.acquireLease(await other.networkConfig(), vxlan(1), stopping.signal);
   stopping.abort(new Error("enough"));
   await expect(waiting).rejects.toThrow("enough");
 });
 
-test("while a node is waited for, trouble with the apiserver is told, and then again what the node lacks", async () => {
+test("while waiting for the node, API server errors are reported until they clear", async () => {
   const api = new MemoryApi();
   await createNode(api, "late");
-  const line = new BreakableLine(api);
+  const line = new BreakableConnection(api);
   const clock = new SimulatedClock();
   const manager = new NodeSubnetManager({ transport: line.transport, nodeName: "late", netConf, clock });
   const stopping = new AbortController();
-  const waiting = manager.acquire(await manager.networkConfig(), vxlan(1), stopping.signal);
+  const waiting = manager.acquireLease(await manager.networkConfig(), vxlan(1), stopping.signal);
   const says = (words: string) =>
     until(words, () => {
       clock.advance(1000);
@@ -145,38 +149,38 @@ test("while a node is waited for, trouble with the apiserver is told, and then a
   await expect(waiting).rejects.toThrow("enough");
 });
 
-test("a node that was registered anew is told of again, and ends flannel when its podCIDR is another", async () => {
+test("a re-registered node is annotated again, and a changed podCIDR ends the watch", async () => {
   const api = new MemoryApi();
   await createNode(api, "a", "10.244.0.0/24");
   const a = await run(api, "a", 1);
   const all = resource(api, nodes);
-  const told = async () => {
+  const isAnnotated = async () => {
     const node = await all.get("a").catch(() => undefined);
     return node?.metadata.annotations?.[`${P}public-ip`] === "192.0.2.1" && node.status?.conditions?.[0]?.reason === "FlannelIsUp";
   };
-  await until("its annotations and condition", told);
+  await until("its annotations and condition", isAnnotated);
   await all.delete("a");
   await createNode(api, "a", "10.244.0.0/24");
-  await until("them again", told);
+  await until("them again", isAnnotated);
   await all.delete("a");
   await createNode(api, "a", "10.244.5.0/24");
   expect(await a.ended).toBe('the podCIDRs of node "a" changed to 10.244.5.0/24 from 10.244.0.0/24');
 });
 
-test("the last table holds while the apiserver is away", async () => {
+test("the last leases stay in effect while the API server is down", async () => {
   const api = new MemoryApi();
   await createNode(api, "a", "10.244.0.0/24");
   await createNode(api, "b", "10.244.1.0/24");
-  const line = new BreakableLine(api);
+  const line = new BreakableConnection(api);
   await run(api, "b", 2);
   const a = await run(line.transport, "a", 1);
   line.break();
   await until("it notices", () => logged.some((line) => line.includes("connection refused")));
-  expect(a.told).toEqual([["10.244.1.0/24 via 192.0.2.2"]]);
+  expect(a.updates).toEqual([["10.244.1.0/24 via 192.0.2.2"]]);
   expect(a.manager.notReady()).toBeUndefined();
 });
 
-test("a node that says too little is left out, and said once", async () => {
+test("a node with incomplete annotations is skipped, and logged once", async () => {
   const api = new MemoryApi();
   await createNode(api, "a", "10.244.0.0/24");
   await createNode(api, "odd", "10.244.1.0/24");
@@ -199,7 +203,7 @@ test("a configuration that is missing or wrong is refused with its path", async 
   );
 });
 
-test("a pod knows its node", async () => {
+test("the node name is found from the pod", async () => {
   const api = new MemoryApi();
   await resource(api, pods, "flannel").create({ metadata: { name: "f", namespace: "flannel" }, spec: { nodeName: "a", containers: [] } });
   await resource(api, pods, "flannel").create({ metadata: { name: "g", namespace: "flannel" }, spec: { containers: [] } });
@@ -214,7 +218,7 @@ test("a pod knows its node", async () => {
   await expect(findNodeName(api, {})).rejects.toThrow("env variables POD_NAME and POD_NAMESPACE must be set");
 });
 
-test("the rights that upstream's manifest gives flannel are enough", async () => {
+test("the RBAC permissions of upstream's manifest are sufficient", async () => {
   await using server = await startApiServer();
   const admin = new HttpTransport(await defaultConfig(server.kubeconfig), { userAgent: "test" });
   const rules = [
@@ -233,7 +237,7 @@ test("the rights that upstream's manifest gives flannel are enough", async () =>
   const flannel = new HttpTransport(await defaultConfig(await server.kubeconfigFor("flannel")), { userAgent: "flannel" });
   const a = await run(flannel, "a", 1);
   await run(flannel, "b", 2);
-  await until("b is seen", () => a.told.at(-1)?.[0] === "10.244.1.0/24 via 192.0.2.2");
+  await until("b is seen", () => a.updates.at(-1)?.[0] === "10.244.1.0/24 via 192.0.2.2");
   await until("the condition", async () => (await resource(admin, nodes).get("a")).status?.conditions !== undefined);
   const node = await resource(admin, nodes).get("a");
   expect(node.metadata.annotations).toMatchObject({
@@ -245,6 +249,6 @@ test("the rights that upstream's manifest gives flannel are enough", async () =>
   expect(node.status?.conditions).toMatchObject([
     { type: "NetworkUnavailable", status: "False", reason: "FlannelIsUp", message: "Flannel is running on this node" },
   ]);
-  expect(await a.manager.remembered(never)).toEqual({ backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } });
+  expect(await a.manager.storedAttributes(never)).toEqual({ backendData: { VNI: 1, VtepMAC: "02:00:00:00:00:01" } });
   for (const stop of stops.splice(0)) await stop();
 });

@@ -1,5 +1,4 @@
-// Leases from Node objects: Kubernetes gives each node its podCIDR, and nodes
-// tell each other of their backends by annotations.
+// The subnet manager for Kubernetes: each node's subnet is its podCIDR, and its backend data is in annotations.
 import { readFile } from "node:fs/promises";
 import { deepEqual } from "../../api/equal.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
@@ -14,18 +13,25 @@ import { logger } from "../../platform/log.ts";
 import { decodeText } from "../../platform/text-file.ts";
 import { NetworkConfigError, parseNetworkConfig } from "../model/config.ts";
 import type { Lease, LeaseAttributes, NetworkConfig, SubnetManager } from "../model/types.ts";
-import { type AnnotationNames, annotationNames, leaseOf, missingAnnotations, type NodeSubnets, ownSubnets, rememberedBy } from "./nodes.ts";
-import { NotYet, Patience } from "./patience.ts";
+import {
+  type AnnotationNames,
+  annotationNames,
+  leaseOf,
+  missingAnnotations,
+  type NodeSubnets,
+  ownSubnets,
+  storedAttributesOf,
+} from "./nodes.ts";
+import { Retrier, RetryableError } from "./retry.ts";
 
 export interface NodeSubnetManagerOptions {
   transport: ApiTransport;
-  /** The node that this host is. */
   nodeName: string;
   /** The text of net-conf.json, or where it is. */
   netConf: { text: string } | { path: string };
   /** Default "flannel.alpha.coreos.com". */
   annotationPrefix?: string;
-  /** Whether to tell Kubernetes that the node's network is there. Default true. */
+  /** Whether to set the node's NetworkUnavailable condition to False. Default: true. */
   setNodeNetworkUnavailable?: boolean;
   clock?: Clock;
 }
@@ -36,7 +42,7 @@ export class NodeSubnetManager implements SubnetManager {
   readonly #options: NodeSubnetManagerOptions;
   readonly #names: AnnotationNames;
   readonly #clock: Clock;
-  readonly #patience: Patience;
+  readonly #retrier: Retrier;
   #config: NetworkConfig | undefined;
 
   /** Throws a RangeError for a prefix that annotations can't have. */
@@ -44,12 +50,12 @@ export class NodeSubnetManager implements SubnetManager {
     this.#options = options;
     this.#names = annotationNames(options.annotationPrefix);
     this.#clock = options.clock ?? realClock;
-    // Whatever an apiserver refuses, somebody can grant while this waits.
-    this.#patience = new Patience(this.#clock, log, () => true);
+    // Retry every error, because missing RBAC permissions can be granted meanwhile.
+    this.#retrier = new Retrier(this.#clock, log, () => true);
   }
 
   notReady(): string | undefined {
-    return this.#patience.waitingFor;
+    return this.#retrier.waitingFor;
   }
 
   async networkConfig(): Promise<NetworkConfig> {
@@ -65,13 +71,13 @@ export class NodeSubnetManager implements SubnetManager {
     }
   }
 
-  async remembered(signal: AbortSignal): Promise<Partial<LeaseAttributes>> {
+  async storedAttributes(signal: AbortSignal): Promise<Partial<LeaseAttributes>> {
     const { transport, nodeName } = this.#options;
-    return this.#patience.until("the API server", signal, async () => {
+    return this.#retrier.until("the API server", signal, async () => {
       try {
-        return rememberedBy(await resource(transport, nodes).get(nodeName), this.#names);
+        return storedAttributesOf(await resource(transport, nodes).get(nodeName), this.#names);
       } catch (error) {
-        throw isNotFound(error) ? new NotYet(this.#unregistered()) : error;
+        throw isNotFound(error) ? new RetryableError(this.#unregistered()) : error;
       }
     });
   }
@@ -80,32 +86,32 @@ export class NodeSubnetManager implements SubnetManager {
     return `node ${JSON.stringify(this.#options.nodeName)} not found: wait for its kubelet to register it, or correct NODE_NAME`;
   }
 
-  async acquire(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease> {
+  async acquireLease(config: NetworkConfig, attributes: LeaseAttributes, signal: AbortSignal): Promise<Lease> {
     this.#config = config;
-    const { node, subnets } = await this.#assigned(config, signal);
-    await this.#tell(() => node, attributes, signal);
+    const { node, subnets } = await this.#waitForPodCidr(config, signal);
+    await this.#patchNode(() => node, attributes, signal);
     return { ...subnets, attributes };
   }
 
-  /** This host's node, once it has its podCIDRs. */
-  async #assigned(config: NetworkConfig, signal: AbortSignal): Promise<{ node: coreV1.Node; subnets: NodeSubnets }> {
+  /** Waits until this host's Node exists and has its podCIDRs. */
+  async #waitForPodCidr(config: NetworkConfig, signal: AbortSignal): Promise<{ node: coreV1.Node; subnets: NodeSubnets }> {
     const { transport, nodeName } = this.#options;
     /** What the node lacks, as far as it is known. */
     let lacking: string | undefined;
     const lacks = (what: string) => {
       lacking = what;
-      this.#patience.waitingFor = what;
+      this.#retrier.waitingFor = what;
     };
     await using informer = new Informer(transport, nodes, {
       clock: this.#clock,
       fieldSelector: `metadata.name=${nodeName}`,
       onTrouble: (trouble) => {
-        this.#patience.waitingFor = trouble === undefined ? lacking : `the API server: ${trouble}`;
+        this.#retrier.waitingFor = trouble === undefined ? lacking : `the API server: ${trouble}`;
       },
     });
     const found = Promise.withResolvers<{ node: coreV1.Node; subnets: NodeSubnets }>();
     const abort = () => found.reject(signal.reason);
-    const look = (node: coreV1.Node) => {
+    const check = (node: coreV1.Node) => {
       try {
         const subnets = ownSubnets(node, config);
         if (typeof subnets === "string") lacks(subnets);
@@ -115,40 +121,40 @@ export class NodeSubnetManager implements SubnetManager {
       }
     };
     const gone = () => lacks(this.#unregistered());
-    informer.on({ add: look, update: (_, node) => look(node), delete: gone });
+    informer.on({ add: check, update: (_, node) => check(node), delete: gone });
     void informer.synced.then(() => informer.lister.size === 0 && gone());
     signal.throwIfAborted();
     signal.addEventListener("abort", abort, { once: true });
     informer.start();
     try {
       const result = await found.promise;
-      this.#patience.waitingFor = undefined;
+      this.#retrier.waitingFor = undefined;
       return result;
     } finally {
       signal.removeEventListener("abort", abort);
     }
   }
 
-  /** Brings the node to say what it should; `node` returns its latest state, undefined while there is none. */
-  async #tell(
+  /** Patches the node's missing annotations, and `condition` if given. `node` returns its latest state. */
+  async #patchNode(
     node: () => coreV1.Node | undefined,
     attributes: LeaseAttributes,
     signal: AbortSignal,
     condition?: coreV1.NodeCondition,
   ): Promise<void> {
     const { transport, nodeName } = this.#options;
-    await this.#patience.until(`annotating node ${nodeName}`, signal, async () => {
+    await this.#retrier.until(`annotating node ${nodeName}`, signal, async () => {
       const present = node();
       if (!present) return;
       const annotations = missingAnnotations(present, this.#names, attributes);
       if (Object.keys(annotations).length === 0 && !condition) return;
       const patch = { metadata: { annotations }, ...(condition ? { status: { conditions: [condition] } } : {}) };
-      // Of its node, flannel's role lets it change the status alone, and annotations come with that.
+      // Flannel's role allows patching only nodes/status, which also accepts annotations.
       await resource(transport, nodes).patch(nodeName, "strategic", patch, { subresource: "status" });
     });
   }
 
-  async follow(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
+  async watchLeases(own: Lease, changed: (others: readonly Lease[]) => void, signal: AbortSignal): Promise<void> {
     const { transport, nodeName, setNodeNetworkUnavailable = true } = this.#options;
     const config = this.#config ?? (await this.networkConfig());
     if (signal.aborted) return;
@@ -161,7 +167,7 @@ export class NodeSubnetManager implements SubnetManager {
     const publish = () => {
       if (due || !informer.hasSynced) return;
       due = true;
-      // A list after a watch that broke brings many changes at once.
+      // Batch the many changes of a relist into one callback.
       queueMicrotask(() => {
         due = false;
         if (!signal.aborted) changed(table.leases());
@@ -169,27 +175,29 @@ export class NodeSubnetManager implements SubnetManager {
     };
 
     let announced: string | undefined;
-    let telling = Promise.resolve();
-    const tell = (node: coreV1.Node) => {
+    let patching = Promise.resolve();
+    const syncOwnNode = (node: coreV1.Node) => {
       try {
         const subnets = ownSubnets(node, config);
-        if (typeof subnets !== "string" && !deepEqual(shown(subnets), shown(own)))
-          throw new Error(`the podCIDRs of node ${JSON.stringify(nodeName)} changed to ${shown(subnets)} from ${shown(own)}`);
+        if (typeof subnets !== "string" && !deepEqual(formatSubnets(subnets), formatSubnets(own)))
+          throw new Error(
+            `the podCIDRs of node ${JSON.stringify(nodeName)} changed to ${formatSubnets(subnets)} from ${formatSubnets(own)}`,
+          );
       } catch (error) {
         return ended.reject(error);
       }
       const fresh = setNodeNetworkUnavailable && announced !== node.metadata.uid;
       announced = node.metadata.uid;
-      telling = telling
-        .then(() => this.#tell(() => informer.lister.get(nodeName), own.attributes, signal, fresh ? this.#available() : undefined))
+      patching = patching
+        .then(() => this.#patchNode(() => informer.lister.get(nodeName), own.attributes, signal, fresh ? this.#available() : undefined))
         .catch((error) => (signal.aborted ? undefined : ended.reject(error)));
     };
 
-    const see = (node: coreV1.Node) => {
-      if (node.metadata.name === nodeName) tell(node);
+    const onNode = (node: coreV1.Node) => {
+      if (node.metadata.name === nodeName) syncOwnNode(node);
       else if (table.set(node)) publish();
     };
-    informer.on({ add: see, update: (_, node) => see(node), delete: (node) => table.delete(node) && publish() });
+    informer.on({ add: onNode, update: (_, node) => onNode(node), delete: (node) => table.delete(node) && publish() });
     signal.addEventListener("abort", end, { once: true });
     informer.start();
     void informer.synced.then(publish);
@@ -213,15 +221,15 @@ export class NodeSubnetManager implements SubnetManager {
   }
 }
 
-const shown = ({ ipv4, ipv6 }: NodeSubnets) => [ipv4, ipv6].flatMap((n) => (n ? [formatNetwork(n)] : [])).join(" and ");
+const formatSubnets = ({ ipv4, ipv6 }: NodeSubnets) => [ipv4, ipv6].flatMap((n) => (n ? [formatNetwork(n)] : [])).join(" and ");
 
-/** The leases that nodes stand for, but for this host's own. */
+/** The leases of all other nodes. */
 class NodeTable {
   readonly #own: string;
   readonly #names: AnnotationNames;
   readonly #config: NetworkConfig;
   readonly #leases = new Map<string, Lease>();
-  readonly #complaints = new Map<string, string>();
+  readonly #warnings = new Map<string, string>();
 
   constructor(own: string, names: AnnotationNames, config: NetworkConfig) {
     this.#own = own;
@@ -233,7 +241,7 @@ class NodeTable {
     return [...this.#leases.keys()].sort().map((name) => this.#leases.get(name)!);
   }
 
-  /** Whether that changes a lease. */
+  /** Returns whether the node's lease changed. */
   set(node: coreV1.Node): boolean {
     const name = node.metadata.name!;
     if (name === this.#own) return false;
@@ -241,11 +249,11 @@ class NodeTable {
     let lease: Lease | undefined;
     try {
       lease = leaseOf(node, this.#names, this.#config);
-      this.#complaints.delete(name);
+      this.#warnings.delete(name);
     } catch (error) {
       const { message } = error as Error;
-      if (this.#complaints.get(name) !== message) log.warn("Ignoring node with an invalid flannel lease", { node: name, why: message });
-      this.#complaints.set(name, message);
+      if (this.#warnings.get(name) !== message) log.warn("Ignoring node with an invalid flannel lease", { node: name, why: message });
+      this.#warnings.set(name, message);
     }
     if (deepEqual(before, lease)) return false;
     if (lease) this.#leases.set(name, lease);
@@ -254,7 +262,7 @@ class NodeTable {
   }
 
   delete(node: coreV1.Node): boolean {
-    this.#complaints.delete(node.metadata.name!);
+    this.#warnings.delete(node.metadata.name!);
     return this.#leases.delete(node.metadata.name!);
   }
 }

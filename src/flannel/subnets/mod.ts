@@ -1,4 +1,4 @@
-// Who has which subnet: flannel's table of leases, in etcd or in Node objects.
+// The subnet managers, which keep flannel's leases in etcd (etcd.ts) or in Node objects (kube.ts).
 export { EtcdSubnetManager, type EtcdSubnetManagerOptions, LeaseLostError } from "./etcd.ts";
 export { NodeSubnetManager, type NodeSubnetManagerOptions } from "./kube.ts";
 export { findNodeName } from "./node-name.ts";

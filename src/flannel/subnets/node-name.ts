@@ -1,5 +1,4 @@
-// Which node flannel runs on, as upstream finds out: a pod of a DaemonSet
-// knows its own name, and its pod knows the node.
+// Determines the name of the node that flannel runs on, as upstream does.
 import { pods, resource } from "../../client/resources.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 

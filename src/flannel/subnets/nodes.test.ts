@@ -3,7 +3,7 @@ import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { formatNetwork } from "../../api/rules/ip.ts";
 import { parseNetworkConfig } from "../model/config.ts";
 import type { LeaseAttributes } from "../model/types.ts";
-import { annotationNames, leaseOf, missingAnnotations, type NodeSubnets, ownSubnets, rememberedBy } from "./nodes.ts";
+import { annotationNames, leaseOf, missingAnnotations, type NodeSubnets, ownSubnets, storedAttributesOf } from "./nodes.ts";
 
 const names = annotationNames();
 const P = "flannel.alpha.coreos.com/";
@@ -104,18 +104,18 @@ test("what one node writes of itself, another reads", () => {
   }
 });
 
-test("an administrator's address goes before the one that a node finds", () => {
+test("a public IP annotation overrides the detected address", () => {
   const attributes: LeaseAttributes = { backendType: "host-gw", publicIP: "192.0.2.1" };
   const behindNat = node(["10.244.3.0/24"], { [`${P}public-ip-overwrite`]: "198.51.100.7", [`${P}node-public-ip`]: "203.0.113.9" });
   expect(missingAnnotations(behindNat, names, attributes)[`${P}public-ip`]).toBe("198.51.100.7");
-  expect(rememberedBy(behindNat, names)).toEqual({ publicIP: "203.0.113.9" });
-  expect(rememberedBy(node([], { [`${P}backend-data`]: JSON.stringify(mac(1)), [`${P}backend-v6-data`]: "null" }), names)).toEqual({
+  expect(storedAttributesOf(behindNat, names)).toEqual({ publicIP: "203.0.113.9" });
+  expect(storedAttributesOf(node([], { [`${P}backend-data`]: JSON.stringify(mac(1)), [`${P}backend-v6-data`]: "null" }), names)).toEqual({
     backendData: mac(1),
   });
-  expect(rememberedBy(node([], { [`${P}backend-data`]: "{" }), names)).toEqual({});
+  expect(storedAttributesOf(node([], { [`${P}backend-data`]: "{" }), names)).toEqual({});
 });
 
-test("a node that flannel has not been on has no lease, and one that says too little says why", () => {
+test("a node without flannel's annotations has no lease, and incomplete ones are an error", () => {
   const managed = { [`${P}kube-subnet-manager`]: "true", [`${P}backend-type`]: "vxlan" };
   expect(leaseOf(node(["10.244.3.0/24"]), names, config)).toBeUndefined();
   expect(() => leaseOf(node(["10.244.3.0/24"], managed), names, config)).toThrow(
@@ -128,7 +128,7 @@ test("a node that flannel has not been on has no lease, and one that says too li
   ).toThrow('its backend-data is not JSON: "{"');
 });
 
-test("udp brings packets of both families to the one address that a node has", () => {
+test("udp uses a node's only public IP for both families", () => {
   const annotations = { [`${P}kube-subnet-manager`]: "true", [`${P}backend-type`]: "", [`${P}public-ip`]: "192.0.2.1" };
   const lease = leaseOf(node(["10.244.3.0/24", "fd00:244:0:3::/64"], annotations), names, dual)!;
   expect([shown(lease), lease.attributes]).toEqual([["10.244.3.0/24", "fd00:244:0:3::/64"], { backendType: "udp", publicIP: "192.0.2.1" }]);

@@ -1,10 +1,9 @@
-// What flannel reads from a Node object, and writes into one: the node's
-// podCIDRs are its subnets, and annotations tell the rest (pkg/subnet/kube).
+// Converts between Node objects and leases: the podCIDRs are the subnets, and annotations hold the attributes (pkg/subnet/kube).
 
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { contains, type Family, formatNetwork, type Network, parseNetwork } from "../../api/rules/ip.ts";
 import type { Lease, LeaseAttributes, NetworkConfig } from "../model/types.ts";
-import { publicAddress, readType, writtenType } from "./attributes.ts";
+import { decodeBackendType, encodeBackendType, publicAddress } from "./attributes.ts";
 import { nodeLeaseOptions } from "./settings.ts";
 
 export interface AnnotationNames {
@@ -14,10 +13,10 @@ export interface AnnotationNames {
   backendV6Data: string;
   publicIP: string;
   publicIPv6: string;
-  /** What an administrator says that flannel's own node has as its address. */
+  /** Set by an administrator to choose the node's public IP. */
   nodePublicIP: string;
   nodePublicIPv6: string;
-  /** What an administrator says that other nodes are told in place of it. */
+  /** Set by an administrator to override the address that other nodes use. */
   publicIPOverwrite: string;
   publicIPv6Overwrite: string;
 }
@@ -50,7 +49,7 @@ export type NodeSubnets = Pick<Lease, "ipv4" | "ipv6">;
 
 const nameOf = (node: coreV1.Node) => JSON.stringify(node.metadata.name);
 
-/** The first podCIDR of each family that is in use. Throws an Error for what is no network. */
+/** The first podCIDR of each enabled family. Throws if a CIDR is invalid. */
 function podNetworks(node: coreV1.Node, config: NetworkConfig): NodeSubnets {
   const { podCIDR, podCIDRs } = node.spec ?? {};
   const cidrs = podCIDRs?.length ? podCIDRs : podCIDR ? [podCIDR] : [];
@@ -63,10 +62,7 @@ function podNetworks(node: coreV1.Node, config: NetworkConfig): NodeSubnets {
 const pick = (name: "ipv4" | "ipv6", wanted: boolean, network: Network | undefined): NodeSubnets =>
   wanted && network ? { [name]: network } : {};
 
-/**
- * A node's own subnets. A string says what is to be waited for.
- * Throws an Error where waiting won't help.
- */
+/** Returns the node's subnets, or a message if they are not assigned yet. Throws if they do not fit the configuration. */
 export function ownSubnets(node: coreV1.Node, config: NetworkConfig): NodeSubnets | string {
   if (!node.spec?.podCIDR && !node.spec?.podCIDRs?.length)
     return `node ${nameOf(node)} pod cidr not assigned: run the controller manager with --allocate-node-cidrs and --cluster-cidr`;
@@ -85,16 +81,16 @@ export function ownSubnets(node: coreV1.Node, config: NetworkConfig): NodeSubnet
   return subnets;
 }
 
-/** The lease that a node stands for; undefined while flannel has not been there. Throws an Error that says what its annotations lack. */
+/** Returns undefined if flannel has not annotated the node. Throws if its annotations are incomplete. */
 export function leaseOf(node: coreV1.Node, names: AnnotationNames, config: NetworkConfig): Lease | undefined {
   const annotations = node.metadata.annotations ?? {};
   if (annotations[names.managed] !== "true") return undefined;
-  const backendType = readType(annotations[names.backendType] ?? "");
+  const backendType = decodeBackendType(annotations[names.backendType] ?? "");
   if (!backendType) throw new Error(`its backend is ${JSON.stringify(annotations[names.backendType])}, which is not supported`);
   const subnets = podNetworks(node, config);
   const publicIP = publicAddress(annotations[names.publicIP], "IPv4");
   const publicIPv6 = publicAddress(annotations[names.publicIPv6], "IPv6");
-  // In udp's datagrams packets of both families go to the one address; elsewhere each family has its own.
+  // The udp backend sends both families to one address. Other backends need an address per family.
   const ipv4 = (publicIP ?? (backendType === "udp" && publicIPv6)) && subnets.ipv4;
   const ipv6 = (publicIPv6 ?? (backendType === "udp" && publicIP)) && subnets.ipv6;
   // A node that lacks one of the families is reached by the other.
@@ -106,14 +102,14 @@ export function leaseOf(node: coreV1.Node, names: AnnotationNames, config: Netwo
       backendType,
       ...(publicIP ? { publicIP } : {}),
       ...(publicIPv6 ? { publicIPv6 } : {}),
-      ...(ipv4 ? data("backendData", annotations[names.backendData]) : {}),
-      ...(ipv6 ? data("backendV6Data", annotations[names.backendV6Data]) : {}),
+      ...(ipv4 ? parseBackendData("backendData", annotations[names.backendData]) : {}),
+      ...(ipv6 ? parseBackendData("backendV6Data", annotations[names.backendV6Data]) : {}),
     },
   };
 }
 
-/** Throws an Error for what is no JSON. */
-function data(name: "backendData" | "backendV6Data", text: string | undefined): Partial<LeaseAttributes> {
+/** Throws on invalid JSON. */
+function parseBackendData(name: "backendData" | "backendV6Data", text: string | undefined): Partial<LeaseAttributes> {
   if (!text) return {};
   let value: unknown;
   try {
@@ -126,12 +122,12 @@ function data(name: "backendData" | "backendV6Data", text: string | undefined): 
   return value === null ? {} : { [name]: value };
 }
 
-/** The annotations that tell other nodes of this one, as far as it lacks them. */
+/** The annotations that are missing from the node or outdated. */
 export function missingAnnotations(node: coreV1.Node, names: AnnotationNames, attributes: LeaseAttributes): Record<string, string> {
   const present = node.metadata.annotations ?? {};
   const { backendType, backendData, backendV6Data, publicIP, publicIPv6 } = attributes;
-  const wanted: Record<string, string> = { [names.managed]: "true", [names.backendType]: writtenType(backendType) };
-  // Upstream's nodes expect the IPv4 ones of all backends but vxlan, also where they say nothing.
+  const wanted: Record<string, string> = { [names.managed]: "true", [names.backendType]: encodeBackendType(backendType) };
+  // Upstream expects the IPv4 annotations for every backend except vxlan, even if they are empty.
   if (backendType !== "vxlan" || backendData != null) {
     wanted[names.backendData] = JSON.stringify(backendData ?? null);
     wanted[names.publicIP] = present[names.publicIPOverwrite] || (publicIP ?? "0.0.0.0");
@@ -143,16 +139,16 @@ export function missingAnnotations(node: coreV1.Node, names: AnnotationNames, at
   return Object.fromEntries(Object.entries(wanted).filter(([name, value]) => present[name] !== value));
 }
 
-/** What this node's backend told before, and the addresses that an administrator gave the node. What can't be read counts for nothing. */
-export function rememberedBy(node: coreV1.Node, names: AnnotationNames): Partial<LeaseAttributes> {
+/** The node's previous backend data, and the public IPs that an administrator set. Invalid values are ignored. */
+export function storedAttributesOf(node: coreV1.Node, names: AnnotationNames): Partial<LeaseAttributes> {
   const annotations = node.metadata.annotations ?? {};
   const publicIP = publicAddress(annotations[names.nodePublicIP], "IPv4");
   const publicIPv6 = publicAddress(annotations[names.nodePublicIPv6], "IPv6");
   const before = (name: "backendData" | "backendV6Data") => {
     try {
-      return data(name, annotations[names[name]]);
+      return parseBackendData(name, annotations[names[name]]);
     } catch {
-      return {}; // The backend writes it anew.
+      return {}; // The backend will overwrite it.
     }
   };
   return { ...(publicIP ? { publicIP } : {}), ...(publicIPv6 ? { publicIPv6 } : {}), ...before("backendData"), ...before("backendV6Data") };

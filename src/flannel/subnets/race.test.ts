@@ -1,4 +1,4 @@
-// Many hosts that ask at once, over a network that loses calls and answers.
+// Many hosts acquire leases at once, over a network that loses requests and responses.
 import { expect, test } from "bun:test";
 import { overlaps } from "../../api/rules/ip.ts";
 import { SimulatedClock } from "../../client/clock.ts";
@@ -7,7 +7,7 @@ import { MemoryStore } from "../../store/memory.ts";
 import { Random } from "../../store/raft/sim/random.ts";
 import type { Lease } from "../model/types.ts";
 import { EtcdSubnetManager } from "./etcd.ts";
-import { host, never, PREFIX, put, subnets, unsteady } from "./testing.ts";
+import { host, never, PREFIX, put, subnets, unreliable } from "./testing.ts";
 
 const networks = {
   "a network with room": { config: '{"Network": "10.5.0.0/16", "Backend": {"Type": "host-gw"}}', hosts: 24 },
@@ -38,7 +38,7 @@ for (const [name, { config, hosts }] of Object.entries(networks)) {
   });
 }
 
-/** All hosts' leases, once the store has one for each of them and no other. */
+/** Returns all hosts' leases, after checking that etcd has exactly one per host. */
 async function acquireAll(seed: number, config: string, hosts: number): Promise<Lease[]> {
   const random = new Random(seed);
   const clock = new SimulatedClock();
@@ -46,8 +46,8 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
   await put(store, `${PREFIX}/config`, config);
   let waiting = hosts;
   const asking = Array.from({ length: hosts }, async (_, n) => {
-    const manager = new EtcdSubnetManager({ store: unsteady(store, random.next), clock, random: random.next });
-    const lease = await manager.acquire(await manager.networkConfig(never), host(n), never);
+    const manager = new EtcdSubnetManager({ store: unreliable(store, random.next), clock, random: random.next });
+    const lease = await manager.acquireLease(await manager.networkConfig(never), host(n), never);
     waiting--;
     return lease;
   });
@@ -59,7 +59,7 @@ async function acquireAll(seed: number, config: string, hosts: number): Promise<
   );
   while (waiting > 0) {
     await new Promise((resolve) => setImmediate(resolve));
-    // All that can be done without time passing is done.
+    // No work is pending, so advance to the next timer.
     clock.advance(Math.min(clock.next ?? 0, 10_000));
   }
   await failed;

@@ -5,12 +5,12 @@ import type { KeyValue, Op, StoreClient, Watch, WatchEvent, WatchHandler } from 
 import { NetworkConfigError, parseNetworkConfig } from "../model/config.ts";
 import type { LeaseAttributes, NetworkConfig } from "../model/types.ts";
 import { encodeAttributes } from "./attributes.ts";
-import { type Held, precedes } from "./choose.ts";
+import { precedes, type StoredLease } from "./choose.ts";
 import { type SubnetPair, subnetKey } from "./keys.ts";
 import { type Row, readRow } from "./table.ts";
 
-/** Seconds that a host keeps its subnet after it was last heard of. */
-const TTL = 24 * 60 * 60;
+/** The TTL of a subnet lease, in seconds. */
+const SUBNET_TTL = 24 * 60 * 60;
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -30,7 +30,7 @@ export class SubnetRegistry {
     this.#all = { key: bytes(this.#subnets), end };
   }
 
-  /** Undefined where nobody has written one. Throws NetworkConfigError. */
+  /** Returns undefined if the key does not exist. Throws NetworkConfigError. */
   async config(): Promise<NetworkConfig | undefined> {
     const { kvs } = await this.#store.range(bytes(this.configKey));
     if (!kvs[0]) return undefined;
@@ -61,21 +61,21 @@ export class SubnetRegistry {
   }
 
   /**
-   * Writes a host's lease, if its key is still as it was read: `before`, or
-   * absent. Undefined where it isn't, or where the subnet overlaps another's.
+   * Writes the lease if its key is unchanged since `before`, or still absent. Returns undefined if it changed, or if
+   * the subnet overlaps another lease.
    */
-  async take(subnets: SubnetPair, attributes: LeaseAttributes, before?: Row): Promise<{ ttl?: number } | undefined> {
+  async putSubnet(subnets: SubnetPair, attributes: LeaseAttributes, before?: Row): Promise<{ ttl?: number } | undefined> {
     const key = this.#key(subnets);
-    // A reservation has no end, and stays one.
-    const lease = before?.lease === 0n ? undefined : await this.#store.leaseGrant(TTL);
+    // A reservation never expires, and stays a reservation.
+    const lease = before?.lease === 0n ? undefined : await this.#store.leaseGrant(SUBNET_TTL);
     const put: Op = { type: "put", key, value: bytes(encodeAttributes(attributes)), ...(lease ? { lease: lease.id } : {}) };
     const { succeeded, results, revision } = await this.#store.txn(
       [{ key, target: "modRevision", op: "=", value: before?.modRevision ?? 0 }],
       [put, { type: "range", ...this.#all }],
     );
     const [, all] = results;
-    // The list is of the moment of the write: all else in it came first.
-    const own: Held = { ...subnets, createRevision: revision };
+    // The range ran in the same transaction, so all other leases in it are older.
+    const own: StoredLease = { ...subnets, createRevision: revision };
     const collides = !before && all?.type === "range" && this.#rows(all.kvs).some((row) => precedes(row, own));
     if (collides) await this.remove(subnets, revision);
     if (succeeded && !collides) return lease ? { ttl: lease.ttl } : {};
@@ -89,17 +89,17 @@ export class SubnetRegistry {
     await this.#store.txn([{ key, target: "modRevision", op: "=", value: modRevision }], [{ type: "delete", key }]);
   }
 
-  /** Has etcd count the lease's seconds from its start again, and returns them. Throws StoreError. */
+  /** Renews the etcd lease, and returns its TTL in seconds. Throws StoreError. */
   async renew(lease: bigint): Promise<number> {
     return (await this.#store.leaseKeepAlive(lease)).ttl;
   }
 
-  /** Tells what happens to subnets after a revision, by the names of their keys. */
-  watch(revision: number, happened: (events: [name: string, event: WatchEvent][]) => void, closed: WatchHandler["closed"]): Watch {
+  /** Watches the subnet keys after `revision`. */
+  watch(revision: number, onEvents: (events: [name: string, event: WatchEvent][]) => void, closed: WatchHandler["closed"]): Watch {
     return this.#store.watch(
       this.#all.key,
       { end: this.#all.end, startRevision: revision + 1 },
-      { events: (events) => happened(events.map((event) => [this.#nameOf(event.kv), event])), closed },
+      { events: (events) => onEvents(events.map((event) => [this.#nameOf(event.kv), event])), closed },
     );
   }
 }

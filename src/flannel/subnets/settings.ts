@@ -1,7 +1,6 @@
-// What flanneld can be told of where its leases are, with upstream's defaults.
+// The subnet managers' options, with upstream's defaults.
 import { integer, text } from "../../api/options/option.ts";
 
-/** In etcd. */
 export const etcdLeaseOptions = {
   prefix: { ...text("KEY", "/coreos.com/network", "etcd key prefix of the network configuration and subnet leases"), flag: "etcd-prefix" },
   renewMargin: {
@@ -10,7 +9,6 @@ export const etcdLeaseOptions = {
   },
 };
 
-/** On Kubernetes' nodes. */
 export const nodeLeaseOptions = {
   annotationPrefix: {
     ...text("PREFIX", "flannel.alpha.coreos.com", "prefix of flannel's node annotations"),

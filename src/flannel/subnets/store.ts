@@ -1,10 +1,10 @@
-// The store that flanneld's flags name.
+// Creates the etcd client from flanneld's flags.
 import { readFileSync } from "node:fs";
 import type { StoreClient } from "../../client/etcd.ts";
 import { EtcdClient } from "../../client/etcd-grpc.ts";
 
 export interface StoreFlags {
-  /** Of --etcd-endpoints: URLs, or host:port, with commas between them. */
+  /** Comma-separated URLs or host:port pairs. */
   endpoints: string;
   keyfile?: string;
   certfile?: string;
@@ -31,7 +31,7 @@ export function openStore({ endpoints, keyfile, certfile, cafile, username, pass
       .split(",")
       .map((endpoint) => endpoint.trim())
       .filter((endpoint) => endpoint !== "")
-      // An endpoint without a scheme is reached as the other flags say.
+      // An endpoint without a scheme uses TLS if a TLS flag is set.
       .map((endpoint) => (secure && !endpoint.includes("://") ? `https://${endpoint}` : endpoint)),
     tls,
     ...(username && password ? { user: { name: username, password } } : {}),

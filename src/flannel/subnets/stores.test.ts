@@ -1,4 +1,4 @@
-// The same leases on each store that flannel may find.
+// Runs the same lease tests against kubun's etcd and upstream's.
 import { afterAll, afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,7 +28,7 @@ afterEach(async () => {
   for (const close of open.splice(0).reverse()) await close();
 });
 
-const folder = () => {
+const tempDirectory = () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-leases-"));
   open.push(() => rmSync(dir, { recursive: true, force: true }));
   return dir;
@@ -49,22 +49,22 @@ const client = (endpoint: string) => {
 interface Served {
   client: StoreClient;
   endpoint: string;
-  /** Ends it, and starts it again on its data and port. */
-  leave(): Promise<void>;
-  comeBack(): Promise<void>;
+  /** Stop the server, and restart it with the same data and port. */
+  stop(): Promise<void>;
+  restart(): Promise<void>;
 }
 
 const stores: Record<string, () => Promise<Served>> = {
   "our store": async () => {
-    const dir = folder();
+    const dir = tempDirectory();
     let store = await ourStore(dir);
     const [endpoint] = store.urls as [string];
     open.push(() => store.stop());
     return {
       client: client(endpoint),
       endpoint,
-      leave: () => store.stop(),
-      comeBack: async () => {
+      stop: () => store.stop(),
+      restart: async () => {
         store = await ourStore(dir, Number(new URL(endpoint).port));
       },
     };
@@ -73,20 +73,20 @@ const stores: Record<string, () => Promise<Served>> = {
     const members = await startEtcdMembers(1);
     open.push(() => members[Symbol.asyncDispose]());
     const [endpoint] = members.endpoints as [string];
-    return { client: client(endpoint), endpoint, leave: () => members.kill(0), comeBack: async () => members.start(0) };
+    return { client: client(endpoint), endpoint, stop: () => members.kill(0), restart: async () => members.start(0) };
   },
 };
 
-/** Follows the table as a host; `told` has the subnets of others as they were told last. */
+/** Watches the leases as a host, and records the latest update. */
 async function follow(store: StoreClient, n: number) {
   const manager = new EtcdSubnetManager({ store, random: () => 0 });
-  const own = await manager.acquire(await manager.networkConfig(never), host(n), never);
-  const seen = { told: undefined as string[] | undefined, subnet: formatNetwork(own.ipv4!) };
+  const own = await manager.acquireLease(await manager.networkConfig(never), host(n), never);
+  const seen = { peers: undefined as string[] | undefined, subnet: formatNetwork(own.ipv4!) };
   const stopping = new AbortController();
-  const ended = manager.follow(
+  const ended = manager.watchLeases(
     own,
     (others) => {
-      seen.told = others.map((lease) => formatNetwork(lease.ipv4!));
+      seen.peers = others.map((lease) => formatNetwork(lease.ipv4!));
     },
     stopping.signal,
   );
@@ -94,7 +94,7 @@ async function follow(store: StoreClient, n: number) {
     stopping.abort();
     return ended;
   });
-  await until("the first table", () => seen.told !== undefined);
+  await until("the first table", () => seen.peers !== undefined);
   return seen;
 }
 
@@ -109,13 +109,13 @@ for (const [name, start] of Object.entries(stores)) {
       const a = await follow(served.client, 1);
       const b = await follow(served.client, 2);
       expect([a.subnet, b.subnet]).toEqual(["10.5.1.0/24", "10.5.2.0/24"]);
-      await until("the other host", () => a.told?.length === 1);
-      await served.leave();
-      expect(a.told).toEqual(["10.5.2.0/24"]);
-      await served.comeBack();
+      await until("the other host", () => a.peers?.length === 1);
+      await served.stop();
+      expect(a.peers).toEqual(["10.5.2.0/24"]);
+      await served.restart();
       const writer = client(served.endpoint);
       await put(writer, `${PREFIX}/subnets/10.5.9.0-24`, leaseOfHost(9));
-      await until("the host that came after", () => a.told?.length === 2 && b.told?.length === 2);
+      await until("the host that came after", () => a.peers?.length === 2 && b.peers?.length === 2);
       expect(await subnets(writer)).toEqual({
         "10.5.1.0-24": leaseOfHost(1),
         "10.5.2.0-24": leaseOfHost(2),
@@ -144,7 +144,7 @@ for (const [name, start] of Object.entries(stores)) {
         close: () => store.close(),
         watch(key, options, handler) {
           if (meanwhile) return store.watch(key, options, handler);
-          // Between the list and the first watch hosts come and go, and that is forgotten.
+          // Between the list and the first watch, leases change and the history is compacted.
           let watch: ReturnType<StoreClient["watch"]> | undefined;
           meanwhile = (async () => {
             await listed.promise;
@@ -157,19 +157,19 @@ for (const [name, start] of Object.entries(stores)) {
         },
       };
       const a = await follow(late, 1);
-      expect(a.told).toEqual(["10.5.8.0/24"]);
+      expect(a.peers).toEqual(["10.5.8.0/24"]);
       listed.resolve();
-      await until("the table of now", () => a.told?.[0] === "10.5.9.0/24" && a.told.length === 1);
+      await until("the table of now", () => a.peers?.[0] === "10.5.9.0/24" && a.peers.length === 1);
     },
     30_000,
   );
 }
 
 test.skipIf(lacks("etcd"))(
-  "flanneld's flags reach an etcd that wants certificates, a name and a password, past an endpoint that is not there",
+  "flanneld's flags connect to an etcd with client certificates and a password, skipping a dead endpoint",
   async () => {
     const pki = testPki();
-    const dir = folder();
+    const dir = tempDirectory();
     const file = (name: string, text: string) => {
       writeFileSync(join(dir, name), text);
       return join(dir, name);
@@ -195,7 +195,7 @@ test.skipIf(lacks("etcd"))(
     using channel = connect({ host: hostname, port: Number(port) }, { tls: { ca: pki.ca, cert: flannel.cert, key: flannel.key } });
     const auth = createClient(Auth, channel);
     await auth.userAdd({ name: "root", password: "secret" });
-    await auth.roleAdd({ name: "root" }).catch(() => {}); // There already in newer releases.
+    await auth.roleAdd({ name: "root" }).catch(() => {}); // Newer releases already have the role.
     await auth.userGrantRole({ user: "root", role: "root" });
     await auth.authEnable({});
 
@@ -212,7 +212,7 @@ test.skipIf(lacks("etcd"))(
   30_000,
 );
 
-test("flags that name half of what is needed are refused by name", () => {
+test("a flag without its required partner is rejected by name", () => {
   const endpoints = "http://127.0.0.1:2379";
   expect(() => openStore({ endpoints, keyfile: "/nowhere/key" })).toThrow("--etcd-keyfile and --etcd-certfile must be set together");
   expect(() => openStore({ endpoints, username: "root" })).toThrow("--etcd-username and --etcd-password must be set together");

@@ -20,7 +20,7 @@ const dual = parseNetworkConfig(
   "nodes",
 );
 
-test("it has upstream's lines, and is there whole or not at all", () => {
+test("subnet.env has upstream's lines, and is written atomically", () => {
   const path = join(dir, "run", "subnet.env");
   const lease: Lease = { ipv4: parseNetwork("10.42.3.0/24"), attributes };
   writeSubnetFile(path, config, lease, 1450, true);
@@ -50,7 +50,7 @@ test("what was written is read back", () => {
   });
 });
 
-test("a file that is not there, or was written by hand, tells what can be read", () => {
+test("a missing or hand-written file yields the values that are valid", () => {
   const path = join(dir, "subnet.env");
   expect(Object.values(readSubnetFile(path)).filter((v) => v !== undefined)).toEqual([]);
   writeFileSync(

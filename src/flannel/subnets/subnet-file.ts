@@ -1,5 +1,5 @@
-// subnet.env, by which the CNI plugin "flannel" and flannel's next run know
-// this host's subnet (pkg/subnet.WriteSubnetFile).
+// Reads and writes subnet.env, from which the flannel CNI plugin and the daemon's next run learn the host's subnet
+// (pkg/subnet.WriteSubnetFile).
 import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
 import { type Family, formatAddress, formatNetwork, type Network, nthAddress, parseNetwork } from "../../api/rules/ip.ts";
@@ -7,21 +7,21 @@ import { readText, writeAtomic } from "../../platform/files.ts";
 import type { Lease, NetworkConfig } from "../model/types.ts";
 
 export interface SubnetFile {
-  /** All pods' network. */
+  /** The whole pod network. */
   network?: Network;
   /** This host's part of it. */
   subnet?: Network;
   ipv6Network?: Network;
   ipv6Subnet?: Network;
-  /** Of pods. */
+  /** The pods' MTU. */
   mtu?: number;
   ipMasq?: boolean;
 }
 
-/** A subnet is written as the first address that a host has in it, which is the bridge's. */
+/** A subnet is written with its first host address, which is the bridge's. */
 const gateway = (subnet: Network) => `${formatAddress(nthAddress(subnet, 1))}/${subnet.prefix}`;
 
-/** Writes it in one step, and its folder where there is none. Readers see the old content or the new one. */
+/** Writes the file atomically, creating its directory if needed. */
 export function writeSubnetFile(path: string, config: NetworkConfig, lease: Lease, mtu: number, ipMasq: boolean): void {
   const lines: string[] = [];
   if (config.ipv4 && lease.ipv4)
@@ -33,7 +33,7 @@ export function writeSubnetFile(path: string, config: NetworkConfig, lease: Leas
   writeAtomic(path, `${lines.join("\n")}\n`);
 }
 
-/** What it says; nothing where there is no file. What can't be read in it is as absent, since it only tells what was. */
+/** A missing file and invalid values are ignored, because they only describe the previous run. */
 export function readSubnetFile(path: string): SubnetFile {
   const values = new Map<string, string>();
   for (const line of (readText(path) ?? "").split("\n")) {

@@ -1,42 +1,40 @@
-// The leases under /coreos.com/network/subnets as they were last read, and
-// what follows from them for a host. Pure: rows and events in, answers out.
+// A host's cache of the leases under /coreos.com/network/subnets.
 import { deepEqual } from "../../api/equal.ts";
 import { formatNetwork } from "../../api/rules/ip.ts";
 import type { KeyValue, WatchEvent } from "../../client/etcd.ts";
 import type { Lease, LeaseAttributes } from "../model/types.ts";
 import { decodeAttributes, encodeAttributes } from "./attributes.ts";
-import { collide, type Held } from "./choose.ts";
+import { collide, type StoredLease } from "./choose.ts";
 import { parseSubnetKey, type SubnetPair, subnetKey } from "./keys.ts";
 
-export interface Row extends Held {
-  /** Its key, without what all of them begin with. */
+export interface Row extends StoredLease {
+  /** The key without its prefix. */
   name: string;
-  /** Undefined where the value can't be used; `trouble` says why. */
+  /** Undefined if the value is invalid. */
   attributes?: LeaseAttributes;
   trouble?: string;
-  /** etcd's lease that the key goes with; 0n for a reservation, which stays. */
+  /** The key's etcd lease, or 0n for a reservation. */
   lease: bigint;
   modRevision: number;
 }
 
-/** What a key and its value say; undefined for a key that names no subnet. */
+/** Returns undefined if the key is not a subnet key. */
 export function readRow(name: string, kv: KeyValue): Row | undefined {
   const subnets = parseSubnetKey(name);
   if (!subnets) return undefined;
   const row = { ...subnets, name, lease: kv.lease, createRevision: kv.createRevision, modRevision: kv.modRevision };
-  // Somebody's reservation, such as 10.5.1.1-24: no host would find its own under that name.
+  // A manual reservation such as 10.5.1.1-24 is not canonical, so no host would find it.
   if (subnetKey(subnets) !== name) return { ...row, trouble: `its key must be ${subnetKey(subnets)}` };
   return { ...row, ...decodeAttributes(new TextDecoder().decode(kv.value)) };
 }
 
-/** How a host's own lease stands. */
-export type Standing =
+export type OwnLeaseState =
   | { is: "held"; row: Row }
-  /** Nobody has it: it can be taken again. */
+  /** The lease has expired or was deleted, and can be reacquired. */
   | { is: "gone" }
   | { is: "lost"; why: string };
 
-/** A row, and what it is for this host: a lease to send packets by, the reason why it is none, or nothing where it is the host's own. */
+/** A row with its usable lease, or the reason why it is invalid. The host's own row has neither. */
 interface Entry {
   row: Row;
   lease?: Lease;
@@ -46,12 +44,12 @@ interface Entry {
 export class LeaseTable {
   readonly #own: SubnetPair;
   readonly #name: string;
-  /** As others read them. */
+  /** The host's attributes after a round trip through the encoding. */
   readonly #attributes: LeaseAttributes | undefined;
   readonly #entries = new Map<string, Entry>();
-  /** Whether leases of others are not what they were when they were last asked for. */
+  /** Whether other hosts' leases have changed since the last `takeChanges`. */
   #changed = true;
-  #troubles: string[] = [];
+  #warnings: string[] = [];
 
   constructor(own: SubnetPair, attributes: LeaseAttributes) {
     this.#own = own;
@@ -65,7 +63,7 @@ export class LeaseTable {
     for (const row of rows) this.#set(row);
   }
 
-  /** Takes an event over. Returns whether it is about the own lease. */
+  /** Returns whether the event concerns the host's own lease. */
   apply(name: string, event: WatchEvent): boolean {
     const row = readRow(name, event.kv);
     if (!row) return false;
@@ -75,11 +73,11 @@ export class LeaseTable {
   }
 
   #set(row: Row): void {
-    const entry = { row, ...this.#judge(row) };
+    const entry = { row, ...this.#validate(row) };
     const before = this.#entries.get(row.name);
     this.#entries.set(row.name, entry);
     if (!deepEqual(before?.lease, entry.lease)) this.#changed = true;
-    if (entry.trouble !== undefined && entry.trouble !== before?.trouble) this.#troubles.push(`${row.name}: ${entry.trouble}`);
+    if (entry.trouble !== undefined && entry.trouble !== before?.trouble) this.#warnings.push(`${row.name}: ${entry.trouble}`);
   }
 
   #delete(name: string): void {
@@ -87,15 +85,15 @@ export class LeaseTable {
     this.#entries.delete(name);
   }
 
-  #judge({ name, ipv4, ipv6, attributes, trouble, publicIP }: Row): Omit<Entry, "row"> {
-    // What this host had before, or somebody writes over it, must not lead its own pods' packets away.
+  #validate({ name, ipv4, ipv6, attributes, trouble, publicIP }: Row): Omit<Entry, "row"> {
+    // The host's own current or previous lease must not become a route.
     if (name === this.#name || publicIP === this.#attributes?.publicIP) return {};
     if (!attributes) return { trouble };
     if (collide({ ipv4, ipv6 }, this.#own)) return { trouble: `it overlaps this host's ${this.#name}` };
     return { lease: { ipv4, ...(ipv6 ? { ipv6 } : {}), attributes } };
   }
 
-  standing(): Standing {
+  ownLeaseState(): OwnLeaseState {
     const row = this.#entries.get(this.#name)?.row;
     if (row?.attributes && deepEqual(row.attributes, this.#attributes)) return { is: "held", row };
     const subnet = formatNetwork(this.#own.ipv4);
@@ -108,15 +106,15 @@ export class LeaseTable {
     return taker ? { is: "lost", why: `the lease of ${subnet} was lost to ${taker.publicIP ?? "another host"}` } : { is: "gone" };
   }
 
-  /** Leases of other hosts, by their names, if they have changed since this was last asked. */
-  news(): Lease[] | undefined {
+  /** Returns all other hosts' leases if they have changed since the last call. */
+  takeChanges(): Lease[] | undefined {
     if (!this.#changed) return undefined;
     this.#changed = false;
     return [...this.#entries.keys()].sort().flatMap((name) => this.#entries.get(name)!.lease ?? []);
   }
 
-  /** What is wrong with leases that can't be used, each once. */
-  complaints(): string[] {
-    return this.#troubles.splice(0);
+  /** Returns the warnings about invalid leases since the last call. */
+  takeWarnings(): string[] {
+    return this.#warnings.splice(0);
   }
 }

@@ -27,11 +27,8 @@ export const host = (n: number): LeaseAttributes => ({ backendType: "host-gw", p
 /** What hosts of host-gw write. */
 export const leaseOfHost = (n: number) => `{"PublicIP":"${host(n).publicIP}","PublicIPv6":null,"BackendType":"host-gw"}`;
 
-/**
- * The same store, reached in a random order, with calls that fail before they
- * are carried out, and others whose answer is lost.
- */
-export function unsteady(store: StoreClient, random: () => number): StoreClient {
+/** Wraps a store so that calls are reordered, and some requests or responses are lost. */
+export function unreliable(store: StoreClient, random: () => number): StoreClient {
   const over = async <T>(call: () => Promise<T>): Promise<T> => {
     for (let turns = Math.floor(random() * 8); turns > 0; turns--) await null;
     if (random() < 0.05) throw new StoreError("unavailable", "connection refused");

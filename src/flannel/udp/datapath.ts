@@ -1,4 +1,4 @@
-// The worker that carries packets, and how it is started and ended.
+// Starts and stops the worker thread that forwards packets.
 
 import { Wake } from "../../platform/linux/wake.ts";
 import { logger } from "../../platform/log.ts";
@@ -14,7 +14,7 @@ export class DataPath {
   readonly #ended: Promise<void>;
   #running = true;
 
-  /** Starts to carry packets between a TUN device and a socket. The descriptors stay the caller's. */
+  /** Starts forwarding between the TUN device and the socket. The caller closes both descriptors. */
   constructor(memory: OverlayMemory, tun: number, socket: number) {
     this.#memory = memory;
     memory.stop = false;
@@ -34,7 +34,7 @@ export class DataPath {
     worker.postMessage({ memory: memory.memory, tun, socket, wake: this.#wake.fd } satisfies WorkerTask);
   }
 
-  /** Whether it carries packets: until somebody ends it, or takes the device away. */
+  /** False once the worker was stopped, has failed, or has lost its device. */
   get running(): boolean {
     return this.#running;
   }

@@ -1,6 +1,6 @@
-// What the twin writes to the TUN device: packets, and answers of ICMP.
+// The twin's writes to the TUN device: packets and ICMP errors.
 import * as L from "../../../wasm/overlay/layout.ts";
-import { answerTypes, mayAnswer, quotedMost } from "./answers-twin.ts";
+import { icmpTypes, maxQuotedBytes, maySendIcmp } from "./icmp-twin.ts";
 import type { PacketMemory } from "./packet-twin.ts";
 
 /** Where a write has its virtio-net header. */
@@ -9,7 +9,7 @@ export const VIRTIO = 48;
 export interface Flow {
   at: number;
   transport: number;
-  lead: number;
+  headerLength: number;
   protocol: number;
   size: number;
   /** Bytes of payload, and how many packets they came in. */
@@ -20,7 +20,7 @@ export interface Flow {
 }
 
 export interface Write {
-  pieces: [at: number, length: number][];
+  iovecs: [at: number, length: number][];
   flow?: Flow;
 }
 
@@ -28,37 +28,37 @@ export type DeviceTwin = ReturnType<typeof deviceTwin>;
 
 export function deviceTwin({ v, u8, u32, has, pointTo, setLong, isV6, words, checksum, pseudo }: PacketMemory) {
   let writes: Write[] = [];
-  let answers = 0;
+  let icmpErrorCount = 0;
   const begin = () => {
     writes = [];
-    answers = 0;
+    icmpErrorCount = 0;
   };
 
-  function layWrites(area: number): number {
-    let piece = area + L.WRITE_PIECES;
-    for (const [i, { pieces }] of writes.entries()) {
+  function buildWriteIovecs(area: number): number {
+    let iovec = area + L.WRITE_IOVECS;
+    for (const [i, { iovecs }] of writes.entries()) {
       const own = area + L.WRITES + i * L.WRITE_BYTES;
-      const all = has(L.OFFLOAD_HEADER) ? [[own + VIRTIO, L.HEADER_BYTES] as const, ...pieces] : pieces;
-      v.setUint32(own, piece, true);
+      const all = has(L.OFFLOAD_HEADER) ? [[own + VIRTIO, L.HEADER_BYTES] as const, ...iovecs] : iovecs;
+      v.setUint32(own, iovec, true);
       v.setUint32(own + 4, all.length, true);
       for (const [at, length] of all) {
-        pointTo(piece, at);
-        setLong(piece + 8, length);
-        piece += L.PIECE_BYTES;
+        pointTo(iovec, at);
+        setLong(iovec + 8, length);
+        iovec += L.IOVEC_BYTES;
       }
     }
     return writes.length;
   }
 
-  function answer(area: number, at: number, length: number, reason: number): void {
+  function queueIcmpError(area: number, at: number, length: number, reason: number): void {
     const v6 = isV6(at);
     const device = v6 ? u8.slice(L.DEVICE6, L.DEVICE6 + 16) : u8.slice(L.DEVICE4, L.DEVICE4 + 4).reverse();
-    if (answers === L.ANSWERS_MAX || device.every((b) => b === 0) || !mayAnswer(u8.subarray(at, at + length))) return;
-    const to = area + L.ANSWERS + answers * L.ANSWER_BYTES;
+    if (icmpErrorCount === L.ICMP_ERRORS_MAX || device.every((b) => b === 0) || !maySendIcmp(u8.subarray(at, at + length))) return;
+    const to = area + L.ICMP_ERRORS + icmpErrorCount * L.ICMP_ERROR_BYTES;
     const ip = v6 ? 40 : 20;
-    const quoted = Math.min(length, quotedMost(v6));
+    const quoted = Math.min(length, maxQuotedBytes(v6));
     u8.fill(0, to, to + ip + 8);
-    const [type, code] = answerTypes[v6 ? 6 : 4][reason]!;
+    const [type, code] = icmpTypes[v6 ? 6 : 4][reason]!;
     v.setUint8(to + ip, type);
     v.setUint8(to + ip + 1, code);
     if (reason === L.TOO_BIG) v.setUint32(to + ip + 4, u32(L.MTU));
@@ -72,14 +72,14 @@ export function deviceTwin({ v, u8, u32, has, pointTo, setLong, isV6, words, che
       v.setUint16(to + 10, checksum(words(to, 20)));
     }
     v.setUint16(to + ip + 2, checksum(words(to + ip, 8 + quoted), v6 ? pseudo(to, 58, 8 + quoted) : 0));
-    answers++;
+    icmpErrorCount++;
     clearVirtio(area, writes.length);
-    writes.push({ pieces: [[to, ip + 8 + quoted]] });
+    writes.push({ iovecs: [[to, ip + 8 + quoted]] });
   }
   const clearVirtio = (area: number, write: number) => {
     const virtio = area + L.WRITES + write * L.WRITE_BYTES + VIRTIO;
     u8.fill(0, virtio, virtio + L.HEADER_BYTES);
   };
 
-  return { begin, layWrites, answer, clearVirtio, writes: () => writes };
+  return { begin, buildWriteIovecs, queueIcmpError, clearVirtio, writes: () => writes };
 }

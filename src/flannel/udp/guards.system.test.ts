@@ -1,4 +1,4 @@
-// What the udp backend does with packets that can't go on, or were not asked for.
+// How the udp backend handles undeliverable and unexpected packets.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -41,7 +41,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     return condition();
   };
 
-  test("drops and counts what is no packet, or not from the sender's subnet, or not for its own", async () => {
+  test("drops and counts malformed packets, spoofed sources and foreign destinations", async () => {
     const inner = (changes: Partial<Packet>) =>
       build({
         v6: false,
@@ -55,13 +55,13 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
         content: udpContent(1, Buffer.from("hello")),
         ...changes,
       });
-    const harmed = inner({});
-    harmed[12]! ^= 1;
+    const corrupted = inner({});
+    corrupted[12]! ^= 1;
     const cases: [reason: string, datagram: Uint8Array][] = [
       ["malformed", Buffer.from("garbage")],
       ["malformed", Buffer.from("GET / HTTP/1.1\r\nHost: 10.9.0.1:8285\r\n\r\n")],
       ["malformed", inner({}).subarray(0, 30)],
-      ["checksum", harmed],
+      ["checksum", corrupted],
       ["foreign_source", inner({ source: Uint8Array.of(10, 244, 3, 10) })],
       ["unknown_source", inner({ source: Uint8Array.of(10, 244, 200, 10) })],
       ["unknown_source", inner({ source: Uint8Array.of(10, 244, 1, 10) })],
@@ -81,7 +81,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     expect(await hosts[1]!.reaches(hosts[0]!)).toBe(true);
   });
 
-  test("counts as a router on either side, and answers where a packet's hops end", async () => {
+  test("decrements the TTL on both hosts, and sends Time Exceeded", async () => {
     const trace = await hosts[0]!.pod("busybox", "traceroute", "-n", "-q", "1", "-w", "2", "10.244.2.10");
     const hops = trace
       .split("\n")
@@ -90,9 +90,9 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     expect(hops.filter((hop) => hop !== "to")).toEqual(["10.244.1.1", "10.244.1.0", "10.244.2.0", "10.244.2.0", "10.244.2.10"]);
   });
 
-  test("tells pods at once that no host has a subnet", async () => {
+  test("sends Destination Unreachable for an unleased subnet", async () => {
     const before = dropped(0, "sent", "no_route");
-    // One packet and its answer. TCP can't show that: Linux ignores an answer that is there before connect(2) has let go of the socket.
+    // Use traceroute, because Linux ignores an ICMP error that arrives while connect(2) still locks the socket.
     const trace = await hosts[0]!.pod("busybox", "traceroute", "-n", "-q", "1", "-w", "20", "10.244.200.2");
     expect(trace.trim().split("\n").at(-1)).toMatch(/^ 2 +10\.244\.1\.0 .* !N$/);
     expect(await until(() => dropped(0, "sent", "no_route") > before)).toBe(true);
@@ -100,7 +100,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     expect(stderr.toString()).toContain("unreachable");
   });
 
-  test("tells pods how long packets may be, where the device takes longer ones", async () => {
+  test("reports the MTU to pods if the device accepts larger packets", async () => {
     writeFileSync(join(dir, "file"), Buffer.alloc(1 << 20, 7));
     const server = Bun.spawn(["nsenter", `--net=${hosts[0]!.podNetns}`, "busybox", "httpd", "-f", "-p", "80", "-h", dir]);
     try {
@@ -114,7 +114,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     }
   });
 
-  test("sends fragments where the way to a host takes shorter packets than the interface", async () => {
+  test("fragments datagrams if the path MTU is below the interface's", async () => {
     const [a, b] = hosts as [TestHost, TestHost];
     writeFileSync(join(dir, "file"), Buffer.alloc(1 << 20, 7));
     const server = Bun.spawn(["nsenter", `--net=${a.podNetns}`, "busybox", "httpd", "-f", "-p", "80", "-h", dir]);
@@ -130,7 +130,7 @@ describe.skipIf(lacks(...hosts, "bash"))("the udp backend", () => {
     }
   });
 
-  test("says who is in its way, and takes its device back", async () => {
+  test("reports a conflicting port or device, and recovers its device", async () => {
     const { external, ip, netns, subnets } = hosts[0]!;
     const join = (device: string) =>
       new Udp({ config: dualStack({ type: "udp" as const, port: 8285 }), external, ip, namespace: netns, device })

@@ -1,11 +1,11 @@
-// The twin's way from the socket to the TUN device.
+// The twin's receive path, from the socket to the TUN device.
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type DeviceTwin, type Flow, VIRTIO } from "./device-twin.ts";
 import type { Kernel } from "./kernel.ts";
 import { FIN, FIN_PSH, type PacketMemory, TCP, UDP } from "./packet-twin.ts";
 
 export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "takeIn"> {
-  const { v, u8, u32, has, isV6, count, words, checksum, pseudo, route, nameOf, measure, passRouter } = memory;
+  const { v, u8, u32, has, isV6, count, words, checksum, pseudo, route, nameOf, packetLength, decrementTtl } = memory;
 
   function flowOf(at: number, total: number): Flow | undefined {
     const v6 = isV6(at);
@@ -14,13 +14,23 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     const protocol = v.getUint8(at + (v6 ? 6 : 9));
     const least = protocol === TCP ? 20 : protocol === UDP ? 8 : Number.POSITIVE_INFINITY;
     if (total < transport + least) return undefined;
-    const lead = transport + (protocol === TCP ? (v.getUint8(at + transport + 12) >> 4) * 4 : 8);
-    if (lead < transport + least || lead > total) return undefined;
+    const headerLength = transport + (protocol === TCP ? (v.getUint8(at + transport + 12) >> 4) * 4 : 8);
+    if (headerLength < transport + least || headerLength > total) return undefined;
     const inner = at + transport;
     const plain = protocol === TCP ? (v.getUint8(inner + 13) & ~(FIN_PSH | 0x40)) === 0x10 : has(L.OFFLOAD_DATAGRAMS);
     const measured = protocol === TCP || (v.getUint16(inner + 6) !== 0 && v.getUint16(inner + 4) === total - transport);
-    const open = total > lead && plain && measured;
-    return { at, transport, lead, protocol, size: total - lead, payload: total - lead, parts: 1, open, checked: false };
+    const open = total > headerLength && plain && measured;
+    return {
+      at,
+      transport,
+      headerLength,
+      protocol,
+      size: total - headerLength,
+      payload: total - headerLength,
+      parts: 1,
+      open,
+      checked: false,
+    };
   }
   const same = (a: number, b: number, length: number) => Buffer.compare(u8.subarray(a, a + length), u8.subarray(b, b + length)) === 0;
   const sameFlow = (a: Flow, b: Flow) =>
@@ -29,13 +39,14 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
     (isV6(a.at) ? same(a.at + 8, b.at + 8, 32) : same(a.at + 12, b.at + 12, 8)) &&
     same(a.at + a.transport, b.at + b.transport, 4);
   const intact = (f: Flow) => {
-    const length = f.lead + f.size - f.transport;
+    const length = f.headerLength + f.size - f.transport;
     return checksum(pseudo(f.at, f.protocol, length), words(f.at + f.transport, length)) === 0;
   };
 
-  /** Whether b goes on where a, as it is so far, ends. */
+  /** Whether `b` directly follows the data that `a` has so far. */
   function continues(a: Flow, b: Flow): boolean {
-    if (a.lead !== b.lead || b.size > a.size || a.parts === 64 || a.lead + a.payload + b.size > 65_535) return false;
+    if (a.headerLength !== b.headerLength || b.size > a.size || a.parts === 64 || a.headerLength + a.payload + b.size > 65_535)
+      return false;
     if (isV6(a.at)) {
       if (!same(a.at, b.at, 4) || v.getUint8(a.at + 7) !== v.getUint8(b.at + 7)) return false;
     } else {
@@ -50,11 +61,11 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
       same(x + 8, y + 8, 5) &&
       flags === 0 &&
       same(x + 14, y + 14, 2) &&
-      same(x + 20, y + 20, a.lead - a.transport - 20)
+      same(x + 20, y + 20, a.headerLength - a.transport - 20)
     );
   }
 
-  function join(at: number, total: number): void {
+  function coalesce(at: number, total: number): void {
     const flow = has(L.OFFLOAD_HEADER) ? flowOf(at, total) : undefined;
     const ends = (f: Flow, size: number) => size < f.size || (f.protocol === TCP && (v.getUint8(at + f.transport + 13) & FIN) !== 0);
     const found =
@@ -68,7 +79,7 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
       before.checked ||= flow.open && intact(before);
       before.open = before.checked;
       if (flow.open && before.open && continues(before, flow) && intact(flow)) {
-        found.pieces.push([at + flow.lead, flow.size]);
+        found.iovecs.push([at + flow.headerLength, flow.size]);
         before.payload += flow.size;
         before.parts++;
         const flags = before.at + before.transport + 13;
@@ -79,15 +90,15 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
       before.open = false;
     }
     if (flow?.open) flow.open = !ends(flow, flow.size);
-    device.writes().push({ pieces: [[at, total]], ...(flow ? { flow } : {}) });
+    device.writes().push({ iovecs: [[at, total]], ...(flow ? { flow } : {}) });
   }
 
-  function retitle(): void {
+  function finishCoalesced(): void {
     for (const [i, { flow }] of device.writes().entries()) {
       device.clearVirtio(L.AREA_IN, i);
       if (!flow || flow.parts === 1) continue;
-      const { at, transport, lead, protocol, payload, size } = flow;
-      const total = lead + payload;
+      const { at, transport, headerLength, protocol, payload, size } = flow;
+      const total = headerLength + payload;
       if (isV6(at)) v.setUint16(at + 4, total - 40);
       else {
         v.setUint16(at + 2, total);
@@ -100,31 +111,31 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
       const header = L.AREA_IN + L.WRITES + i * L.WRITE_BYTES + VIRTIO;
       v.setUint8(header, 1);
       v.setUint8(header + 1, udp ? 5 : isV6(at) ? 4 : 1);
-      for (const [j, value] of [lead, size, transport, udp ? 6 : 16].entries()) v.setUint16(header + 2 + j * 2, value, true);
+      for (const [j, value] of [headerLength, size, transport, udp ? 6 : 16].entries()) v.setUint16(header + 2 + j * 2, value, true);
     }
   }
 
   function takeDatagram(at: number, length: number, name: number): void {
-    const total = measure(at, length);
-    const refuse = (reason: number) => count(L.AREA_IN, L.DROPPED + reason, 1);
-    if (total < 0) return refuse(-1 - total);
+    const total = packetLength(at, length);
+    const drop = (reason: number) => count(L.AREA_IN, L.DROPPED + reason, 1);
+    if (total < 0) return drop(-1 - total);
     const hop = route(at, 12, 8);
-    if (hop < 0) return refuse(L.UNKNOWN_SOURCE);
+    if (hop < 0) return drop(L.UNKNOWN_SOURCE);
     const host = nameOf(hop);
     if (!same(host, name, 2) || !(v.getUint16(host, true) === 2 ? same(host + 4, name + 4, 4) : same(host + 8, name + 8, 16)))
-      return refuse(L.FOREIGN_SOURCE);
+      return drop(L.FOREIGN_SOURCE);
     const own = isV6(at)
       ? [0, 8].every((i) => (v.getBigUint64(at + 24 + i) & v.getBigUint64(L.OWN6_MASK + i, true)) === v.getBigUint64(L.OWN6 + i, true))
       : (v.getUint32(at + 16) & u32(L.OWN4_MASK)) >>> 0 === u32(L.OWN4);
-    if (!own) return refuse(L.FOREIGN_DESTINATION);
+    if (!own) return drop(L.FOREIGN_DESTINATION);
     if (v.getUint8(at + (isV6(at) ? 7 : 8)) <= 1) {
-      refuse(L.TTL_EXCEEDED);
-      return device.answer(L.AREA_IN, at, total, L.TTL_EXCEEDED);
+      drop(L.TTL_EXCEEDED);
+      return device.queueIcmpError(L.AREA_IN, at, total, L.TTL_EXCEEDED);
     }
-    passRouter(at);
+    decrementTtl(at);
     count(L.AREA_IN, L.PACKETS, 1);
     count(L.AREA_IN, L.BYTES, total);
-    join(at, total);
+    coalesce(at, total);
   }
 
   function takeIn(received: number): number {
@@ -147,8 +158,8 @@ export function inTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "
         from += size;
       } while (from < length);
     }
-    retitle();
-    return device.layWrites(L.AREA_IN);
+    finishCoalesced();
+    return device.buildWriteIovecs(L.AREA_IN);
   }
 
   return { takeIn };

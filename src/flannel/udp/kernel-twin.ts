@@ -7,8 +7,8 @@ import type { Kernel } from "./kernel.ts";
 import { outTwin } from "./out-twin.ts";
 import { packetMemory } from "./packet-twin.ts";
 
-/** What it has of the kernel's functions. */
-export type KernelTwin = Omit<Kernel, "beginIn" | "apart">;
+/** The subset of the kernel's functions that the twin implements. */
+export type KernelTwin = Omit<Kernel, "beginIn" | "splitMessage">;
 
 export function twin(memory: WebAssembly.Memory): KernelTwin {
   const packets = packetMemory(memory);
@@ -19,7 +19,7 @@ export function twin(memory: WebAssembly.Memory): KernelTwin {
     lookup4: packets.lookup4,
     lookup6: packets.lookup6,
     drop: (area, reason, count) => packets.count(area, L.DROPPED + reason, count),
-    // As the kernel does: words as they lie in memory.
+    // The kernel sums words in memory order, so swap the bytes.
     sum(at, length) {
       const total = packets.words(at, length);
       return ((total & 255) << 8) | (total >> 8);

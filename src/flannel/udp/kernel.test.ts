@@ -18,13 +18,13 @@ const runs = { numRuns: rounds(300) };
 async function hostMemory(): Promise<OverlayMemory> {
   const memory = new OverlayMemory();
   memory.mtu = 1472;
-  memory.own("IPv4", parseNetwork("10.9.1.0/24"), parseAddress("10.9.1.0"));
-  memory.own("IPv6", parseNetwork("fd09:0:0:1::/64"), parseAddress("fd09:0:0:1::"));
+  memory.setOwnSubnet("IPv4", parseNetwork("10.9.1.0/24"), parseAddress("10.9.1.0"));
+  memory.setOwnSubnet("IPv6", parseNetwork("fd09:0:0:1::/64"), parseAddress("fd09:0:0:1::"));
   const networks = [2, 3].flatMap((n, hop) => [
     { network: parseNetwork(`10.9.${n}.0/24`), hop },
     { network: parseNetwork(`fd09:0:0:${n}::/64`), hop },
   ]);
-  await memory.route(
+  await memory.setRoutes(
     networks,
     [2, 3].map((n) => socketAddress(Uint8Array.of(192, 0, 2, n), 8285)),
   );

@@ -7,10 +7,10 @@ export interface Kernel {
   takeOut(at: number, length: number): number;
   messagesOut(again: number): number;
   moreOut(): number;
-  apart(message: number): number;
+  splitMessage(message: number): number;
   beginIn(): void;
   takeIn(count: number): number;
-  answersOut(): number;
+  icmpErrorsOut(): number;
   drop(area: number, reason: number, packets: number): void;
   sum(at: number, length: number): number;
   lookup4(table: number, address: number): number;

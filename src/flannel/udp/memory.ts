@@ -19,8 +19,8 @@ export class OverlayMemory {
 
   constructor() {
     this.#view.setBigUint64(L.ORIGIN, BigInt(addressOf(new Uint8Array(this.memory.buffer))), true);
-    this.own("IPv4", undefined);
-    this.own("IPv6", undefined);
+    this.setOwnSubnet("IPv4", undefined);
+    this.setOwnSubnet("IPv6", undefined);
     this.#load([], []);
   }
 
@@ -32,10 +32,10 @@ export class OverlayMemory {
     this.#view.setUint32(L.MTU, bytes, true);
   }
 
-  /** The subnet that packets are taken for, and the address that answers to its pods come from. */
-  own(family: Family, subnet: Network | undefined, device?: Address): void {
+  /** Sets the host's own subnet, and the source address of ICMP errors. */
+  setOwnSubnet(family: Family, subnet: Network | undefined, device?: Address): void {
     const mask = subnet ? maskOf(family, subnet.prefix) : 0n;
-    // No address has this first one under a mask of 0.
+    // With a mask of 0, a base of 1 matches no address.
     const base = subnet?.base ?? 1n;
     if (family === "IPv4") {
       this.#view.setUint32(L.OWN4, Number(base), true);
@@ -49,15 +49,15 @@ export class OverlayMemory {
     };
     halves(L.OWN6, base, true);
     halves(L.OWN6_MASK, mask, true);
-    // As it stands in packets.
+    // This address is stored in network byte order.
     halves(L.DEVICE6, device?.value ?? 0n, false);
   }
 
   /**
-   * Brings a table into force.
-   * @param hops what next hops are reached at: sockaddr_in or sockaddr_in6
+   * Activates a new routing table.
+   * @param hops Each next hop's sockaddr_in or sockaddr_in6.
    */
-  async route(networks: readonly HopNetwork[], hops: readonly Uint8Array[]): Promise<void> {
+  async setRoutes(networks: readonly HopNetwork[], hops: readonly Uint8Array[]): Promise<void> {
     // The worker uses a table for as long as it works on one batch of packets.
     while (Atomics.load(this.#words, L.USING / 4) === this.#spareTable) await delay(1);
     this.#load(networks, hops);
@@ -122,7 +122,7 @@ export class OverlayMemory {
     this.#spare = 1 - this.#spare;
   }
 
-  /** Tells the worker to end. It looks after each batch, and when it is woken. */
+  /** Asks the worker to stop. It checks after each batch, and when it is woken. */
   set stop(yes: boolean) {
     Atomics.store(this.#words, L.STOP / 4, yes ? 1 : 0);
   }

@@ -1,4 +1,4 @@
-// The twin's way from the TUN device to the socket.
+// The twin's send path, from the TUN device to the socket.
 import * as L from "../../../wasm/overlay/layout.ts";
 import type { DeviceTwin } from "./device-twin.ts";
 import type { Kernel } from "./kernel.ts";
@@ -6,15 +6,15 @@ import { FIN_PSH, type PacketMemory, TCP, UDP } from "./packet-twin.ts";
 
 const CWR = 0x80;
 
-export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "takeOut" | "messagesOut" | "moreOut" | "answersOut"> {
-  const { v, u8, u32, has, pointTo, setLong, isV6, count, words, checksum, pseudo, route, nameOf, measure, passRouter } = memory;
+export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, "takeOut" | "messagesOut" | "moreOut" | "icmpErrorsOut"> {
+  const { v, u8, u32, has, pointTo, setLong, isV6, count, words, checksum, pseudo, route, nameOf, packetLength, decrementTtl } = memory;
   let messages: { hop: number; bytes: number; datagrams: [at: number, length: number][] }[] = [];
   let datagrams = 0;
-  /** Whether packets that were read wait where the next segment's parts would go. */
+  /** Whether unsent packets occupy the memory into which the next GSO packet would be segmented. */
   let stacked = false;
   let started = false;
   let rest: { at: number; end: number; done: number; headers: Uint8Array; transport: number; size: number; hop: number } | undefined;
-  const cuts = L.AREA_OUT + L.ARENA;
+  const segmentArea = L.AREA_OUT + L.ARENA;
 
   function datagram(hop: number, at: number, length: number): void {
     count(L.AREA_OUT, L.PACKETS, 1);
@@ -29,7 +29,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     } else messages.push({ hop, bytes: length, datagrams: [[at, length]] });
   }
 
-  /** Whether the last message waits for datagrams that can be read at once. */
+  /** Whether the last message is held back for datagrams that can be read immediately. */
   let kept = false;
 
   function layMessages(again: boolean): number {
@@ -38,19 +38,19 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     const short = sizes.length < 64 && sizes.at(-1) === sizes[0] && (last?.bytes ?? 0) <= L.KEPT_MAX;
     kept = (again || rest !== undefined) && last !== undefined && has(L.OFFLOAD_SEGMENT) && short;
     const sent = kept ? messages.slice(0, -1) : messages;
-    let piece = L.AREA_OUT + L.SEND_PIECES;
+    let iovec = L.AREA_OUT + L.SEND_IOVECS;
     for (const [i, { hop, datagrams: all }] of sent.entries()) {
       const message = L.AREA_OUT + L.MESSAGES + i * L.MESSAGE_BYTES;
       const control = L.AREA_OUT + L.CONTROLS + i * L.CONTROL_BYTES;
       u8.fill(0, message, message + L.MESSAGE_LENGTH);
       pointTo(message + L.MESSAGE_NAME, nameOf(hop));
       v.setUint32(message + L.MESSAGE_NAME_LENGTH, u32(nameOf(hop) + L.NAME_LENGTH), true);
-      pointTo(message + L.MESSAGE_PIECES, piece);
-      setLong(message + L.MESSAGE_PIECE_COUNT, all.length);
+      pointTo(message + L.MESSAGE_IOVECS, iovec);
+      setLong(message + L.MESSAGE_IOVEC_COUNT, all.length);
       for (const [at, length] of all) {
-        pointTo(piece, at);
-        setLong(piece + 8, length);
-        piece += L.PIECE_BYTES;
+        pointTo(iovec, at);
+        setLong(iovec + 8, length);
+        iovec += L.IOVEC_BYTES;
       }
       if (all.length === 1) continue;
       setLong(control, 18);
@@ -63,8 +63,8 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     return sent.length;
   }
 
-  /** The segment's headers, where the packet is one; undefined where it contradicts its virtio-net header. */
-  function segmentOf(at: number, total: number, virtio: number): { transport: number; lead: number; size: number } | undefined {
+  /** Parses a GSO packet's headers. Returns undefined if they contradict its virtio-net header. */
+  function segmentOf(at: number, total: number, virtio: number): { transport: number; headerLength: number; size: number } | undefined {
     const kind = v.getUint8(virtio + 1) & 0x7f;
     const transport = v.getUint16(virtio + 6, true);
     const size = v.getUint16(virtio + 4, true);
@@ -74,24 +74,26 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     const ip = v6 ? 40 : (v.getUint8(at) & 15) * 4;
     if (v6 ? transport < ip : transport !== ip || v.getUint8(at + 9) !== protocol) return undefined;
     if (size === 0 || transport + 20 > L.HEADERS_MAX || transport + 8 > total) return undefined;
-    const lead = transport + (protocol === UDP ? 8 : (v.getUint8(at + transport + 12) >> 4) * 4);
-    return lead >= total || lead > L.HEADERS_MAX || (protocol === TCP && lead < transport + 20) ? undefined : { transport, lead, size };
+    const headerLength = transport + (protocol === UDP ? 8 : (v.getUint8(at + transport + 12) >> 4) * 4);
+    return headerLength >= total || headerLength > L.HEADERS_MAX || (protocol === TCP && headerLength < transport + 20)
+      ? undefined
+      : { transport, headerLength, size };
   }
 
-  function cut(): void {
+  function segmentPacket(): void {
     if (!rest) return;
     const { headers, transport, size, hop, end } = rest;
-    const lead = headers.length;
-    const udp = lead === transport + 8;
-    let at = cuts;
-    while (rest.at < end && at + lead + 16 <= rest.at && datagrams < L.OUT_MAX) {
+    const headerLength = headers.length;
+    const udp = headerLength === transport + 8;
+    let at = segmentArea;
+    while (rest.at < end && at + headerLength + 16 <= rest.at && datagrams < L.OUT_MAX) {
       const length = Math.min(size, end - rest.at);
       const inner = at + transport;
-      u8.copyWithin(at + lead, rest.at, rest.at + length);
+      u8.copyWithin(at + headerLength, rest.at, rest.at + length);
       u8.set(headers, at);
-      if (isV6(at)) v.setUint16(at + 4, lead - 40 + length);
+      if (isV6(at)) v.setUint16(at + 4, headerLength - 40 + length);
       else {
-        v.setUint16(at + 2, lead + length);
+        v.setUint16(at + 2, headerLength + length);
         v.setUint16(at + 4, v.getUint16(at + 4) + rest.done / size);
         v.setUint16(at + 10, 0);
         v.setUint16(at + 10, checksum(words(at, transport)));
@@ -103,12 +105,15 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
         v.setUint8(inner + 13, v.getUint8(inner + 13) & ~(last ? 0 : FIN_PSH) & ~(rest.done > 0 ? CWR : 0));
       }
       v.setUint16(inner + (udp ? 6 : 16), 0);
-      const check = checksum(pseudo(at, udp ? UDP : TCP, lead - transport + length), words(inner, lead - transport + length));
+      const check = checksum(
+        pseudo(at, udp ? UDP : TCP, headerLength - transport + length),
+        words(inner, headerLength - transport + length),
+      );
       v.setUint16(inner + (udp ? 6 : 16), udp && check === 0 ? 0xffff : check);
-      datagram(hop, at, lead + length);
+      datagram(hop, at, headerLength + length);
       rest.at += length;
       rest.done += length;
-      at += lead + length;
+      at += headerLength + length;
     }
     if (rest.at === end) rest = undefined;
   }
@@ -121,33 +126,41 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     }
     const virtio = has(L.OFFLOAD_HEADER);
     const packet = virtio ? at + L.HEADER_BYTES : at;
-    const total = measure(packet, virtio ? length - L.HEADER_BYTES : length);
+    const total = packetLength(packet, virtio ? length - L.HEADER_BYTES : length);
     const after = Math.floor((at + length + 127) / 64) * 64 - L.HEADER_BYTES;
-    const again = after + L.LARGEST <= cuts + L.OUT_ARENA_BYTES ? after : 0;
-    const refuse = (reason: number, told: boolean) => {
+    const again = after + L.PACKET_BYTES_MAX <= segmentArea + L.OUT_ARENA_BYTES ? after : 0;
+    const drop = (reason: number, sendsIcmp: boolean) => {
       count(L.AREA_OUT, L.DROPPED + reason, 1);
-      if (told) device.answer(L.AREA_OUT, packet, total, reason);
+      if (sendsIcmp) device.queueIcmpError(L.AREA_OUT, packet, total, reason);
       return again;
     };
-    if (total < 0) return refuse(-1 - total, false);
+    if (total < 0) return drop(-1 - total, false);
     const segment = virtio && v.getUint8(at + 1) !== 0 ? segmentOf(packet, total, at) : undefined;
-    if (virtio && v.getUint8(at + 1) !== 0 && !segment) return refuse(L.MALFORMED, false);
+    if (virtio && v.getUint8(at + 1) !== 0 && !segment) return drop(L.MALFORMED, false);
     const hop = route(packet, 16, 24);
-    const largest = segment ? segment.lead + segment.size : total;
+    const largest = segment ? segment.headerLength + segment.size : total;
     const mayFragment = !isV6(packet) && (v.getUint8(packet + 6) & 0x40) === 0;
-    if (hop < 0) return refuse(L.NO_ROUTE, true);
-    if (v.getUint8(packet + (isV6(packet) ? 7 : 8)) <= 1) return refuse(L.TTL_EXCEEDED, true);
-    if (largest > 65_507 || (largest > u32(L.MTU) && !mayFragment)) return refuse(L.TOO_BIG, true);
-    passRouter(packet);
+    if (hop < 0) return drop(L.NO_ROUTE, true);
+    if (v.getUint8(packet + (isV6(packet) ? 7 : 8)) <= 1) return drop(L.TTL_EXCEEDED, true);
+    if (largest > 65_507 || (largest > u32(L.MTU) && !mayFragment)) return drop(L.TOO_BIG, true);
+    decrementTtl(packet);
     if (segment) {
-      const { transport, lead, size } = segment;
-      rest = { at: packet + lead, end: packet + total, done: 0, headers: u8.slice(packet, packet + lead), transport, size, hop };
-      if (!stacked) cut();
+      const { transport, headerLength, size } = segment;
+      rest = {
+        at: packet + headerLength,
+        end: packet + total,
+        done: 0,
+        headers: u8.slice(packet, packet + headerLength),
+        transport,
+        size,
+        hop,
+      };
+      if (!stacked) segmentPacket();
       return 0;
     }
     if (virtio && (v.getUint8(at) & 1) !== 0) {
       const [start, offset] = [v.getUint16(at + 6, true), v.getUint16(at + 8, true)];
-      if (start + offset + 2 > total) return refuse(L.MALFORMED, false);
+      if (start + offset + 2 > total) return drop(L.MALFORMED, false);
       v.setUint16(packet + start + offset, checksum(words(packet + start, total - start)) || 0xffff);
     }
     datagram(hop, packet, total);
@@ -155,7 +168,7 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
     return datagrams < L.OUT_MAX ? again : 0;
   }
 
-  /** Moves the last message to where nothing is read to. */
+  /** Moves the last message out of the read buffer. */
   function keep(): void {
     const last = messages.at(-1)!;
     let to = L.AREA_OUT + L.KEPT;
@@ -178,13 +191,13 @@ export function outTwin(memory: PacketMemory, device: DeviceTwin): Pick<Kernel, 
         datagrams = 0;
       }
       if (rest) {
-        cut();
+        segmentPacket();
         return L.MORE_MESSAGES;
       }
-      const answers = started && device.writes().length > 0;
+      const hasIcmpErrors = started && device.writes().length > 0;
       started = false;
-      return answers ? L.ONLY_ANSWERS : L.NOTHING;
+      return hasIcmpErrors ? L.ONLY_ICMP_ERRORS : L.NOTHING;
     },
-    answersOut: () => device.layWrites(L.AREA_OUT),
+    icmpErrorsOut: () => device.buildWriteIovecs(L.AREA_OUT),
   };
 }

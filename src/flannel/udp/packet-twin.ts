@@ -22,7 +22,7 @@ export function packetMemory(memory: WebAssembly.Memory) {
     v.setBigUint64(at, v.getBigUint64(at, true) + BigInt(by), true);
   };
 
-  /** Words as they are read from the network; the kernel has them as they lie in memory. */
+  /** Sums 16-bit words in network byte order. The kernel sums them in memory order. */
   function words(at: number, length: number): number {
     let total = 0;
     for (let i = 0; i + 1 < length; i += 2) total += v.getUint16(at + i);
@@ -67,7 +67,7 @@ export function packetMemory(memory: WebAssembly.Memory) {
     isV6(at) ? lookup6(u32(L.TABLE), v.getBigUint64(at + v6), v.getBigUint64(at + v6 + 8)) : lookup4(u32(L.TABLE), v.getUint32(at + v4));
   const nameOf = (hop: number) => u32(L.TABLE) + u32(u32(L.TABLE) + L.NEXT_HOPS) + hop * L.HOP_BYTES;
 
-  function measure(at: number, length: number): number {
+  function packetLength(at: number, length: number): number {
     const version = length < 20 ? 0 : v.getUint8(at) >> 4;
     if (version === 6 && length >= 40) {
       const total = 40 + v.getUint16(at + 4);
@@ -78,7 +78,7 @@ export function packetMemory(memory: WebAssembly.Memory) {
     if (header < 20 || total < header || total > length) return -1 - L.MALFORMED;
     return words(at, header) === 0xffff ? total : -1 - L.CHECKSUM;
   }
-  function passRouter(at: number): void {
+  function decrementTtl(at: number): void {
     const byte = isV6(at) ? at + 7 : at + 8;
     v.setUint8(byte, v.getUint8(byte) - 1);
     if (isV6(at)) return;
@@ -86,5 +86,23 @@ export function packetMemory(memory: WebAssembly.Memory) {
     v.setUint16(at + 10, check >= 0xffff ? check + 1 : check, true);
   }
 
-  return { v, u8, u32, has, pointTo, setLong, isV6, count, words, checksum, pseudo, lookup4, lookup6, route, nameOf, measure, passRouter };
+  return {
+    v,
+    u8,
+    u32,
+    has,
+    pointTo,
+    setLong,
+    isV6,
+    count,
+    words,
+    checksum,
+    pseudo,
+    lookup4,
+    lookup6,
+    route,
+    nameOf,
+    packetLength,
+    decrementTtl,
+  };
 }

@@ -30,7 +30,7 @@ for (const family of ["IPv4", "IPv6"] as const)
     await fc.assert(
       fc.asyncProperty(networksOf(family), fc.array(fc.bigInt(0n, 1100n), { maxLength: 20 }), async (networks, others) => {
         const routes = networks.map((network, i) => ({ network, hop: i % HOPS }));
-        await memory.route(routes, Array<Uint8Array>(HOPS).fill(name));
+        await memory.setRoutes(routes, Array<Uint8Array>(HOPS).fill(name));
         const table = new Int32Array(memory.memory.buffer)[L.TABLE / 4]!;
         const edges = networks.flatMap(({ base, prefix }) => {
           const end = base + 2n ** BigInt(widthOf(family) - prefix);

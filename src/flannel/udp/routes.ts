@@ -1,5 +1,4 @@
-// Makes of networks that may lie within each other ranges that don't, so that
-// the longest prefix is found by a search. A core.
+// Flattens nested CIDRs into disjoint ranges, so that a longest-prefix match becomes a binary search.
 import { type Family, type Network, sizeOf, widthOf } from "../../api/rules/ip.ts";
 
 export interface Range {
@@ -22,31 +21,31 @@ export function toRanges(family: Family, networks: readonly HopNetwork[]): Range
   const ranges: Range[] = [];
   const from = (start: bigint, hop: number) => {
     const last = ranges.at(-1);
-    // A range without addresses gives way to the next.
+    // Drop an empty range.
     if (last?.start === start) ranges.pop();
     if (ranges.at(-1)?.hop !== hop) ranges.push({ start, hop });
   };
   from(0n, -1);
-  /** The networks around the place that was reached, the innermost last. */
-  const around: { end: bigint; hop: number }[] = [];
+  /** The stack of enclosing networks, innermost last. */
+  const enclosing: { end: bigint; hop: number }[] = [];
   const leave = (until: bigint) => {
-    while (around.length > 0 && around.at(-1)!.end <= until) {
-      const { end } = around.pop()!;
-      from(end, around.at(-1)?.hop ?? -1);
+    while (enclosing.length > 0 && enclosing.at(-1)!.end <= until) {
+      const { end } = enclosing.pop()!;
+      from(end, enclosing.at(-1)?.hop ?? -1);
     }
   };
   for (const { network, hop } of sorted) {
     leave(network.base);
-    around.push({ end: network.base + sizeOf(network), hop });
+    enclosing.push({ end: network.base + sizeOf(network), hop });
     from(network.base, hop);
   }
   leave(1n << BigInt(widthOf(family)));
-  // What would start after the last address is none.
+  // Drop a range that would start past the last address.
   if (ranges.length > 1 && ranges.at(-1)!.start === 1n << BigInt(widthOf(family))) ranges.pop();
   return ranges;
 }
 
-/** Buckets at most: few for few ranges, and never more than 1 MiB. */
+/** The maximum number of buckets, which grows with the ranges up to 1 MiB. */
 const bucketsFor = (ranges: number) => Math.min(Math.max(4 * ranges, 4096), 2 ** 18);
 
 export interface Buckets {
@@ -55,13 +54,13 @@ export interface Buckets {
   span: number;
   /** A bucket has 1 << shift addresses. */
   shift: number;
-  /** For each its next hop, or -1 for none, or -2 - r where it has several ranges, r being the first. */
+  /** Each bucket's next hop, -1 for none, or -2 - r if it spans several ranges from index r. */
   found: number[];
 }
 
 /**
- * Cuts the addresses of IPv4 that have next hops into buckets. Where all subnets
- * are of one size, as flannel's are, a bucket is one, and nothing is left to search.
+ * Indexes the routed IPv4 addresses by bucket. With equal-sized subnets, as in flannel, each bucket is one subnet and
+ * needs no search.
  */
 export function toBuckets(ranges: readonly Range[]): Buckets {
   const first = ranges.findIndex((r) => r.hop >= 0);

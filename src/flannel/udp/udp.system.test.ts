@@ -21,7 +21,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
   });
 
   const config = dualStack({ type: "udp" as const, port: 8285 });
-  /** @param offload by host */
+  /** @param offload Each host's offload mode. */
   const udp = async (...offload: Offload[]) => {
     for (const backend of backends.splice(0)) await backend.stop();
     const connected = await connect(hosts, ({ external, ip, netns, n }) => {
@@ -35,7 +35,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
   const pairs = () => hosts.flatMap((a) => hosts.filter((b) => a !== b).map((b) => [a, b] as const));
   const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.reaches(b), a.reaches(b, 6)]));
 
-  test("pods of three hosts reach each other over both families, and a second look finds nothing to do", async () => {
+  test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
     const { apply } = await udp();
     expect(await reached()).toEqual(Array(12).fill(true));
     expect(await apply()).toEqual([[], [], []]);
@@ -60,7 +60,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
     });
   }, 40_000);
 
-  test("what somebody removed or changed comes back", async () => {
+  test("kernel state that another program removed or changed is restored", async () => {
     const { apply } = await udp();
     const [host] = hosts as [TestHost];
     const faults: Record<string, string> = {
@@ -83,7 +83,7 @@ describe.skipIf(lacks(...hosts))("udp", () => {
 
   test("a stream arrives as it was sent, whichever of the hosts has offload", async () => {
     const dir = mkdtempSync(join(tmpdir(), "kubun-udp-"));
-    // Nothing that repeats at the sizes of packets.
+    // The content must not repeat at packet boundaries.
     const content = Buffer.from(Uint32Array.from({ length: 1 << 19 }, (_, i) => Math.imul(i, 2_654_435_761)).buffer);
     writeFileSync(join(dir, "file"), content);
     const sum = new Bun.CryptoHasher("md5").update(content).digest("hex");

@@ -1,10 +1,9 @@
-// The udp backend: packets for other hosts go to a TUN device, and from there, one
-// a datagram, to the host that has the subnet. The device lives as long as the
-// process that carries its packets.
+// The udp backend: reads packets from a TUN device, and sends each in a UDP datagram to the host of its subnet. The
+// device exists only while this process runs.
 import { closeSync, writeFileSync } from "node:fs";
 import * as L from "../../../wasm/overlay/layout.ts";
 import { type Address, type Family, parseAddress, widthOf } from "../../api/rules/ip.ts";
-import { carryOut } from "../../network/host.ts";
+import { runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
 import { addressChanges, blackholeChanges, type ListedAddresses, type ListedRoute, routeChanges } from "../../network/kernel/mod.ts";
 import { type DatagramSocket, openDatagramSocket, socketAddress } from "../../platform/linux/datagram-socket.ts";
@@ -19,12 +18,12 @@ import { OverlayMemory } from "./memory.ts";
 import { metricsText } from "./metrics.ts";
 import type { HopNetwork } from "./routes.ts";
 
-/** Bytes around a pod's packet: IP without options, and UDP. */
+/** The encapsulation overhead: the IP and UDP headers. */
 const overhead: Record<Family, number> = { IPv4: 28, IPv6: 48 };
 /** Bytes of datagrams that wait while the worker is busy: some milliseconds of traffic. */
 const SOCKET_BUFFER = 4 << 20;
 
-/** Who takes many packets as one: the TUN device and the socket, the device alone, or neither. */
+/** Where GSO and GRO are used: on the TUN device and the socket, on the device only, or nowhere. */
 export type Offload = "all" | "device" | "none";
 
 export interface UdpOptions {
@@ -35,7 +34,7 @@ export interface UdpOptions {
   device?: string;
   /** File of the network namespace that `ip` works in, if not this process' own. */
   namespace?: string;
-  /** What is used of it, where the kernel has it. Default all. */
+  /** Applies only if the kernel supports it. Default: "all". */
   offload?: Offload;
 }
 
@@ -50,12 +49,12 @@ interface Running {
   path: DataPath;
 }
 
-/** Answers of ICMP come from the device's own address, which the kernel takes for forged unless it is told. */
-function acceptOwnAnswers(device: string): void {
+/** ICMP errors come from the device's own address, which Linux drops as martian without accept_local. */
+function enableAcceptLocal(device: string): void {
   try {
     writeFileSync(`/proc/sys/net/ipv4/conf/${device}/accept_local`, "1");
   } catch (error) {
-    // In a container without privileges.
+    // /proc/sys is read-only in an unprivileged container.
     if (!["EROFS", "EACCES"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
     logger("flannel").warn("Failed to set the accept_local sysctl; pods get no ICMP unreachable errors", { err: error });
   }
@@ -71,7 +70,7 @@ export class Udp implements Backend {
   readonly attributes: LeaseAttributes;
   readonly #options: UdpOptions;
   readonly #device: string;
-  /** Where datagrams to other hosts come from. Packets of either family are in them. */
+  /** The underlay address, whose datagrams carry packets of both families. */
   readonly #local: Address;
   readonly #families: readonly Family[];
   readonly #memory = new OverlayMemory();
@@ -100,30 +99,30 @@ export class Udp implements Backend {
     for (const family of this.#families) {
       const subnet = subnetOf(own, family);
       if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
-      this.#memory.own(family, subnet, { family, value: subnet.base });
+      this.#memory.setOwnSubnet(family, subnet, { family, value: subnet.base });
     }
     this.#memory.mtu = this.mtu;
-    const wrong: string[] = [];
-    await this.#ensureDevice(wrong);
-    if (wrong.length > 0) throw new Error(wrong.join("; "));
+    const errors: string[] = [];
+    await this.#ensureDevice(errors);
+    if (errors.length > 0) throw new Error(errors.join("; "));
   }
 
   async apply(others: readonly Lease[]): Promise<string[]> {
-    const wrong: string[] = [];
+    const errors: string[] = [];
     const hops = new Map<string, number>();
     const networks: HopNetwork[] = this.#families.flatMap((family) =>
-      peersOf(others, family, "udp", wrong, this.#local.family).map(({ subnet, host }) => {
+      peersOf(others, family, "udp", errors, this.#local.family).map(({ subnet, host }) => {
         if (!hops.has(host)) hops.set(host, hops.size);
         return { network: subnet, hop: hops.get(host)! };
       }),
     );
     const { port } = this.#options.config.backend;
-    await this.#memory.route(
+    await this.#memory.setRoutes(
       networks,
       [...hops.keys()].map((host) => socketAddress(bytesOf(parseAddress(host)!), port)),
     );
-    const done = await this.#ensureDevice(wrong);
-    if (wrong.length > 0) throw new Error(wrong.join("; "));
+    const done = await this.#ensureDevice(errors);
+    if (errors.length > 0) throw new Error(errors.join("; "));
     return done;
   }
 
@@ -140,18 +139,18 @@ export class Udp implements Backend {
     closeSync(running.socket.fd);
   }
 
-  /** Makes the device where there is none, and sets what somebody changed. */
-  async #ensureDevice(wrong: string[]): Promise<string[]> {
+  /** Creates the device if it is missing, and repairs its settings and routes. */
+  async #ensureDevice(errors: string[]): Promise<string[]> {
     const { ip, config } = this.#options;
     const device = this.#device;
-    const look = () => ip.list("ip", [`address show dev ${device}`, "route show table all"]);
-    let [links, routes] = await look();
+    const listState = () => ip.list("ip", [`address show dev ${device}`, "route show table all"]);
+    let [links, routes] = await listState();
     const done: string[] = [];
     if (!this.#running?.path.running || links!.rows.length === 0) {
       await this.stop();
       this.#running = this.#start();
       done.push(`created device ${device}`);
-      [links, routes] = await look();
+      [links, routes] = await listState();
     }
     const [link] = links!.rows as ListedDevice[];
     const found = routes!.rows as ListedRoute[];
@@ -165,10 +164,10 @@ export class Udp implements Backend {
         found,
         { protocol: PROTOCOL, networks, devices: [device] },
       ),
-      // While the device is away, pods' packets must not leave by the default route.
+      // Without the device, pod traffic must not follow the default route.
       ...blackholeChanges(networks, found).map((command) => `${command} protocol ${PROTOCOL}`),
     ];
-    done.push(...(await carryOut(ip, "ip", commands, wrong)));
+    done.push(...(await runCommands(ip, "ip", commands, errors)));
     return done;
   }
 
@@ -177,7 +176,7 @@ export class Udp implements Backend {
     const open = () => {
       const tun = openTun(this.#device, offload !== "none");
       try {
-        acceptOwnAnswers(this.#device);
+        enableAcceptLocal(this.#device);
         const address = socketAddress(bytesOf(this.#local), config.backend.port);
         return { tun, socket: openDatagramSocket(address, SOCKET_BUFFER, offload === "all") };
       } catch (error) {

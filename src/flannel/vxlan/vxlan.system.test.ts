@@ -23,14 +23,14 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
   const reached = () => Promise.all(pairs().flatMap(([a, b]) => [a.reaches(b), a.reaches(b, 6)]));
   const everybody = Array(12).fill(true);
 
-  test("pods of three hosts reach each other over both families, and a second look finds nothing to do", async () => {
+  test("pods of three hosts reach each other over both families, and a second sync changes nothing", async () => {
     const { apply } = await vxlan();
     await apply();
     expect(await reached()).toEqual(everybody);
     expect(await apply()).toEqual([[], [], []]);
   });
 
-  test("what somebody removed or changed comes back, and nothing else is touched", async () => {
+  test("kernel state that another program removed or changed is restored, and nothing else is touched", async () => {
     const { apply, leases } = await vxlan();
     await apply();
     const [host] = hosts as [TestHost];
@@ -39,14 +39,14 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
       "a route that leads elsewhere": ["ip route replace 10.244.2.0/24 via 10.9.0.254", "ip -6 route replace fd44:2::/64 via fd09::fe"],
       "a route to nowhere": ["ip route replace unreachable 10.244.2.0/24", "ip -6 route replace unreachable fd44:2::/64"],
       neighbours: ["ip neighbour flush dev flannel.1 nud permanent"],
-      "a neighbour that is another": ["ip neighbour replace 10.244.2.0 lladdr 02:00:00:00:00:01 dev flannel.1 nud permanent"],
+      "a neighbor with the wrong MAC address": ["ip neighbour replace 10.244.2.0 lladdr 02:00:00:00:00:01 dev flannel.1 nud permanent"],
       "where frames go": [
         `bridge fdb delete ${(leases[1]!.attributes.backendData as { VtepMAC: string }).VtepMAC} dev flannel.1 dst 10.9.0.2`,
       ],
       "the device's address": ["ip address flush dev flannel.1 scope global"],
       "the device, which is down": ["ip link set flannel.1 down"],
       "both devices": ["ip link delete flannel.1", "ip link delete flannel-v6.1"],
-      "the device, which is another": ["ip link delete flannel.1", "ip link add flannel.1 type vxlan id 1 dstport 4789"],
+      "a device with the wrong settings": ["ip link delete flannel.1", "ip link add flannel.1 type vxlan id 1 dstport 4789"],
     };
     const outcome: Record<string, unknown> = {};
     for (const [what, commands] of Object.entries(faults)) {
@@ -92,14 +92,14 @@ describe.skipIf(lacks(...hosts))("vxlan", () => {
       "fd44:2::10 from :: via fd09::2 dev eth0 proto 107",
       "fd44:3::10 from :: via fd44:3:: dev flannel-v6.1 proto 107",
     ]);
-    // And back.
+    // Turn DirectRouting off again.
     const { apply: again } = await vxlan();
     await again();
     expect(await way("10.244.2.10")).toBe("10.244.2.10 via 10.244.2.0 dev flannel.1");
     expect(await reached()).toEqual(everybody);
   });
 
-  test("a host whose lease makes no sense is told of, and the others are reached", async () => {
+  test("a host with an invalid lease is reported, and the others are still reached", async () => {
     const { apply, leases } = await vxlan();
     await apply();
     const [own, second, third] = leases.map((l) => l.attributes.backendData);

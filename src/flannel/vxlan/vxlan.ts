@@ -1,9 +1,7 @@
-// The vxlan backend: the kernel wraps packets, and gets from the leases which
-// host a subnet is behind. A route leads to the subnet's first address, which is
-// the other host's device; a neighbour entry has its MAC address, and the
-// forwarding database the host that frames to it go to.
+// The vxlan backend. Each lease becomes three kernel entries: a route through the remote VTEP's overlay address, a
+// neighbor entry with its MAC address, and an FDB entry with its host's public IP.
 import { type Family, formatAddress, formatNetwork } from "../../api/rules/ip.ts";
-import { carryOut, linksTo } from "../../network/host.ts";
+import { linksTo, runCommands } from "../../network/host.ts";
 import type { IpRoute } from "../../network/iproute.ts";
 import { parseMac, vtepMac } from "../../network/kernel/mac.ts";
 import {
@@ -22,9 +20,9 @@ import { dataOf, type Peer, peersOf, subnetOf } from "../model/peers.ts";
 import { PROTOCOL } from "../model/protocol.ts";
 import type { Backend, BackendConfig, ExternalInterface, Lease, LeaseAttributes, NetworkConfig, SubnetRange } from "../model/types.ts";
 
-/** The kernel's own for vxlan, which is older than the assigned 4789. */
+/** Linux's default, which predates IANA's 4789. */
 const DEFAULT_PORT = 8472;
-/** Bytes that stand around a pod's packet: Ethernet, vxlan, UDP, and IP of the network below. */
+/** The encapsulation overhead: the Ethernet, VXLAN, UDP and outer IP headers. */
 const overhead: Record<Family, number> = { IPv4: 50, IPv6: 70 };
 
 export type VxlanConfig = Extract<BackendConfig, { type: "vxlan" }>;
@@ -33,43 +31,42 @@ export interface VxlanOptions {
   config: NetworkConfig & { backend: VxlanConfig };
   external: ExternalInterface;
   ip: IpRoute;
-  /** What others know of this host from before. */
-  remembered?: Partial<LeaseAttributes>;
+  /** This host's lease attributes from its previous run. */
+  stored?: Partial<LeaseAttributes>;
   /** Names of the devices, instead of flannel.VNI and flannel-v6.VNI. */
   devices?: Partial<Record<Family, string>>;
 }
 
-/** One family's device, and where the family's part of a lease is. */
-interface Side {
+/** One IP family's device and subnet range. */
+interface FamilyDevice {
   family: Family;
   range: SubnetRange;
   device: Device;
 }
 
-/** What to do about the kernel's reasons for not making a device. */
+/** Advice for the kernel's errors when it creates a device. */
 const remedies: readonly (readonly [why: RegExp, advice: string])[] = [
   [/VNI already exists/, "Choose another VNI, or delete the device that has it"],
   [/Unknown device type/, "The kernel has no vxlan: try 'modprobe vxlan'"],
 ];
 
-/** Undefined where a backend's data has none. */
 const macOf = (data: unknown) => parseMac((data as { VtepMAC?: unknown } | undefined)?.VtepMAC);
 
 export class Vxlan implements Backend {
   readonly mtu: number;
   readonly attributes: LeaseAttributes;
   readonly #options: VxlanOptions;
-  readonly #sides: readonly Side[];
+  readonly #familyDevices: readonly FamilyDevice[];
   #own: Lease | undefined;
 
-  private constructor(options: VxlanOptions, sides: readonly Side[]) {
+  private constructor(options: VxlanOptions, familyDevices: readonly FamilyDevice[]) {
     this.#options = options;
-    this.#sides = sides;
-    this.mtu = Math.min(...sides.map((s) => s.device.mtu));
+    this.#familyDevices = familyDevices;
+    this.mtu = Math.min(...familyDevices.map((s) => s.device.mtu));
     const { external } = options;
     const data = (family: Family) => {
-      const side = sides.find((s) => s.family === family);
-      return side && { VNI: side.device.vni, VtepMAC: side.device.mac };
+      const entry = familyDevices.find((s) => s.family === family);
+      return entry && { VNI: entry.device.vni, VtepMAC: entry.device.mac };
     };
     const [v4, v6] = [data("IPv4"), data("IPv6")];
     this.attributes = {
@@ -79,28 +76,28 @@ export class Vxlan implements Backend {
     };
   }
 
-  /** Keeps the MAC addresses that devices have, or had: others know them. */
+  /** Reuses the devices' current or previous MAC addresses, because other hosts know them. */
   static async make(options: VxlanOptions): Promise<Vxlan> {
-    const { config, external, ip, devices, remembered = {} } = options;
+    const { config, external, ip, devices, stored = {} } = options;
     const { backend } = config;
     const families = [
       { family: "IPv4" as const, range: config.ipv4, local: external.address, name: devices?.IPv4 ?? `flannel.${backend.vni}` },
       { family: "IPv6" as const, range: config.ipv6, local: external.addressV6, name: devices?.IPv6 ?? `flannel-v6.${backend.vni}` },
     ];
-    const [link, ...there] = await ip.list<ListedDevice>(
+    const [link, ...existing] = await ip.list<ListedDevice>(
       "ip",
       [external.name, ...families.map((f) => f.name)].map((name) => `address show dev ${name}`),
     );
-    const sides = families.flatMap(({ family, range, local, name }, i): Side[] => {
+    const familyDevices = families.flatMap(({ family, range, local, name }, i): FamilyDevice[] => {
       if (!range) return [];
       if (local === undefined)
         throw new Error(`${external.name} has no ${family} address, which the vxlan of ${formatNetwork(range.network)} needs`);
-      const before = there[i]?.rows[0];
+      const before = existing[i]?.rows[0];
       const device = {
         name,
         mac:
           (before?.linkinfo?.info_kind === "vxlan" ? before.address : undefined) ??
-          macOf(dataOf(remembered, family)) ??
+          macOf(dataOf(stored, family)) ??
           vtepMac(backend.macPrefix, `${link?.rows[0]?.address} ${local} ${name}`),
         mtu: (backend.mtu || external.mtu) - overhead[family],
         vni: backend.vni,
@@ -112,36 +109,36 @@ export class Vxlan implements Backend {
       };
       return [{ family, range, device }];
     });
-    return new Vxlan(options, sides);
+    return new Vxlan(options, familyDevices);
   }
 
   async join(own: Lease): Promise<void> {
     this.#own = own;
-    const wrong: string[] = [];
-    await this.#devices(wrong);
-    if (wrong.length > 0) throw new Error(wrong.join("; "));
+    const errors: string[] = [];
+    await this.#syncDevices(errors);
+    if (errors.length > 0) throw new Error(errors.join("; "));
   }
 
   async apply(others: readonly Lease[]): Promise<string[]> {
     const { ip, config } = this.#options;
-    const wrong: string[] = [];
-    const done = await this.#devices(wrong);
-    const peers = this.#sides.map((side) => peersOf(others, side.family, "vxlan", wrong));
+    const errors: string[] = [];
+    const done = await this.#syncDevices(errors);
+    const peers = this.#familyDevices.map((entry) => peersOf(others, entry.family, "vxlan", errors));
     const direct = config.backend.directRouting
       ? await linksTo(
           ip,
           peers.flat().map((p) => p.host),
         )
       : new Map<string, string>();
-    const wanted = this.#sides.map((side, i) => this.#wanted(side, peers[i]!, direct, wrong));
-    const names = this.#sides.map((s) => s.device.name);
+    const wanted = this.#familyDevices.map((entry, i) => this.#desiredEntries(entry, peers[i]!, direct, errors));
+    const names = this.#familyDevices.map((s) => s.device.name);
     const [routes, ...neighbors] = await ip.list("ip", ["route show table all", ...names.map((name) => `neighbour show dev ${name}`)]);
     const forwarding = await ip.list<ListedForwarding>(
       "bridge",
       names.map((name) => `fdb show dev ${name}`),
     );
-    const scope = { protocol: PROTOCOL, networks: this.#sides.map((s) => s.range.network), devices: names };
-    // Routes come last: the kernel would ask for the gateway's MAC address, which nobody answers.
+    const scope = { protocol: PROTOCOL, networks: this.#familyDevices.map((s) => s.range.network), devices: names };
+    // Add routes last, or the kernel would send ARP requests for the gateway that nothing answers.
     const steps = [
       ["bridge", wanted.flatMap(({ vteps }, i) => forwardingChanges(names[i]!, vteps, forwarding[i]!.rows))],
       ["ip", wanted.flatMap(({ vteps }, i) => neighborChanges(names[i]!, vteps, neighbors[i]!.rows as ListedNeighbor[]))],
@@ -154,22 +151,21 @@ export class Vxlan implements Backend {
         ),
       ],
     ] as const;
-    for (const [program, commands] of steps) done.push(...(await carryOut(ip, program, commands, wrong)));
-    if (wrong.length > 0) throw new Error(wrong.join("; "));
+    for (const [program, commands] of steps) done.push(...(await runCommands(ip, program, commands, errors)));
+    if (errors.length > 0) throw new Error(errors.join("; "));
     return done;
   }
 
   async stop(): Promise<void> {}
 
-  /** Brings the devices to what they have to be. */
-  async #devices(wrong: string[]): Promise<string[]> {
+  async #syncDevices(errors: string[]): Promise<string[]> {
     const { ip } = this.#options;
     const listed = await ip.list<ListedDevice>(
       "ip",
-      this.#sides.map((s) => `address show dev ${s.device.name}`),
+      this.#familyDevices.map((s) => `address show dev ${s.device.name}`),
     );
     const done: string[] = [];
-    for (const [i, { family, device }] of this.#sides.entries()) {
+    for (const [i, { family, device }] of this.#familyDevices.entries()) {
       const subnet = this.#own && subnetOf(this.#own, family);
       if (!subnet) throw new Error(`the lease has no ${family} subnet, which the configuration requires`);
       const { commands, replaced } = deviceChanges(device, subnet, listed[i]!.rows[0]);
@@ -180,14 +176,14 @@ export class Vxlan implements Backend {
       } catch (error) {
         const { message } = error as Error;
         const advice = remedies.find(([why]) => why.test(message))?.[1];
-        wrong.push(advice === undefined ? message : `${message} ${advice}`);
+        errors.push(advice === undefined ? message : `${message} ${advice}`);
       }
     }
     return done;
   }
 
   /** @param direct the devices that lead to hosts on the same link */
-  #wanted({ family, device }: Side, peers: readonly Peer[], direct: ReadonlyMap<string, string>, wrong: string[]) {
+  #desiredEntries({ family, device }: FamilyDevice, peers: readonly Peer[], direct: ReadonlyMap<string, string>, errors: string[]) {
     const routes: Route[] = [];
     const vteps = new Map<string, Vtep>([[device.mac, { gateway: "this host", mac: device.mac, host: device.local }]]);
     for (const { subnet, host, data } of peers) {
@@ -199,7 +195,7 @@ export class Vxlan implements Backend {
       const mac = macOf(data);
       const same = mac === undefined ? undefined : vteps.get(mac);
       if (mac === undefined || same) {
-        wrong.push(
+        errors.push(
           `no route to ${formatNetwork(subnet)} at ${host}: ${same ? `its VtepMAC ${mac} is also that of ${same.host}` : "its lease has no VtepMAC"}`,
         );
         continue;

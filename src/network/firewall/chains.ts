@@ -1,20 +1,19 @@
-// Chains of a firewall that other programs made, and where in them a rule has to
-// stand that lets a cluster's traffic through. An accept in a table of our own
-// can't do it: it ends that table alone, and the packet goes on to the others.
+// Decides where to insert accept rules for a cluster's traffic into other programs' firewall chains. An accept in
+// kubun's own table is not enough, because the packet still traverses the other tables.
 import type { Family } from "../../api/rules/ip.ts";
 
 export interface FirewallRule {
-  /** How its table refers to it: a handle of nftables, a position of iptables. */
+  /** The rule's nftables handle or iptables position. */
   at: number;
-  /** Whether packets may end here whatever they are. */
+  /** Whether the rule drops or rejects unconditionally. */
   stops: boolean;
-  /** Of which rule of ours this is the text; undefined for others'. */
+  /** The text of the match, if this is one of kubun's rules. */
   ours?: string;
 }
 
 /** A base chain of type filter. */
 export interface FirewallChain {
-  /** Whose packets come there. */
+  /** The IP families that traverse the chain. */
   families: readonly Family[];
   name: string;
   hook: Hook;
@@ -26,28 +25,28 @@ export interface FirewallChain {
 export const hooks = ["input", "forward", "output"] as const;
 export type Hook = (typeof hooks)[number];
 
-/** What a rule does with any packet of a cluster: it ends there, passes over the chain's other rules, or goes to another chain. */
-export type Fate = "stops" | "leaves" | { chain: string };
+/** An unconditional rule's effect: it drops or rejects ("stops"), accepts or returns ("leaves"), or jumps. */
+export type Verdict = "stops" | "leaves" | { chain: string };
 
 /**
- * Whether packets may end at a rule whatever they are. `fates` has those of the
- * other chains' rules, `above` the chains that led here.
+ * Whether a rule blocks all packets, following jumps. `verdicts` returns those of a chain's rules, and `above` has the
+ * calling chains.
  */
-export function stopsAll(
-  fate: Fate | undefined,
-  fates: (chain: string) => readonly (Fate | undefined)[],
+export function blocksAll(
+  verdict: Verdict | undefined,
+  verdicts: (chain: string) => readonly (Verdict | undefined)[],
   above: readonly string[],
 ): boolean {
-  if (typeof fate !== "object") return fate === "stops";
-  if (above.includes(fate.chain)) return false;
-  for (const next of fates(fate.chain)) {
+  if (typeof verdict !== "object") return verdict === "stops";
+  if (above.includes(verdict.chain)) return false;
+  for (const next of verdicts(verdict.chain)) {
     if (next === "leaves") return false;
-    if (stopsAll(next, fates, [...above, fate.chain])) return true;
+    if (blocksAll(next, verdicts, [...above, verdict.chain])) return true;
   }
   return false;
 }
 
-/** What a cluster's traffic is recognised by: it comes from, or goes to, a link, links whose names begin alike ("cali*"), or a network ("10.5.0.0/16"). */
+/** Matches traffic from or to an interface, an interface prefix ("cali*") or a CIDR ("10.5.0.0/16"). */
 export interface Match {
   direction: "in" | "out";
   peer: string;
@@ -61,7 +60,7 @@ export interface Incoming {
   port?: number | undefined;
 }
 
-/** As a peer: "from 10.0.0.2 udp 8472", or "from 10.0.0.2 to 10.244.0.1". */
+/** Formats a peer such as "from 10.0.0.2 udp 8472" or "from 10.0.0.2 to 10.244.0.1". */
 export const incoming = ({ source, destination, protocol, port }: Incoming): string =>
   `from ${source}${destination ? ` to ${destination}` : ""}${protocol ? ` ${protocol} ${port}` : ""}`;
 
@@ -71,10 +70,10 @@ export function incomingOf(peer: string): Incoming | undefined {
   return source === undefined ? undefined : { source, destination, protocol, port: port === undefined ? undefined : Number(port) };
 }
 
-/** The comment of a rule. Tools print a port in many ways, so such a rule has its text there. */
+/** Tools print ports in many ways, so a rule for incoming traffic keeps its match in its comment. */
 export const commentOf = (tag: string, { peer }: Match): string => (incomingOf(peer) ? `${tag} ${peer}` : tag);
 
-/** The text of a rule that has it in its comment. */
+/** Recovers the match from such a comment. */
 export const textIn = (comment: string | undefined, tag: string): string | undefined =>
   comment?.startsWith(`${tag} from `) ? `in ${comment.slice(tag.length + 1)}` : undefined;
 
@@ -83,9 +82,8 @@ export const isNetwork = (peer: string): boolean => peer.includes("/");
 const familyOf = (network: string): Family => (network.includes(":") ? "IPv6" : "IPv4");
 
 /**
- * Pods and hosts of a cluster hang on its links: all that comes from there or
- * goes there may pass. What addresses of a network send to each other and to
- * others may only pass through: the machine itself is not theirs.
+ * All traffic on the cluster's interfaces is accepted. Traffic of a CIDR is accepted only for forwarding, and gets no
+ * access to the machine itself.
  */
 function matches(peers: readonly string[], { hook, families }: Pick<FirewallChain, "hook" | "families">): Match[] {
   const applies = (peer: string): boolean => {
@@ -105,14 +103,13 @@ export const textOf = ({ direction, peer }: Match): string => `${direction} ${pe
 export interface Change {
   remove: FirewallRule[];
   add: Match[];
-  /** They go before this rule; undefined for the end. */
+  /** Insert before this rule, or append if it is undefined. */
   before?: FirewallRule;
 }
 
 /**
- * What lets the traffic of links and networks through a chain, as late as that works, so that
- * what the machine's owner refuses in particular stays refused. Undefined where
- * nothing has to change.
+ * Places the accept rules as late in the chain as possible, so that the owner's specific denials still apply. Returns
+ * undefined if no change is needed.
  */
 export function changeOf(chain: FirewallChain, peers: readonly string[]): Change | undefined {
   const stop = chain.rules.findIndex((r) => r.stops && r.ours === undefined);

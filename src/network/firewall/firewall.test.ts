@@ -12,9 +12,9 @@ const changes = (printed: string) =>
     callsOf(c.name, changeOf(c, links) ?? { remove: [], add: [] }, TAG).map((call) => call.slice(0, 4).join(" ")),
   );
 
-describe("a cluster's traffic is let through", () => {
+describe("accept rules for a cluster are inserted", () => {
   const rows: [name: string, printed: string, calls: string[]][] = [
-    ["nowhere, where all may pass", "-P INPUT ACCEPT\n-P FORWARD ACCEPT\n-A FORWARD -i eth0 -j DROP", []],
+    ["nowhere, if the chain accepts everything", "-P INPUT ACCEPT\n-P FORWARD ACCEPT\n-A FORWARD -i eth0 -j DROP", []],
     [
       "at the end, where the policy drops what is left",
       "-P FORWARD DROP\n-A FORWARD -s 10.0.0.5/32 -j DROP",
@@ -31,7 +31,7 @@ describe("a cluster's traffic is let through", () => {
       ["-I INPUT 2 -i"],
     ],
     [
-      "behind what ufw's owner refuses, past a jump that refuses what is not for the machine",
+      "after the owner's ufw denials, and past a jump that drops only non-local traffic",
       "-P INPUT DROP\n-N not-local\n-N user\n-A INPUT -j not-local\n-A INPUT -j user\n-A not-local -m addrtype --dst-type LOCAL -j RETURN\n-A not-local -m addrtype --dst-type MULTICAST -j RETURN\n-A not-local -j DROP\n-A user -p tcp -m tcp --dport 9999 -j DROP",
       ["-A INPUT -i kb-0badcafe"],
     ],
@@ -42,7 +42,7 @@ describe("a cluster's traffic is let through", () => {
     ],
     ["no second time", `-P INPUT DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`, []],
     [
-      "anew where its rules have come behind others",
+      "again, if they have ended up behind a blocking rule",
       `-P INPUT DROP\n-A INPUT -j DROP\n-A INPUT -i kb-0badcafe -m comment --comment ${TAG} -j ACCEPT`,
       ["-D INPUT 2", "-I INPUT 1 -i"],
     ],
@@ -64,7 +64,7 @@ const listing: Listing = {
   ],
 };
 
-test("tables of nftables that can stop its packets are looked at, those of clusters are not", () => {
+test("nftables filter tables are inspected, except those of clusters", () => {
   expect(firewallTables(listing)).toEqual([
     { family: "ip", table: "filter" },
     { family: "ip6", table: "filter" },
@@ -143,7 +143,7 @@ test("networks are let through where packets are forwarded, in the tables of the
   expect(changeOf(chainsOf({ nftables: [{ chain }, ...listed] }, "flannel")[0]!, peers)).toBeUndefined();
 });
 
-test("links whose names begin alike are let through by one rule", () => {
+test("an interface prefix needs only one rule", () => {
   const drops: FirewallChain = { name: "FORWARD", hook: "forward", families: ["IPv4"], drops: true, rules: [] };
   const calls = callsOf("FORWARD", changeOf(drops, ["c0a1b*"])!, "tag");
   expect(calls.map((call) => call.slice(0, 4).join(" "))).toEqual(["-A FORWARD -i c0a1b+", "-A FORWARD -o c0a1b+"]);

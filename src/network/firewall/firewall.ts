@@ -8,7 +8,7 @@ import { type Change, changeOf, exactChangeOf, type FirewallChain, incomingOf, i
 import { callsOf, parseChains } from "./legacy.ts";
 import { chainsOf, commandsOf, firewallTables, hidesAddressTypes, type Listing, type TableId, withAddressTypes } from "./nftables.ts";
 
-/** The older iptables. Asking it for a table would make one, so the kernel is asked which there are. */
+/** Legacy iptables. Listing a table would create it, so /proc is checked first. */
 const legacyPrograms = [
   { family: "IPv4", program: "iptables", tables: "/proc/net/ip_tables_names" },
   { family: "IPv6", program: "ip6tables", tables: "/proc/net/ip6_tables_names" },
@@ -22,13 +22,13 @@ export class Firewall {
   readonly #tag: string;
   readonly #prefix: readonly string[];
 
-  /** `tag` is the comment of the rules; `prefix` stands before each command, as `ip netns exec NAME`. */
+  /** `tag` is the rules' comment. `prefix` precedes each command, such as `ip netns exec NAME`. */
   constructor(tag: string, prefix: readonly string[] = []) {
     this.#tag = tag;
     this.#prefix = prefix;
   }
 
-  /** Another number whenever the firewall has changed; undefined where only a look at it tells, as with the older iptables. */
+  /** Changes whenever the firewall does. Undefined if changes cannot be detected this way, as with legacy iptables. */
   generation(): number | undefined {
     return this.#prefix.length > 0 || hasLegacy() ? undefined : nftablesGeneration();
   }
@@ -43,10 +43,10 @@ export class Firewall {
     return this.#change((chain) => exactChangeOf(chain, peers));
   }
 
-  /** Names of chains that would stop what no rule lets through. */
+  /** The names of the chains that block traffic by default. */
   async closed(): Promise<string[]> {
     const found: string[] = [];
-    // For a link that has no rules anywhere.
+    // Test with an interface for which no rule exists.
     await this.#change((chain, name) => {
       if (changeOf(chain, [""])) found.push(name);
       return undefined;
@@ -62,14 +62,14 @@ export class Firewall {
     });
   }
 
-  /** Goes on where one firewall can't be changed, and throws what was wrong at the end. */
+  /** Continues if one table cannot be changed, and throws all errors at the end. */
   async #change(decide: Decide): Promise<string[]> {
-    const troubles: string[] = [];
+    const errors: string[] = [];
     const attempt = async (change: () => Promise<string[]>) => {
       try {
         return await change();
       } catch (error) {
-        troubles.push((error as Error).message);
+        errors.push((error as Error).message);
         return [];
       }
     };
@@ -79,7 +79,7 @@ export class Firewall {
       return [];
     });
     for (const legacy of legacyPrograms) changed.push(...(await attempt(() => this.#changeLegacy(legacy, decide))));
-    if (troubles.length > 0) throw new Error(troubles.join("; "));
+    if (errors.length > 0) throw new Error(errors.join("; "));
     return changed;
   }
 
@@ -103,9 +103,9 @@ export class Firewall {
     } catch (error) {
       if (!/Operation not permitted/.test((error as Error).message)) throw error;
       const peers = [...new Set(changes.flatMap(({ change }) => change.add.map((m) => sourceOf(m.peer))))];
-      // Who named them there has followed the advice.
+      // If the table already names the peers, the user has followed the advice.
       if (peers.every((peer) => JSON.stringify(listing).includes(`"${peer.split("/")[0]}"`))) return [];
-      throw new Error(ownedBy(id, peers), { cause: error });
+      throw new Error(ownedTableMessage(id, peers), { cause: error });
     }
     return changes.map(({ name }) => name);
   }
@@ -139,8 +139,8 @@ function sourceOf(peer: string): string {
   return source === undefined || isNetwork(source) ? (source ?? peer) : `${source}/${source.includes(":") ? 128 : 32}`;
 }
 
-/** What to do about a table whose owner alone may change it (nft(8), flags owner), as firewalld's. */
-function ownedBy({ family, table }: TableId, peers: readonly string[]): string {
+/** The advice for a table that only its owner may change (nft(8), flags owner), such as firewalld's. */
+function ownedTableMessage({ family, table }: TableId, peers: readonly string[]): string {
   const how =
     table === "firewalld"
       ? `run 'firewall-cmd --permanent --zone=trusted ${peers.map((p) => `--add-${isNetwork(p) ? "source" : "interface"}=${p}`).join(" ")} && firewall-cmd --reload'`

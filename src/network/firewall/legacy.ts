@@ -1,18 +1,17 @@
-// Chains of the older iptables, which is a firewall of its own beside nftables,
-// as `iptables-legacy -S` prints them.
+// Parses and edits the chains of legacy iptables, which filters independently of nftables.
 import type { Family } from "../../api/rules/ip.ts";
 import {
+  blocksAll,
   type Change,
   commentOf,
-  type Fate,
   type FirewallChain,
   type Hook,
   hooks,
   incomingOf,
   isNetwork,
   type Match,
-  stopsAll,
   textIn,
+  type Verdict,
 } from "./chains.ts";
 
 interface Line {
@@ -22,12 +21,12 @@ interface Line {
 
 const CONDITION = /^(!|-[sdiopf]|--(source|destination|in-interface|out-interface|protocol|fragment))$/;
 
-/** Whether it holds for some packets only. */
+/** Whether the rule matches only some packets. */
 function hasCondition(words: readonly string[], hook: Hook): boolean {
-  // All that a machine takes in is for an address of its own.
+  // Every packet in the input hook has a local destination, so that match is no condition.
   const forMachine = words.findIndex((_, i) => words.slice(i, i + 4).join(" ") === "-m addrtype --dst-type LOCAL");
-  const said = hook === "input" && forMachine >= 0 ? words.toSpliced(forMachine, 4) : words;
-  return said.some((word, i) => CONDITION.test(word) || (word === "-m" && said[i + 1] !== "comment"));
+  const args = hook === "input" && forMachine >= 0 ? words.toSpliced(forMachine, 4) : words;
+  return args.some((word, i) => CONDITION.test(word) || (word === "-m" && args[i + 1] !== "comment"));
 }
 
 const after = (words: readonly string[], ...options: string[]): string | undefined => {
@@ -39,7 +38,7 @@ const after = (words: readonly string[], ...options: string[]): string | undefin
 export function parseChains(printed: string, tag: string, family: Family = "IPv4"): FirewallChain[] {
   const lines = printed.split("\n").map((line) => (line.match(/"(?:\\.|[^"])*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1")));
   const rules: Line[] = lines.filter(([verb]) => verb === "-A").map(([, chain = "", ...words]) => ({ chain, words }));
-  const fate = ({ words }: Line, hook: Hook): Fate | undefined => {
+  const verdictOf = ({ words }: Line, hook: Hook): Verdict | undefined => {
     const target = after(words, "-j", "-g");
     if (target === undefined || hasCondition(words, hook)) return undefined;
     if (target === "DROP" || target === "REJECT") return "stops";
@@ -53,7 +52,7 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
   return lines.flatMap(([verb, name = "", policy]) => {
     const hook = name.toLowerCase() as Hook;
     if (verb !== "-P" || !hooks.includes(hook)) return [];
-    const fates = (chain: string) => rules.filter((r) => r.chain === chain).map((r) => fate(r, hook));
+    const verdicts = (chain: string) => rules.filter((r) => r.chain === chain).map((r) => verdictOf(r, hook));
     const own = rules.filter((r) => r.chain === name);
     return [
       {
@@ -63,7 +62,7 @@ export function parseChains(printed: string, tag: string, family: Family = "IPv4
         drops: policy === "DROP",
         rules: own.map((r, i) => ({
           at: i + 1,
-          stops: stopsAll(fate(r, hook), fates, [name]),
+          stops: blocksAll(verdictOf(r, hook), verdicts, [name]),
           ...ours(r),
         })),
       },
@@ -80,7 +79,7 @@ function options({ direction, peer }: Match): string[] {
   return isNetwork(peer) ? [direction === "in" ? "-s" : "-d", peer] : [direction === "in" ? "-i" : "-o", peer.replace(/\*$/, "+")];
 }
 
-/** Arguments of iptables, a call each: positions are those that hold once the call before has been made. */
+/** The arguments of each iptables call. Positions account for the preceding calls. */
 export function callsOf(chain: string, change: Change, tag: string): string[][] {
   const removed = change.remove.map((r) => r.at).sort((a, b) => b - a);
   const { before } = change;

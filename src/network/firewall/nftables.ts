@@ -1,19 +1,18 @@
-// Chains as `nft --json` lists them: those of nftables itself, and of iptables
-// where it is a face of that. Rules that iptables can read are added to both.
+// Parses and edits the chains of `nft --json`, including those of iptables-nft. Added rules stay readable by iptables.
 import { isDeepStrictEqual } from "node:util";
 import type { Family } from "../../api/rules/ip.ts";
 import {
+  blocksAll,
   type Change,
   commentOf,
-  type Fate,
   type FirewallChain,
   type Hook,
   hooks,
   incomingOf,
   isNetwork,
   type Match,
-  stopsAll,
   textIn,
+  type Verdict,
 } from "./chains.ts";
 
 type Expression = Record<string, unknown>;
@@ -43,10 +42,10 @@ export interface TableId {
   table: string;
 }
 
-/** Families of tables, and whose packets come there. */
+/** The IP families of each table family. */
 const families: Readonly<Record<string, readonly Family[]>> = { ip: ["IPv4"], ip6: ["IPv6"], inet: ["IPv4", "IPv6"] };
 
-/** Tables that can stop packets of a cluster, by the list of all chains; those of clusters left out. */
+/** The tables with filter base chains, except kubun's own. */
 export function firewallTables({ nftables }: Listing): TableId[] {
   const found = new Map<string, TableId>();
   for (const { chain } of nftables) {
@@ -59,26 +58,26 @@ export function firewallTables({ nftables }: Listing): TableId[] {
 const isFilter = ({ family, type, hook }: ListedChain): boolean => family in families && type === "filter" && hooks.includes(hook as Hook);
 
 const neutral = new Set(["counter", "log", "comment"]);
-/** Targets of iptables' own that let a packet go on. */
-const harmless = new Set(["LOG", "NFLOG", "MARK", "CONNMARK", "TRACE", "CT", "SET", "TCPMSS"]);
+/** Non-terminating iptables targets. */
+const nonTerminating = new Set(["LOG", "NFLOG", "MARK", "CONNMARK", "TRACE", "CT", "SET", "TCPMSS"]);
 
-const forMachine = { match: { op: "==", left: { fib: { result: "type", flags: ["daddr"] } }, right: "local" } };
+const localDestination = { match: { op: "==", left: { fib: { result: "type", flags: ["daddr"] } }, right: "local" } };
 
-/** Whether it is the condition that a packet is for an address of the machine, as all are that it takes in. */
-const isForMachine = (expression: Expression): boolean => isDeepStrictEqual(expression, forMachine);
+/** Whether the expression matches a local destination, which is always true in the input hook. */
+const isLocalDestination = (expression: Expression): boolean => isDeepStrictEqual(expression, localDestination);
 
 const isAddressType = ({ xt }: Expression): boolean => (xt as { name?: string } | null | undefined)?.name === "addrtype";
 
-/** Whether it has conditions of iptables on the type of an address, of which JSON doesn't say which type. */
+/** Whether any rule has an iptables addrtype match, whose type the JSON omits. */
 export const hidesAddressTypes = ({ nftables }: Listing): boolean => nftables.some(({ rule }) => rule?.expr.some(isAddressType));
 
-/** The listing with those conditions that `nft --handle list table` prints as being for the machine. */
+/** Fills in the addrtype matches for local destinations from the text of `nft --handle list table`. */
 export function withAddressTypes({ nftables }: Listing, printed: string): Listing {
   const handles = new Set([...printed.matchAll(/^\s*fib daddr type local .*# handle (\d+)$/gm)].map((m) => Number(m[1])));
   return {
     nftables: nftables.map((item) =>
       item.rule && handles.has(item.rule.handle)
-        ? { rule: { ...item.rule, expr: item.rule.expr.map((e) => (isAddressType(e) ? forMachine : e)) } }
+        ? { rule: { ...item.rule, expr: item.rule.expr.map((e) => (isAddressType(e) ? localDestination : e)) } }
         : item,
     ),
   };
@@ -90,19 +89,21 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
     nftables.flatMap(({ rule }) => (rule ? [rule] : [])),
     (rule) => rule.chain,
   );
-  const fate = ({ expr }: ListedRule, hook: Hook): Fate | undefined => {
-    const said = expr.filter((e) => !Object.keys(e).every((key) => neutral.has(key)) && !(hook === "input" && isForMachine(e)));
-    const [verdict] = said;
-    // With a condition in front it stops only some.
-    if (said.length !== 1 || !verdict) return undefined;
+  const verdictOf = ({ expr }: ListedRule, hook: Hook): Verdict | undefined => {
+    const expressions = expr.filter(
+      (e) => !Object.keys(e).every((key) => neutral.has(key)) && !(hook === "input" && isLocalDestination(e)),
+    );
+    const [verdict] = expressions;
+    // A rule with a condition affects only some packets.
+    if (expressions.length !== 1 || !verdict) return undefined;
     if ("drop" in verdict || "reject" in verdict) return "stops";
     if ("return" in verdict || "accept" in verdict) return "leaves";
-    // Versions before 1.0.4 do not name it, and then it may be REJECT.
-    if ("xt" in verdict) return harmless.has((verdict.xt as { name?: string } | null)?.name ?? "") ? undefined : "stops";
+    // nft before 1.0.4 does not name the target, which may then be REJECT.
+    if ("xt" in verdict) return nonTerminating.has((verdict.xt as { name?: string } | null)?.name ?? "") ? undefined : "stops";
     const { target } = (verdict.jump ?? verdict.goto ?? {}) as { target?: string };
     return target === undefined ? undefined : { chain: target };
   };
-  const fates = (hook: Hook) => (chain: string) => (rules.get(chain) ?? []).map((r) => fate(r, hook));
+  const verdicts = (hook: Hook) => (chain: string) => (rules.get(chain) ?? []).map((r) => verdictOf(r, hook));
   return nftables.flatMap(({ chain }) =>
     chain && isFilter(chain)
       ? [
@@ -113,7 +114,7 @@ export function chainsOf({ nftables }: Listing, tag: string): FirewallChain[] {
             drops: chain.policy === "drop",
             rules: (rules.get(chain.name) ?? []).map((r) => ({
               at: r.handle,
-              stops: stopsAll(fate(r, chain.hook as Hook), fates(chain.hook as Hook), [chain.name]),
+              stops: blocksAll(verdictOf(r, chain.hook as Hook), verdicts(chain.hook as Hook), [chain.name]),
               ...withText(r.comment === tag ? oursOf(r) : textIn(r.comment, tag)),
             })),
           },

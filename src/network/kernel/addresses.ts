@@ -1,4 +1,4 @@
-// The addresses of a network's devices. A core.
+// Computes the address changes for a tunnel device.
 import { formatAddress, type Network, widthOf } from "../../api/rules/ip.ts";
 
 /** What matters of a row of `ip -json address show dev DEVICE`. */
@@ -7,14 +7,13 @@ export interface ListedAddresses {
 }
 
 /**
- * The commands by which a device has the subnet's first address, and no other of
- * the family: what the host itself sends to pods comes from it.
- * @param found undefined where the device is new
+ * The commands that make the subnet's first address the device's only one of that family. The host uses it as the source toward pods.
+ * @param found Undefined if the device is new.
  */
 export function addressChanges(device: string, subnet: Network, found: ListedAddresses | undefined): string[] {
   const { family } = subnet;
   const own = formatAddress({ family, value: subnet.base });
-  // A single address, so that no route to a broadcast domain comes with it.
+  // Use a host address, so that the kernel adds no subnet route.
   const prefix = widthOf(family);
   const addresses = (found?.addr_info ?? []).filter((a) => a.family === (family === "IPv4" ? "inet" : "inet6") && a.scope !== "link");
   const isOwn = (a: { local: string; prefixlen: number }) => a.local === own && a.prefixlen === prefix;

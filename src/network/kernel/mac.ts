@@ -1,10 +1,10 @@
-// The MAC address of a host's end of the vxlan.
+// The MAC address of a VTEP.
 import { createHash } from "node:crypto";
 
 /**
- * The same for the same host, so that others need not learn a new one when the device is made anew.
- * @param prefix MacPrefix of the configuration, the first two bytes: "0E-2A"
- * @param seed what no other host has: virtual machines may all have the same MAC address below
+ * The address is deterministic, so that it survives recreating the device.
+ * @param prefix The first two bytes, such as "0E-2A".
+ * @param seed Must be unique per host. Virtual machines may share the underlay's MAC address.
  */
 export function vtepMac(prefix: string, seed: string): string {
   const first = prefix.toLowerCase().split(/[-:]/);
@@ -12,7 +12,7 @@ export function vtepMac(prefix: string, seed: string): string {
   return [...first, ...rest].join(":");
 }
 
-/** As the kernel prints it, from any form that Go's net.ParseMAC takes; undefined for what is none of a host. */
+/** Normalizes any 48-bit form that Go's net.ParseMAC accepts. Returns undefined for anything else. */
 export function parseMac(text: unknown): string | undefined {
   if (typeof text !== "string" || !/^([\da-f]{2}([-:][\da-f]{2}){5}|[\da-f]{4}(\.[\da-f]{4}){2})$/i.test(text)) return undefined;
   return text.toLowerCase().replace(/[-:.]/g, "").match(/../g)!.join(":");

@@ -22,14 +22,14 @@ test("only neighbours that are missing, wrong or left over change", () => {
   expect(neighborChanges("flannel.1", wanted, [permanent("10.244.1.0", a), permanent("10.244.2.0", b)])).toEqual([]);
 });
 
-test("frames to a host go to one address of it", () => {
+test("each MAC address has exactly one FDB entry", () => {
   const entry = (mac: string, dst: string) => ({ mac, dst, state: "permanent" });
   const found = [
     entry(a, "192.0.2.1"),
     entry(a, "192.0.2.66"),
     entry(b, "192.0.2.9"),
     entry(c, "192.0.2.3"),
-    // What the device learned by itself, and what it has without a host.
+    // A learned entry, and one without a destination.
     { mac: c, dst: "192.0.2.4", state: "" },
     { mac: "33:33:00:00:00:01", state: "permanent" },
   ];

@@ -1,13 +1,11 @@
-// Who is behind a vxlan device: the MAC address of each host's gateway
-// (neighbours), and the host that frames to this MAC address go to (the
-// device's forwarding database). A core.
+// Computes the neighbor and FDB entries of a VXLAN device.
 
-/** Another host's end of the vxlan. */
+/** A remote VXLAN tunnel endpoint. */
 export interface Vtep {
   /** Its address in the overlay, which is the gateway to its subnet. */
   gateway: string;
   mac: string;
-  /** Where it is reached in the network below. */
+  /** Its underlay address. */
   host: string;
 }
 
@@ -25,7 +23,7 @@ export interface ListedForwarding {
   state: string;
 }
 
-/** The commands of `ip` for neighbours. What is not permanent the kernel found by itself, and forgets. */
+/** The `ip` commands for the neighbor table. Dynamic entries are left to expire. */
 export function neighborChanges(device: string, wanted: readonly Vtep[], found: readonly ListedNeighbor[]): string[] {
   const has = new Map(found.filter((n) => n.state.includes("PERMANENT")).map((n) => [n.dst, n.lladdr]));
   const changes: string[] = [];
@@ -45,7 +43,7 @@ export function forwardingChanges(device: string, wanted: readonly Vtep[], found
   for (const { mac, dst, state } of found) {
     if (state !== "permanent" || dst === undefined) continue;
     if (hosts.get(mac) === dst) right.add(mac);
-    // Also before a host's new address is added: a frame would go to both.
+    // Delete the old destination first, or frames would go to both.
     else changes.push(`fdb delete ${mac} dev ${device} dst ${dst} self`);
   }
   for (const [mac, host] of hosts) if (!right.has(mac)) changes.push(`fdb append ${mac} dev ${device} dst ${host} self permanent`);

@@ -26,7 +26,7 @@ describe("routes to other hosts' subnets", () => {
     expect(routeChanges(wanted, found, scope)).toEqual([]);
   });
 
-  test("are marked as flannel's on a device that others use too, without a moment in which there is none", () => {
+  test("are marked as flannel's on a shared device, by an atomic replace", () => {
     const foreign = { ...onLink, protocol: "boot" };
     const wanted = [direct("10.244.3.0/24", "10.9.0.3"), direct("fd44:3::/64", "fd09::3")];
     const found = [listed("10.244.3.0/24", "10.9.0.3", foreign), listed("fd44:3::/64", "fd09::3", foreign)];
@@ -36,12 +36,12 @@ describe("routes to other hosts' subnets", () => {
     ]);
   });
 
-  test("take the place of what leads elsewhere, which IPv6 would keep", () => {
+  test("replace a route with another next hop, which IPv6 would otherwise keep", () => {
     const wanted = [over("10.244.2.0/24", "10.244.2.0"), over("fd44:2::/64", "fd44:2::")];
     const found = [
       listed("10.244.2.0/24", "10.9.0.9", onLink),
       listed("fd44:2::/64", undefined, { type: "unreachable", dev: "lo", protocol: "static" }),
-      // Of another metric, which is somebody's intention.
+      // A route with another metric was added on purpose.
       listed("fd44:2::/64", "fd09::9", { ...onLink, metric: 5, protocol: "static" }),
     ];
     expect(routeChanges(wanted, found, scope)).toEqual([
@@ -51,7 +51,7 @@ describe("routes to other hosts' subnets", () => {
     ]);
   });
 
-  test("go with their leases, and nothing else goes", () => {
+  test("are deleted with their leases, and other routes are kept", () => {
     const found = [
       listed("10.244.2.0/24", "10.244.2.0", { protocol: "boot" }),
       listed("10.244.3.0/24", "10.9.0.3", onLink),
@@ -69,7 +69,7 @@ describe("routes to other hosts' subnets", () => {
   });
 });
 
-test("a blackhole for a subnet is made once, after every other route", () => {
+test("a subnet's blackhole route is added once, with the lowest priority", () => {
   const subnets = [parseNetwork("10.244.1.0/24"), parseNetwork("fd44:1::/64")];
   const commands = blackholeChanges(subnets, []);
   expect(commands).toEqual(["route add blackhole 10.244.1.0/24 metric 4294967295", "route add blackhole fd44:1::/64 metric 4294967295"]);

@@ -1,4 +1,4 @@
-// The kernel's vxlan device: how it has to be, and the commands that make it so. A core.
+// Computes the commands that create or update a VXLAN device.
 import type { Network } from "../../api/rules/ip.ts";
 import { addressChanges, type ListedAddresses } from "./addresses.ts";
 
@@ -27,7 +27,7 @@ export interface ListedDevice extends ListedAddresses {
   };
 }
 
-/** What a device can't become, in words; undefined where it need not be made anew. */
+/** Describes a difference that requires recreating the device, or returns undefined. */
 function incompatible(wanted: Device, { linkinfo }: ListedDevice): string | undefined {
   const { info_kind: kind, info_data: has = {} } = linkinfo ?? {};
   if (kind !== "vxlan") return `type: vxlan vs ${kind ?? "none"}`;
@@ -43,12 +43,12 @@ function incompatible(wanted: Device, { linkinfo }: ListedDevice): string | unde
   return values && `${name}: ${values.join(" vs ")}`;
 }
 
-const added = (d: Device) =>
+const addCommand = (d: Device) =>
   `link add ${d.name} address ${d.mac} mtu ${d.mtu} type vxlan id ${d.vni} dev ${d.link} local ${d.local} dstport ${d.port} ${d.learning ? "learning" : "nolearning"}${d.gbp ? " gbp" : ""}`;
 
 export interface DeviceChanges {
   commands: string[];
-  /** Why one that was there is made anew, and with it all that refers to it. */
+  /** Why the device is recreated, which also deletes its routes and entries. */
   replaced?: string;
 }
 
@@ -61,7 +61,7 @@ export function deviceChanges(wanted: Device, subnet: Network, found: ListedDevi
   const kept = replaced === undefined ? found : undefined;
   const commands: string[] = [];
   if (replaced !== undefined) commands.push(`link delete ${wanted.name}`);
-  if (!kept) commands.push(added(wanted));
+  if (!kept) commands.push(addCommand(wanted));
   if (kept && kept.address !== wanted.mac) commands.push(`link set ${wanted.name} address ${wanted.mac}`);
   if (kept && kept.mtu !== wanted.mtu) commands.push(`link set ${wanted.name} mtu ${wanted.mtu}`);
   commands.push(...addressChanges(wanted.name, subnet, kept));

@@ -11,7 +11,7 @@ export function tableSize(backends: number): number {
 }
 
 type Build = (ends: number, names: number, count: number, scratch: number, table: number, size: number) => void;
-/** Where the kernel's memory is ours. */
+/** The first byte that the kernel does not use itself. */
 const START = 1024;
 
 export class Maglev {
@@ -24,9 +24,8 @@ export class Maglev {
   }
 
   /**
-   * The backend's index for each slot; -1 everywhere without backends. The
-   * names decide: the same names in the same order give the same table, and a
-   * name that comes or goes moves few slots of the others.
+   * Returns each slot's backend index, or -1 without backends. The same names in the same order give the same table,
+   * and adding or removing one moves few other slots.
    */
   table(names: readonly string[], size = tableSize(names.length)): Int32Array {
     const bytes = names.map((n) => this.#encoder.encode(n));

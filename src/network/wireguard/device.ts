@@ -24,7 +24,7 @@ export interface WantedDevice extends Omit<WireGuardConfig, "peers"> {
   mtu: number;
   /** The device gets the first address of each. */
   subnets: readonly Network[];
-  /** Undefined keeps those that the kernel has. */
+  /** Undefined keeps the kernel's current peers. */
   peers: readonly WireGuardPeer[] | undefined;
 }
 

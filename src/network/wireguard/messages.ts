@@ -1,4 +1,4 @@
-// WireGuard's generic netlink messages (linux/wireguard.h), and which of them bring a device to the wanted state. A core.
+// Encodes WireGuard's generic netlink messages (linux/wireguard.h), and computes those that bring a device to the desired state.
 import { bytesOf, type Family, formatAddress, formatNetwork, parseAddress, parseNetwork } from "../../api/rules/ip.ts";
 import { attribute } from "../../platform/linux/netlink.ts";
 import { publicKeyOf } from "./keys.ts";

@@ -1,6 +1,5 @@
-// What a storage driver is asked for on behalf of the cluster, and what the
-// cluster is told of the answers (kubernetes-csi's external-provisioner,
-// -attacher and -resizer). Pure.
+// Builds CSI requests from Kubernetes objects, and PVs from the responses (kubernetes-csi's external-provisioner,
+// -attacher and -resizer).
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
@@ -17,12 +16,19 @@ import type { Parameters } from "./parameters.ts";
 
 type Capability = MessageInitShape<typeof VolumeCapabilitySchema>;
 
-const deletion = ["name", "namespace"].map((what) => `volume.kubernetes.io/provisioner-deletion-secret-${what}`) as [string, string];
+const deletionSecretAnnotations = ["name", "namespace"].map((what) => `volume.kubernetes.io/provisioner-deletion-secret-${what}`) as [
+  string,
+  string,
+];
 
 export const volumeName = ({ metadata }: core.PersistentVolumeClaim): string => `pvc-${metadata.uid}`;
 
-/** Whether a claim waits for a volume of the driver. One whose class binds late has a node by then. */
-export function isWanted({ metadata, spec }: core.PersistentVolumeClaim, driver: string, storageClass?: storage.StorageClass): boolean {
+/** Whether the PVC waits for this driver. A WaitForFirstConsumer PVC must have its selected node. */
+export function shouldProvision(
+  { metadata, spec }: core.PersistentVolumeClaim,
+  driver: string,
+  storageClass?: storage.StorageClass,
+): boolean {
   const { annotations = {}, deletionTimestamp } = metadata;
   if (spec.volumeName || deletionTimestamp) return false;
   if ((annotations[note.provisioner] ?? annotations[note.betaProvisioner]) !== driver) return false;
@@ -43,19 +49,19 @@ export interface Access {
   mountOptions?: readonly string[];
 }
 
-/** One for each mode in which the volume shall be used. */
+/** Returns one capability per access mode. */
 export function capabilities({ accessModes = [], volumeMode, fsType = "", mountOptions = [] }: Access): Capability[] {
   const accessType: Capability["accessType"] =
     volumeMode === "Block" ? { case: "block", value: {} } : { case: "mount", value: { fsType, mountFlags: [...mountOptions] } };
   return accessModes.map((mode) => ({ accessType, accessMode: { mode: modes[mode] ?? Mode.UNKNOWN } }));
 }
 
-export interface Asked {
+export interface ProvisionOptions {
   claim: core.PersistentVolumeClaim;
   storageClass: storage.StorageClass;
   parameters: Parameters;
   secrets: Record<string, string>;
-  /** Where the volume has to be reachable from; undefined for a driver that doesn't care. */
+  /** The topology from which the volume must be accessible, if the driver supports that. */
   topology?: Record<string, string>;
 }
 
@@ -65,7 +71,7 @@ export function createRequest({
   parameters,
   secrets,
   topology,
-}: Asked): MessageInitShape<typeof CreateVolumeRequestSchema> {
+}: ProvisionOptions): MessageInitShape<typeof CreateVolumeRequestSchema> {
   const { accessModes, volumeMode, resources } = claim.spec;
   const at = topology && { segments: topology };
   return {
@@ -85,8 +91,8 @@ const term = ({ segments }: Pick<Topology, "segments">): core.NodeSelectorTerm =
   matchExpressions: Object.entries(segments).map(([key, value]) => ({ key, operator: "In", values: [value] })),
 });
 
-/** The object of a volume that the driver has made. */
-export function volumeFor(driver: string, { claim, storageClass, parameters }: Asked, made: Volume): core.PersistentVolume {
+/** Builds the PV for a created volume. */
+export function volumeFor(driver: string, { claim, storageClass, parameters }: ProvisionOptions, created: Volume): core.PersistentVolume {
   const { namespace, name, uid, resourceVersion } = claim.metadata;
   const { secrets, fsType } = parameters;
   const requested = claim.spec.resources?.requests?.storage ?? "0";
@@ -96,12 +102,14 @@ export function volumeFor(driver: string, { claim, storageClass, parameters }: A
       name: volumeName(claim),
       annotations: {
         [note.provisionedBy]: driver,
-        ...(secrets.provisioner ? { [deletion[0]]: secrets.provisioner.name, [deletion[1]]: secrets.provisioner.namespace } : {}),
+        ...(secrets.provisioner
+          ? { [deletionSecretAnnotations[0]]: secrets.provisioner.name, [deletionSecretAnnotations[1]]: secrets.provisioner.namespace }
+          : {}),
       },
     },
     spec: {
-      // A driver that does not say gives what was asked for.
-      capacity: { storage: made.capacityBytes > 0n ? fromValue(made.capacityBytes, "BinarySI") : requested },
+      // A capacity of 0 means unknown, so assume the requested size.
+      capacity: { storage: created.capacityBytes > 0n ? fromValue(created.capacityBytes, "BinarySI") : requested },
       accessModes: claim.spec.accessModes,
       claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", namespace, name, uid, resourceVersion },
       persistentVolumeReclaimPolicy: storageClass.reclaimPolicy ?? "Delete",
@@ -110,37 +118,36 @@ export function volumeFor(driver: string, { claim, storageClass, parameters }: A
       ...(storageClass.mountOptions?.length ? { mountOptions: storageClass.mountOptions } : {}),
       csi: {
         driver,
-        volumeHandle: made.volumeId,
+        volumeHandle: created.volumeId,
         ...(isBlock || !fsType ? {} : { fsType }),
-        ...(Object.keys(made.volumeContext).length > 0 ? { volumeAttributes: made.volumeContext } : {}),
+        ...(Object.keys(created.volumeContext).length > 0 ? { volumeAttributes: created.volumeContext } : {}),
         ...(secrets["controller-publish"] ? { controllerPublishSecretRef: secrets["controller-publish"] } : {}),
         ...(secrets["node-stage"] ? { nodeStageSecretRef: secrets["node-stage"] } : {}),
         ...(secrets["node-publish"] ? { nodePublishSecretRef: secrets["node-publish"] } : {}),
         ...(secrets["controller-expand"] ? { controllerExpandSecretRef: secrets["controller-expand"] } : {}),
         ...(secrets["node-expand"] ? { nodeExpandSecretRef: secrets["node-expand"] } : {}),
       },
-      ...(made.accessibleTopology.length > 0
-        ? { nodeAffinity: { required: { nodeSelectorTerms: made.accessibleTopology.map(term) } } }
+      ...(created.accessibleTopology.length > 0
+        ? { nodeAffinity: { required: { nodeSelectorTerms: created.accessibleTopology.map(term) } } }
         : {}),
     },
   };
 }
 
-/** Whether a volume and its data are to go. */
-export const isOver = ({ metadata, spec, status }: core.PersistentVolume, driver: string): boolean =>
+export const shouldDelete = ({ metadata, spec, status }: core.PersistentVolume, driver: string): boolean =>
   metadata.annotations?.[note.provisionedBy] === driver && status?.phase === "Released" && spec.persistentVolumeReclaimPolicy === "Delete";
 
-/** What deleting a volume takes. */
+/** The Secret for DeleteVolume. */
 export function deletionSecret({ metadata }: core.PersistentVolume): core.SecretReference | undefined {
-  const [name, namespace] = deletion.map((key) => metadata.annotations?.[key]);
+  const [name, namespace] = deletionSecretAnnotations.map((key) => metadata.annotations?.[key]);
   return name && namespace ? { name, namespace } : undefined;
 }
 
-/** The size that a claim asks for and its volume, or its file system, has not. */
-export function growth({ spec, status }: core.PersistentVolumeClaim): string | undefined {
+/** The requested size of a bound PVC, if it exceeds the capacity in its status. */
+export function expandedSize({ spec, status }: core.PersistentVolumeClaim): string | undefined {
   const wanted = spec.resources?.requests?.storage ?? "0";
   return status?.phase === "Bound" && compareQuantity(wanted, status.capacity?.storage ?? "0") > 0 ? wanted : undefined;
 }
 
-/** The finalizer by which an object waits for the driver. */
+/** Keeps a VolumeAttachment until the driver has detached the volume. */
 export const finalizer = (driver: string): string => `external-attacher/${driver.replace(/[^\w-]/g, "-")}`;

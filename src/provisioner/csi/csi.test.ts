@@ -1,4 +1,4 @@
-// The cluster's side of a storage driver, with the controllers that it works with.
+// Runs the CSI controller together with the controller manager.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -69,7 +69,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true });
 });
 
-test("a claim's volume is made, attached, enlarged, taken away and deleted by the driver", async () => {
+test("the driver provisions, attaches, expands, detaches and deletes a PVC's volume", async () => {
   const spec: core.PersistentVolumeClaimSpec = {
     storageClassName: "disk",
     accessModes: ["ReadWriteOnce"],
@@ -125,7 +125,7 @@ test("a claim's volume is made, attached, enlarged, taken away and deleted by th
   ]);
 });
 
-test("what the driver refuses stands in an event of the claim, and is tried again", async () => {
+test("a driver's error is reported in an event on the PVC, and retried", async () => {
   driver.failures.set("CreateVolume", "the shelf is full");
   const spec: core.PersistentVolumeClaimSpec = {
     storageClassName: "disk",
@@ -138,7 +138,7 @@ test("what the driver refuses stands in an event of the claim, and is tried agai
   await until("the event", async () => (await resource(api, coreEvents).list()).items.some((e) => e.message === text));
 });
 
-describe("parameters of a class that say nothing are refused", () => {
+describe("invalid StorageClass parameters are rejected", () => {
   const claim = { metadata: { name: "c", namespace: "n" }, spec: {} };
   const cases: [parameters: Record<string, string>, message: string][] = [
     [{ "csi.storage.k8s.io/colour": "red" }, 'found unknown parameter key "csi.storage.k8s.io/colour"'],

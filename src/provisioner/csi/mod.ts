@@ -1,6 +1,5 @@
-// The cluster's side of a storage driver: makes and deletes its volumes, attaches
-// them to nodes and lets them grow, by the driver's own socket. One program in
-// place of the four that usually stand beside a driver.
+// The CSI controller: provisions, deletes, attaches and expands volumes through a driver's socket. It replaces the
+// usual sidecar containers. core.ts builds the requests.
 import type * as core from "../../api/gen/core/v1.ts";
 import type * as storage from "../../api/gen/storage/v1.ts";
 import { fromValue, toValue } from "../../api/quantity.ts";
@@ -32,14 +31,14 @@ import {
 } from "../../rpc/gen/csi/v1_pb.ts";
 import { type Client, Code, RpcError } from "../../rpc/model/types.ts";
 import {
-  type Asked,
   capabilities,
   createRequest,
   deletionSecret,
+  expandedSize,
   finalizer,
-  growth,
-  isOver,
-  isWanted,
+  type ProvisionOptions,
+  shouldDelete,
+  shouldProvision,
   volumeFor,
   volumeName,
 } from "./core.ts";
@@ -53,7 +52,7 @@ export interface CsiControllerOptions {
 }
 
 const TIMEOUT = 120_000;
-const RETRY = 1000;
+const RETRY_DELAY = 1000;
 
 const message = (error: unknown) =>
   error instanceof RpcError ? `rpc error: code = ${Code[error.code]} desc = ${error.message}` : String((error as Error).message ?? error);
@@ -64,7 +63,7 @@ const ignoreMissing = (error: unknown): undefined => {
 
 export class CsiController implements Component {
   readonly name = "csi-controller";
-  readonly #o: CsiControllerOptions;
+  readonly #options: CsiControllerOptions;
   readonly #log: Logger;
   readonly #informers: InformerFactory;
   readonly #events: EventRecorder;
@@ -76,12 +75,12 @@ export class CsiController implements Component {
   readonly #attachments: Informer<storage.VolumeAttachment>;
   readonly #stop = new AbortController();
   #driver = "";
-  #can = new Set<Can>();
+  #capabilities = new Set<Can>();
   #hasTopology = false;
-  #trouble: string | undefined = "the CSI driver has not responded yet";
+  #notReadyReason: string | undefined = "the CSI driver has not responded yet";
 
   constructor(options: CsiControllerOptions) {
-    this.#o = options;
+    this.#options = options;
     this.#log = options.log ?? logger(this.name);
     this.#informers = new InformerFactory(options.transport, { log: this.#log });
     this.#events = new EventRecorder(options.transport, { component: this.name });
@@ -94,20 +93,20 @@ export class CsiController implements Component {
   }
 
   notReady(): string | undefined {
-    return this.#trouble ?? this.#informers.trouble;
+    return this.#notReadyReason ?? this.#informers.trouble;
   }
 
   /** Resolves at once: the driver may start later, and so may the apiserver. */
   async start(): Promise<void> {
-    const wake = (kind: string, of: Informer<never>) => {
+    const watch = (kind: string, of: Informer<never>) => {
       const add = (object: Parameters<typeof keyOf>[0]) => this.#queue.add(`${kind} ${keyOf(object)}`);
       of.on({ add, update: (_, after) => add(after) });
     };
-    wake("claim", this.#claims as never);
-    wake("volume", this.#volumes as never);
-    wake("attachment", this.#attachments as never);
+    watch("claim", this.#claims as never);
+    watch("volume", this.#volumes as never);
+    watch("attachment", this.#attachments as never);
     this.#informers.start();
-    void Promise.all([this.#greet(), this.#informers.synced()]).then(() => this.#stop.signal.aborted || this.#queue.start());
+    void Promise.all([this.#probeDriver(), this.#informers.synced()]).then(() => this.#stop.signal.aborted || this.#queue.start());
   }
 
   async stop(): Promise<void> {
@@ -116,26 +115,26 @@ export class CsiController implements Component {
     await Promise.all([this.#informers.stop(), this.#events.stop(), this.#channel.close()]);
   }
 
-  async #greet(): Promise<void> {
+  async #probeDriver(): Promise<void> {
     const identity = createClient(Identity, this.#channel);
     while (!this.#stop.signal.aborted) {
       try {
-        const [info, plugin, { capabilities: able }] = await Promise.all([
+        const [info, plugin, { capabilities: supported }] = await Promise.all([
           identity.getPluginInfo({}, { timeout: TIMEOUT }),
           identity.getPluginCapabilities({}, { timeout: TIMEOUT }),
           this.#controller.controllerGetCapabilities({}, { timeout: TIMEOUT }),
         ]);
         this.#driver = info.name;
-        this.#can = new Set(able.map((c) => (c.type.case === "rpc" ? c.type.value.type : Can.UNKNOWN)));
+        this.#capabilities = new Set(supported.map((c) => (c.type.case === "rpc" ? c.type.value.type : Can.UNKNOWN)));
         this.#hasTopology = plugin.capabilities.some(
           ({ type }) => type.case === "service" && type.value.type === ServiceType.VOLUME_ACCESSIBILITY_CONSTRAINTS,
         );
-        this.#trouble = undefined;
+        this.#notReadyReason = undefined;
         this.#log.info("Connected to CSI driver", { driver: info.name, version: info.vendorVersion });
         return;
       } catch (error) {
-        this.#trouble = `the CSI driver at ${this.#o.endpoint} is not responding: ${message(error)}`;
-        await new Promise((resolve) => setTimeout(resolve, RETRY));
+        this.#notReadyReason = `the CSI driver at ${this.#options.endpoint} is not responding: ${message(error)}`;
+        await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY));
       }
     }
   }
@@ -147,126 +146,133 @@ export class CsiController implements Component {
       if (attachment?.spec.attacher === this.#driver) await this.#attach(attachment);
     } else if (kind === "volume") {
       const volume = this.#volumes.lister.get(name);
-      if (volume && isOver(volume, this.#driver)) await this.#delete(volume);
+      if (volume && shouldDelete(volume, this.#driver)) await this.#delete(volume);
     } else {
       const claim = this.#claims.lister.get(name);
       if (!claim) return;
-      if (claim.spec.volumeName) await this.#grow(claim);
-      else if (this.#can.has(Can.CREATE_DELETE_VOLUME)) await this.#provision(claim);
+      if (claim.spec.volumeName) await this.#expand(claim);
+      else if (this.#capabilities.has(Can.CREATE_DELETE_VOLUME)) await this.#provision(claim);
     }
   }
 
-  #tell(claim: core.PersistentVolumeClaim, type: EventType, reason: string, text: string): void {
+  #recordEvent(claim: core.PersistentVolumeClaim, type: EventType, reason: string, text: string): void {
     this.#events.event(referenceTo(claim, persistentVolumeClaims), type, reason, text);
   }
 
   async #secret(ref: core.SecretReference | undefined): Promise<Record<string, string>> {
     if (!ref?.name) return {};
-    const { data = {} } = await this.#o.transport.get<core.Secret>({ ...secrets, namespace: ref.namespace, name: ref.name });
+    const { data = {} } = await this.#options.transport.get<core.Secret>({ ...secrets, namespace: ref.namespace, name: ref.name });
     return Object.fromEntries(Object.entries(data).map(([key, value]) => [key, Buffer.from(value, "base64").toString("utf8")]));
   }
 
-  /** The labels by which the driver tells where a node is. */
+  /** The node's values for the driver's topology keys. */
   async #topologyOf(node: string): Promise<Record<string, string>> {
     const [{ spec }, { metadata }] = await Promise.all([
-      this.#o.transport.get<storage.CSINode>({ ...csiNodes, name: node }),
-      this.#o.transport.get<core.Node>({ ...nodes, name: node }),
+      this.#options.transport.get<storage.CSINode>({ ...csiNodes, name: node }),
+      this.#options.transport.get<core.Node>({ ...nodes, name: node }),
     ]);
     const keys = spec.drivers?.find((d) => d.name === this.#driver)?.topologyKeys ?? [];
     return Object.fromEntries(keys.map((key) => [key, metadata.labels?.[key] ?? ""]));
   }
 
   async #provision(claim: core.PersistentVolumeClaim): Promise<void> {
-    const { transport } = this.#o;
-    if (!isWanted(claim, this.#driver)) return;
+    const { transport } = this.#options;
+    if (!shouldProvision(claim, this.#driver)) return;
     const className = storageClassOf(claim);
     const storageClass = await transport.get<storage.StorageClass>({ ...storageClasses, name: className });
-    if (!isWanted(claim, this.#driver, storageClass)) return;
+    if (!shouldProvision(claim, this.#driver, storageClass)) return;
     const node = claim.metadata.annotations?.[volumeAnnotations.selectedNode];
-    this.#tell(claim, "Normal", "Provisioning", `External provisioner is provisioning volume for claim ${JSON.stringify(keyOf(claim))}`);
+    this.#recordEvent(
+      claim,
+      "Normal",
+      "Provisioning",
+      `External provisioner is provisioning volume for claim ${JSON.stringify(keyOf(claim))}`,
+    );
     try {
       if (claim.spec.selector) throw new Error("claim Selector is not supported");
       if (claim.spec.dataSource || claim.spec.dataSourceRef) throw new Error("data sources are not supported");
       if (claim.spec.volumeAttributesClassName) throw new Error("a VolumeAttributesClass needs the driver's own provisioner and resizer");
       const parameters = parametersOf(storageClass.parameters ?? {}, claim, volumeName(claim));
-      const asked: Asked = {
+      const options: ProvisionOptions = {
         claim,
         storageClass,
         parameters,
         secrets: await this.#secret(parameters.secrets.provisioner),
         ...(this.#hasTopology && node ? { topology: await this.#topologyOf(node) } : {}),
       };
-      const { volume } = await this.#controller.createVolume(createRequest(asked), { timeout: TIMEOUT });
+      const { volume } = await this.#controller.createVolume(createRequest(options), { timeout: TIMEOUT });
       if (!volume?.volumeId) throw new Error("the CSI driver returned no volume");
-      await transport.create(persistentVolumes, volumeFor(this.#driver, asked, volume)).catch((error: unknown) => {
+      await transport.create(persistentVolumes, volumeFor(this.#driver, options, volume)).catch((error: unknown) => {
         if (!isAlreadyExists(error)) throw error;
       });
     } catch (error) {
       const text = `failed to provision volume with StorageClass ${JSON.stringify(className)}: ${message(error)}`;
-      this.#tell(claim, "Warning", "ProvisioningFailed", text);
+      this.#recordEvent(claim, "Warning", "ProvisioningFailed", text);
       throw error;
     }
-    this.#tell(claim, "Normal", "ProvisioningSucceeded", `Successfully provisioned volume ${volumeName(claim)}`);
+    this.#recordEvent(claim, "Normal", "ProvisioningSucceeded", `Successfully provisioned volume ${volumeName(claim)}`);
   }
 
   async #delete(volume: core.PersistentVolume): Promise<void> {
-    const { transport } = this.#o;
+    const { transport } = this.#options;
     const name = volume.metadata.name!;
-    const now = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
-    if (!now || now.metadata.uid !== volume.metadata.uid || !isOver(now, this.#driver)) return;
+    const live = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name }).catch(ignoreMissing);
+    if (!live || live.metadata.uid !== volume.metadata.uid || !shouldDelete(live, this.#driver)) return;
     const on = this.#attachments.lister.list().find((a) => a.spec.source.persistentVolumeName === name);
     if (on) throw new Error(`persistentvolume ${name} is still attached to node ${on.spec.nodeName}`);
     try {
-      const request = { volumeId: now.spec.csi!.volumeHandle, secrets: await this.#secret(deletionSecret(now)) };
+      const request = { volumeId: live.spec.csi!.volumeHandle, secrets: await this.#secret(deletionSecret(live)) };
       await this.#controller.deleteVolume(request, { timeout: TIMEOUT });
     } catch (error) {
-      this.#events.event(referenceTo(now, persistentVolumes), "Warning", "VolumeFailedDelete", message(error));
+      this.#events.event(referenceTo(live, persistentVolumes), "Warning", "VolumeFailedDelete", message(error));
       throw error;
     }
-    await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: now.metadata.uid } }).catch(ignoreMissing);
+    await transport.delete({ ...persistentVolumes, name }, { preconditions: { uid: live.metadata.uid } }).catch(ignoreMissing);
   }
 
   async #attach(seen: storage.VolumeAttachment): Promise<void> {
     const target = { ...volumeAttachments, name: seen.metadata.name! };
-    const { transport } = this.#o;
+    const { transport } = this.#options;
     const attachment = await transport.get<storage.VolumeAttachment>(target).catch(ignoreMissing);
     if (!attachment) return;
     const { metadata, spec, status } = attachment;
     const held = finalizer(this.#driver);
     const others = (metadata.finalizers ?? []).filter((f) => f !== held);
     const isHeld = metadata.finalizers?.includes(held) ?? false;
-    const isLeaving = metadata.deletionTimestamp !== undefined;
-    if (isLeaving ? !isHeld : status?.attached) return;
-    const tell = (change: Partial<storage.VolumeAttachmentStatus>) =>
+    const isDeleting = metadata.deletionTimestamp !== undefined;
+    if (isDeleting ? !isHeld : status?.attached) return;
+    const patchStatus = (change: Partial<storage.VolumeAttachmentStatus>) =>
       transport.patch({ ...target, subresource: "status" }, "merge", { status: { attached: status?.attached ?? false, ...change } });
-    const hold = (finalizers: string[]) =>
+    const setFinalizers = (finalizers: string[]) =>
       transport.patch(target, "merge", { metadata: { finalizers, resourceVersion: metadata.resourceVersion } });
-    const what = isLeaving ? "detachError" : "attachError";
+    const what = isDeleting ? "detachError" : "attachError";
     try {
       const volume = await transport
         .get<core.PersistentVolume>({ ...persistentVolumes, name: spec.source.persistentVolumeName! })
-        .catch((error: unknown) => (isLeaving ? ignoreMissing(error) : Promise.reject(error)));
-      // Nothing tells any more what it was.
-      if (!volume) return void (await hold(others));
-      if (!isLeaving && !isHeld) await hold([...others, held]);
-      const context = this.#can.has(Can.PUBLISH_UNPUBLISH_VOLUME) ? await this.#move(volume, spec.nodeName, isLeaving) : {};
-      if (isLeaving) await hold(others);
-      else await tell({ attached: true, attachmentMetadata: context, attachError: null as never });
+        .catch((error: unknown) => (isDeleting ? ignoreMissing(error) : Promise.reject(error)));
+      // Without the PV, the volume handle to detach is unknown.
+      if (!volume) return void (await setFinalizers(others));
+      if (!isDeleting && !isHeld) await setFinalizers([...others, held]);
+      const context = this.#capabilities.has(Can.PUBLISH_UNPUBLISH_VOLUME)
+        ? await this.#publishOrUnpublish(volume, spec.nodeName, isDeleting)
+        : {};
+      if (isDeleting) await setFinalizers(others);
+      else await patchStatus({ attached: true, attachmentMetadata: context, attachError: null as never });
     } catch (error) {
       const errorCode = error instanceof RpcError ? error.code : null;
-      await tell({ [what]: { message: message(error), errorCode, time: timestamp(Date.now()) } }).catch(ignoreMissing);
+      await patchStatus({ [what]: { message: message(error), errorCode, time: timestamp(Date.now()) } }).catch(ignoreMissing);
       throw error;
     }
   }
 
-  /** Attaches a volume to a node, or takes it away from there. Returns what the node has to know. */
-  async #move({ spec }: core.PersistentVolume, node: string, away: boolean): Promise<Record<string, string>> {
+  /** Calls ControllerPublishVolume or ControllerUnpublishVolume. Returns the publish context. */
+  async #publishOrUnpublish({ spec }: core.PersistentVolume, node: string, detach: boolean): Promise<Record<string, string>> {
     const csi = spec.csi!;
-    const { spec: known } = await this.#o.transport.get<storage.CSINode>({ ...csiNodes, name: node });
+    const { spec: known } = await this.#options.transport.get<storage.CSINode>({ ...csiNodes, name: node });
     const nodeId = known.drivers?.find((d) => d.name === this.#driver)?.nodeID;
     if (!nodeId) throw new Error(`CSINode ${node} does not contain driver ${this.#driver}`);
     const request = { volumeId: csi.volumeHandle, nodeId, secrets: await this.#secret(csi.controllerPublishSecretRef) };
-    if (away) {
+    if (detach) {
       await this.#controller.controllerUnpublishVolume(request, { timeout: TIMEOUT });
       return {};
     }
@@ -278,18 +284,22 @@ export class CsiController implements Component {
     return publishContext;
   }
 
-  async #grow(claim: core.PersistentVolumeClaim): Promise<void> {
-    const wanted = growth(claim);
+  async #expand(claim: core.PersistentVolumeClaim): Promise<void> {
+    const wanted = expandedSize(claim);
     const name = claim.spec.volumeName!;
-    if (wanted === undefined || this.#volumes.lister.get(name)?.spec.csi?.driver !== this.#driver || !this.#can.has(Can.EXPAND_VOLUME))
+    if (
+      wanted === undefined ||
+      this.#volumes.lister.get(name)?.spec.csi?.driver !== this.#driver ||
+      !this.#capabilities.has(Can.EXPAND_VOLUME)
+    )
       return;
-    const { transport } = this.#o;
-    // The cache may be behind what was done a moment ago.
+    const { transport } = this.#options;
+    // The cache may not show an expansion that has just finished.
     const volume = await transport.get<core.PersistentVolume>({ ...persistentVolumes, name });
     const csi = volume.spec.csi!;
-    // The rest is the node's.
+    // The kubelet does the rest.
     if (toValue(volume.spec.capacity?.storage ?? "0") >= toValue(wanted)) return;
-    this.#tell(claim, "Normal", "Resizing", `External resizer is resizing volume ${volume.metadata.name}`);
+    this.#recordEvent(claim, "Normal", "Resizing", `External resizer is resizing volume ${volume.metadata.name}`);
     const target = { ...persistentVolumeClaims, namespace: claim.metadata.namespace, name: claim.metadata.name!, subresource: "status" };
     try {
       const answer = await this.#controller.controllerExpandVolume(
@@ -307,14 +317,14 @@ export class CsiController implements Component {
         const others = (claim.status?.conditions ?? []).filter((c) => c.type !== condition.type);
         await transport.patch(target, "merge", { status: { conditions: [...others, condition] } });
       }
-      // Last, for by this the node knows that it is its turn.
+      // Update the PV last, because that triggers the kubelet's expansion.
       await transport.patch({ ...persistentVolumes, name: volume.metadata.name! }, "merge", { spec: { capacity: { storage: size } } });
       if (answer.nodeExpansionRequired)
-        return this.#tell(claim, "Normal", "FileSystemResizeRequired", "Require file system resize of volume on node");
+        return this.#recordEvent(claim, "Normal", "FileSystemResizeRequired", "Require file system resize of volume on node");
       await transport.patch(target, "merge", { status: { capacity: { storage: size } } });
-      this.#tell(claim, "Normal", "VolumeResizeSuccessful", "Resize volume succeeded");
+      this.#recordEvent(claim, "Normal", "VolumeResizeSuccessful", "Resize volume succeeded");
     } catch (error) {
-      this.#tell(claim, "Warning", "VolumeResizeFailed", `resize volume ${volume.metadata.name} failed: ${message(error)}`);
+      this.#recordEvent(claim, "Warning", "VolumeResizeFailed", `resize volume ${volume.metadata.name} failed: ${message(error)}`);
       throw error;
     }
   }

@@ -35,7 +35,7 @@ test.each<[expression: string, values: unknown[] | undefined]>([
   expect(query(expression)(node)).toEqual(values);
 });
 
-test("what it does not understand is refused at once", () => {
+test("an unsupported expression is rejected when it is compiled", () => {
   expect(() => query(".a | reduce .[] as $x (0; . + $x)")).toThrow("reduce is not supported");
   expect(() => query(".a | frobnicate")).toThrow("function not defined: frobnicate/0");
   expect(() => query(".a[")).toThrow("unexpected");

@@ -1,6 +1,5 @@
-// Reads the part of jq that selects and computes values: paths, pipes, operators,
-// conditions, objects and functions. What defines or loops (def, reduce, foreach,
-// variables) is refused by name.
+// Parses a subset of jq: paths, pipes, operators, conditionals, objects and function calls. def, reduce, foreach and
+// variables are rejected.
 
 export type Expr =
   | { type: "self" }
@@ -22,9 +21,9 @@ const self: Expr = { type: "self" };
 const TOKEN =
   /\s*(?:#[^\n]*\s*)*(\.\.|\.?[A-Za-z_]\w*|\.|[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?|"|==|!=|<=|>=|\/\/|[-+*/%<>|,;:()[\]{}?$@]|$)/y;
 
-/** Operators from the loosest on; `|` and `,` stand before them. */
+/** Operators by increasing precedence. `|` and `,` bind less tightly than all of them. */
 const levels: readonly (readonly string[])[] = [["//"], ["or"], ["and"], ["==", "!=", "<", "<=", ">", ">="], ["+", "-"], ["*", "/", "%"]];
-const refused = new Set(["def", "reduce", "foreach", "as", "label", "import", "include", "try", "catch"]);
+const unsupportedKeywords = new Set(["def", "reduce", "foreach", "as", "label", "import", "include", "try", "catch"]);
 
 class Parser {
   readonly #source: string;
@@ -53,16 +52,16 @@ class Parser {
   #is(token: string): boolean {
     return this.#token === token;
   }
-  #take(token: string): boolean {
+  #accept(token: string): boolean {
     if (!this.#is(token)) return false;
     this.#next();
     return true;
   }
-  #need(token: string): void {
-    if (!this.#take(token)) this.#fail(`expected ${JSON.stringify(token)}, not ${JSON.stringify(this.#token || "the end")}`);
+  #expect(token: string): void {
+    if (!this.#accept(token)) this.#fail(`expected ${JSON.stringify(token)}, not ${JSON.stringify(this.#token || "the end")}`);
   }
 
-  whole(): Expr {
+  parse(): Expr {
     const expr = this.#pipe();
     if (this.#token !== "") this.#fail(`unexpected ${JSON.stringify(this.#token)}`);
     return expr;
@@ -70,22 +69,22 @@ class Parser {
 
   #pipe(): Expr {
     const left = this.#comma();
-    return this.#take("|") ? { type: "binary", operator: "|", left, right: this.#pipe() } : left;
+    return this.#accept("|") ? { type: "binary", operator: "|", left, right: this.#pipe() } : left;
   }
 
   #comma(): Expr {
     let left = this.#operators(0);
-    while (this.#take(",")) left = { type: "binary", operator: ",", left, right: this.#operators(0) };
+    while (this.#accept(",")) left = { type: "binary", operator: ",", left, right: this.#operators(0) };
     return left;
   }
 
   #operators(level: number): Expr {
-    const mine = levels[level];
-    if (!mine) return this.#unary();
+    const operators = levels[level];
+    if (!operators) return this.#unary();
     let left = this.#operators(level + 1);
-    while (mine.includes(this.#token)) {
+    while (operators.includes(this.#token)) {
       const operator = this.#next();
-      // `//` reads from the right: a // b // c.
+      // `//` is right-associative.
       const right = this.#operators(operator === "//" ? level : level + 1);
       left = { type: "binary", operator, left, right };
     }
@@ -93,30 +92,30 @@ class Parser {
   }
 
   #unary(): Expr {
-    return this.#take("-") ? { type: "minus", of: this.#unary() } : this.#postfix(this.#term());
+    return this.#accept("-") ? { type: "minus", of: this.#unary() } : this.#postfix(this.#term());
   }
 
   #postfix(of: Expr): Expr {
     for (;;) {
       if (/^\.[A-Za-z_]/.test(this.#token)) of = { type: "field", of, key: { type: "value", value: this.#next().slice(1) } };
-      else if (this.#take("?")) of = { type: "try", of };
+      else if (this.#accept("?")) of = { type: "try", of };
       else if (this.#token === ".") {
         this.#next();
         if (this.#is('"')) of = { type: "field", of, key: this.#text() };
         else if (!this.#is("[")) this.#fail("expected a field after the dot");
-      } else if (this.#take("[")) of = this.#index(of);
+      } else if (this.#accept("[")) of = this.#index(of);
       else return of;
     }
   }
 
-  /** After "[". */
+  /** Parses what follows "[". */
   #index(of: Expr): Expr {
-    if (this.#take("]")) return { type: "each", of };
+    if (this.#accept("]")) return { type: "each", of };
     const from = this.#token === ":" ? undefined : this.#pipe();
-    if (this.#take("]")) return { type: "field", of, key: from! };
-    this.#need(":");
+    if (this.#accept("]")) return { type: "field", of, key: from! };
+    this.#expect(":");
     const to = this.#token === "]" ? undefined : this.#pipe();
-    this.#need("]");
+    this.#expect("]");
     return { type: "slice", of, ...(from ? { from } : {}), ...(to ? { to } : {}) };
   }
 
@@ -129,65 +128,65 @@ class Parser {
       return this.#token === '"' ? { type: "field", of: self, key: this.#text() } : self;
     }
     if (/^[0-9]/.test(token)) return { type: "value", value: Number(this.#next()) };
-    if (this.#take("..")) return { type: "all" };
-    if (this.#take("(")) {
+    if (this.#accept("..")) return { type: "all" };
+    if (this.#accept("(")) {
       const inner = this.#pipe();
-      this.#need(")");
+      this.#expect(")");
       return inner;
     }
-    if (this.#take("[")) {
-      if (this.#take("]")) return { type: "list" };
+    if (this.#accept("[")) {
+      if (this.#accept("]")) return { type: "list" };
       const of = this.#pipe();
-      this.#need("]");
+      this.#expect("]");
       return { type: "list", of };
     }
-    if (this.#take("{")) return this.#object();
+    if (this.#accept("{")) return this.#object();
     if (/^[A-Za-z_]/.test(token)) return this.#word(this.#next());
     if (token === "$" || token === "@") this.#fail(`${token}… is not supported`);
     return this.#fail(`unexpected ${JSON.stringify(token || "end")}`);
   }
 
   #word(name: string): Expr {
-    if (refused.has(name)) this.#fail(`${name} is not supported`);
+    if (unsupportedKeywords.has(name)) this.#fail(`${name} is not supported`);
     const constants: Record<string, unknown> = { true: true, false: false, null: null };
     if (Object.hasOwn(constants, name)) return { type: "value", value: constants[name] };
     if (name === "if") return this.#condition();
     const args: Expr[] = [];
-    if (this.#take("(")) {
+    if (this.#accept("(")) {
       do args.push(this.#pipe());
-      while (this.#take(";"));
-      this.#need(")");
+      while (this.#accept(";"));
+      this.#expect(")");
     }
     return { type: "call", name, args };
   }
 
   #condition(): Expr {
     const condition = this.#pipe();
-    this.#need("then");
+    this.#expect("then");
     const met = this.#pipe();
-    if (this.#take("elif")) return { type: "if", condition, met, otherwise: this.#condition() };
-    const otherwise = this.#take("else") ? this.#pipe() : self;
-    this.#need("end");
+    if (this.#accept("elif")) return { type: "if", condition, met, otherwise: this.#condition() };
+    const otherwise = this.#accept("else") ? this.#pipe() : self;
+    this.#expect("end");
     return { type: "if", condition, met, otherwise };
   }
 
   #object(): Expr {
     const entries: [Expr, Expr][] = [];
-    while (!this.#take("}")) {
+    while (!this.#accept("}")) {
       let key: Expr;
       if (this.#token === '"') key = this.#text();
-      else if (this.#take("(")) {
+      else if (this.#accept("(")) {
         key = this.#pipe();
-        this.#need(")");
+        this.#expect(")");
       } else if (/^[A-Za-z_]/.test(this.#token)) key = { type: "value", value: this.#next() };
       else this.#fail(`unexpected ${JSON.stringify(this.#token || "end")} as a key`);
-      entries.push([key, this.#take(":") ? this.#operators(0) : { type: "field", of: self, key }]);
-      if (this.#token !== "}") this.#need(",");
+      entries.push([key, this.#accept(":") ? this.#operators(0) : { type: "field", of: self, key }]);
+      if (this.#token !== "}") this.#expect(",");
     }
     return { type: "object", entries };
   }
 
-  /** Text with \\(expressions) in it; the opening quote is the token. */
+  /** Parses an interpolated string. The current token is its opening quote. */
   #text(): Expr {
     const parts: (string | Expr)[] = [];
     let raw = "";
@@ -211,5 +210,5 @@ class Parser {
   }
 }
 
-/** @throws {Error} for what is no expression, or one that is not supported */
-export const parse = (source: string): Expr => new Parser(source).whole();
+/** @throws {Error} if the expression is invalid or unsupported */
+export const parse = (source: string): Expr => new Parser(source).parse();

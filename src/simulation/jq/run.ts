@@ -36,15 +36,15 @@ function at(value: unknown, key: unknown): unknown {
 const each = (value: unknown): unknown[] =>
   Array.isArray(value) ? value : isDict(value) ? Object.values(value) : fail(`Cannot iterate over ${typeOf(value)}`);
 
-function* everything(value: unknown): Generator<unknown> {
+function* recurse(value: unknown): Generator<unknown> {
   yield value;
-  if (typeof value === "object" && value !== null) for (const inner of Object.values(value)) yield* everything(inner);
+  if (typeof value === "object" && value !== null) for (const inner of Object.values(value)) yield* recurse(inner);
 }
 
-function holds(all: unknown, part: unknown): boolean {
+function contains(all: unknown, part: unknown): boolean {
   if (typeof all === "string" && typeof part === "string") return all.includes(part);
-  if (Array.isArray(all) && Array.isArray(part)) return part.every((p) => all.some((a) => holds(a, p)));
-  if (isDict(all) && isDict(part)) return Object.entries(part).every(([key, p]) => Object.hasOwn(all, key) && holds(all[key], p));
+  if (Array.isArray(all) && Array.isArray(part)) return part.every((p) => all.some((a) => contains(a, p)));
+  if (isDict(all) && isDict(part)) return Object.entries(part).every(([key, p]) => Object.hasOwn(all, key) && contains(all[key], p));
   return deepEqual(all, part);
 }
 
@@ -127,8 +127,8 @@ const functions: Readonly<Record<string, Call>> = {
   },
   "map/1": (v, [of]) => [each(v).flatMap((x) => [...of!(x)])],
   "has/1": using((v, key) => (Array.isArray(v) ? (key as number) < v.length : Object.hasOwn(v as Dict, key as string))),
-  "contains/1": using(holds),
-  "inside/1": using((v, all) => holds(all, v)),
+  "contains/1": using(contains),
+  "inside/1": using((v, all) => contains(all, v)),
   "startswith/1": using((v, s) => string(v).startsWith(string(s))),
   "endswith/1": using((v, s) => string(v).endsWith(string(s))),
   "ltrimstr/1": using((v, s) => (text(v).startsWith(text(s)) ? string(v).slice(string(s).length) : v)),
@@ -143,65 +143,65 @@ const functions: Readonly<Record<string, Call>> = {
   "index/1": using((v, s) => (string(v).includes(string(s)) ? string(v).indexOf(string(s)) : null)),
 };
 
-function compiled(e: Expr): Filter {
+function compile(e: Expr): Filter {
   switch (e.type) {
     case "self":
       return (input) => [input];
     case "all":
-      return everything;
+      return recurse;
     case "value":
       return () => [e.value];
     case "text": {
-      const parts = e.parts.map((p) => (typeof p === "string" ? p : compiled(p)));
+      const parts = e.parts.map((p) => (typeof p === "string" ? p : compile(p)));
       return (input) => [parts.map((p) => (typeof p === "string" ? p : text([...p(input)][0]))).join("")];
     }
     case "field": {
-      const [of, key] = [compiled(e.of), compiled(e.key)];
+      const [of, key] = [compile(e.of), compile(e.key)];
       return function* (input) {
         for (const value of of(input)) for (const k of key(input)) yield at(value, k);
       };
     }
     case "slice": {
-      const [of, from, to] = [compiled(e.of), e.from && compiled(e.from), e.to && compiled(e.to)];
+      const [of, from, to] = [compile(e.of), e.from && compile(e.from), e.to && compile(e.to)];
       return function* (input) {
         const [start, end] = [from && [...from(input)][0], to && [...to(input)][0]] as [number?, number?];
         for (const value of of(input)) yield value === null ? null : (value as string).slice(start ?? 0, end ?? undefined);
       };
     }
     case "each": {
-      const of = compiled(e.of);
+      const of = compile(e.of);
       return function* (input) {
         for (const value of of(input)) yield* each(value);
       };
     }
     case "try": {
-      const of = compiled(e.of);
+      const of = compile(e.of);
       return function* (input) {
         try {
           yield* of(input);
         } catch {
-          // That is what `?` asks for.
+          // `?` suppresses errors.
         }
       };
     }
     case "minus": {
-      const of = compiled(e.of);
+      const of = compile(e.of);
       return function* (input) {
         for (const value of of(input)) yield numbers(0, value, (a, b) => a - b);
       };
     }
     case "binary":
-      return binary(e.operator, compiled(e.left), compiled(e.right));
+      return binary(e.operator, compile(e.left), compile(e.right));
     case "list": {
-      const of = e.of && compiled(e.of);
+      const of = e.of && compile(e.of);
       return (input) => [of ? [...of(input)] : []];
     }
     case "object": {
-      const entries = e.entries.map(([key, value]) => [compiled(key), compiled(value)] as const);
+      const entries = e.entries.map(([key, value]) => [compile(key), compile(value)] as const);
       return (input) => [Object.fromEntries(entries.map(([key, value]) => [string([...key(input)][0]), [...value(input)][0] ?? null]))];
     }
     case "if": {
-      const [condition, met, otherwise] = [compiled(e.condition), compiled(e.met), compiled(e.otherwise)];
+      const [condition, met, otherwise] = [compile(e.condition), compile(e.met), compile(e.otherwise)];
       return function* (input) {
         for (const value of condition(input)) yield* isTrue(value) ? met(input) : otherwise(input);
       };
@@ -209,7 +209,7 @@ function compiled(e: Expr): Filter {
     case "call": {
       const name = `${e.name}/${e.args.length}`;
       const call = Object.hasOwn(functions, name) ? functions[name]! : fail(`function not defined: ${name}`);
-      const args = e.args.map(compiled);
+      const args = e.args.map(compile);
       return (input) => call(input, args);
     }
   }
@@ -235,7 +235,7 @@ function binary(operator: string, left: Filter, right: Filter): Filter {
           yield value;
         }
       } catch (error) {
-        // What fails has no value either.
+        // An error on the left counts as no value.
         if (found) throw error;
       }
       if (!found) yield* right(input);
@@ -253,12 +253,11 @@ function binary(operator: string, left: Filter, right: Filter): Filter {
 }
 
 /**
- * The values that an expression gives for an object, without nulls; undefined where it fails, as on an object
- * that lacks what it iterates over.
- * @throws {Error} at once for an expression that can't be understood
+ * Compiles an expression. The result returns its non-null outputs, or undefined on a runtime error.
+ * @throws {Error} if the expression is invalid or unsupported
  */
 export function query(source: string): (input: unknown) => unknown[] | undefined {
-  const filter = compiled(parse(source));
+  const filter = compile(parse(source));
   return (input) => {
     try {
       return [...filter(input)].filter((value) => value !== null && value !== undefined);

@@ -1,4 +1,4 @@
-// Makes rules of KWOK's Stage objects.
+// Compiles KWOK's Stage objects into rules.
 import { type Compiled, compileExpression, fromPlain, Meter, types } from "../../api/cel/mod.ts";
 import { fieldAt, type KubeObject } from "../../api/object.ts";
 import { duration } from "../../api/options/option.ts";
@@ -6,13 +6,13 @@ import { query } from "../jq/run.ts";
 import type { Functions } from "../template/functions.ts";
 import { template } from "../template/run.ts";
 import { quoted, templateFunctions } from "./functions.ts";
-import type { Rule, Step, Surroundings } from "./rule.ts";
+import type { Rule, StageContext, Step } from "./rule.ts";
 import type { ExpressionFrom, MatchExpression, Stage, StageFinalizers, StagePatch, StageStep } from "./types.ts";
 import { yaml } from "./yaml.ts";
 
 type Test = (object: KubeObject) => boolean;
 
-/** Units that one expression may spend. */
+/** The CEL cost limit of one expression. */
 const CEL_LIMIT = 1_000_000;
 
 function cel(source: string): (object: KubeObject) => unknown {
@@ -28,7 +28,7 @@ function expression({ cel: byCel, jq, key = jq?.key, operator = jq?.operator, va
       try {
         return run(object) === true;
       } catch {
-        // An object without what it asks for does not match.
+        // An object that lacks a referenced field does not match.
         return false;
       }
     };
@@ -64,7 +64,7 @@ function valueFrom(from: ExpressionFrom | undefined): ((object: KubeObject) => u
 
 const time = duration(0, "");
 
-/** Milliseconds: until a time, or of a duration. */
+/** Compiles a delay. The expression may yield a timestamp or a duration. */
 function milliseconds(
   fixed: number | undefined,
   from: ExpressionFrom | undefined,
@@ -78,7 +78,7 @@ function milliseconds(
     try {
       return time.parse(given);
     } catch {
-      // As KWOK has it: what can't be read counts as not said.
+      // As in KWOK, an invalid value is ignored.
       return fixed;
     }
   };
@@ -92,65 +92,65 @@ function finalizers({ add = [], remove = [], empty }: StageFinalizers): (present
   };
 }
 
-const hows = { "": undefined, json: "json", merge: "merge", strategic: "strategic", apply: "apply" } as const;
+const patchTypes = { "": undefined, json: "json", merge: "merge", strategic: "strategic", apply: "apply" } as const;
 
-type Make = (object: KubeObject, around: Surroundings) => Step[];
+type StepBuilder = (object: KubeObject, context: StageContext) => Step[];
 
-/** Reads what a template prints. */
-function filled(
+/** Compiles a template whose output is YAML. */
+function compileTemplate(
   text: string,
-  functions: (around: Surroundings, object: KubeObject) => Functions,
-): (o: KubeObject, a: Surroundings) => unknown {
-  let around!: Surroundings;
+  functions: (context: StageContext, object: KubeObject) => Functions,
+): (o: KubeObject, a: StageContext) => unknown {
+  let context!: StageContext;
   let object!: KubeObject;
-  // Functions are known by name when the template is read, and ask about the object at hand.
+  // The parser needs the functions' names now, but they are bound to an object only when the template runs.
   const names = Object.keys(functions({ now: "", nodeIp: () => undefined, podIp: () => undefined }, { metadata: {} }));
-  const late = Object.fromEntries(names.map((name) => [name, (...args: never[]) => functions(around, object)[name]!(...args)]));
-  const fill = template(text.trim(), late);
+  const late = Object.fromEntries(names.map((name) => [name, (...args: never[]) => functions(context, object)[name]!(...args)]));
+  const render = template(text.trim(), late);
   return (o, a) => {
-    [object, around] = [o, a];
-    return yaml().decodeYaml(fill(o)).value;
+    [object, context] = [o, a];
+    return yaml().decodeYaml(render(o)).value;
   };
 }
 
-function patch({ subresource, root, template: text = "", type = "", impersonation }: StagePatch, builtInKind: boolean): Make {
+function patch({ subresource, root, template: text = "", type = "", impersonation }: StagePatch, builtInKind: boolean): StepBuilder {
   if (impersonation) throw new Error("impersonation is not supported: all writes are the simulation's own");
-  if (!Object.hasOwn(hows, type) || type === "apply") throw new Error(`unknown patch type ${type}`);
-  const how = hows[type as keyof typeof hows] ?? (builtInKind ? "strategic" : "merge");
-  const fill = filled(text, templateFunctions);
-  return (object, around) => {
-    let body = fill(object, around);
+  if (!Object.hasOwn(patchTypes, type) || type === "apply") throw new Error(`unknown patch type ${type}`);
+  const patchType = patchTypes[type as keyof typeof patchTypes] ?? (builtInKind ? "strategic" : "merge");
+  const render = compileTemplate(text, templateFunctions);
+  return (object, context) => {
+    let body = render(object, context);
     if (body === null || body === undefined) return [];
-    if (root && how === "json") body = (body as { path: string }[]).map((op) => ({ ...op, path: `/${root}${op.path}` }));
+    if (root && patchType === "json") body = (body as { path: string }[]).map((op) => ({ ...op, path: `/${root}${op.path}` }));
     else if (root) body = { [root]: body };
-    return [{ type: "patch", how, body, ...(subresource ? { subresource } : {}) }];
+    return [{ type: "patch", patchType, body, ...(subresource ? { subresource } : {}) }];
   };
 }
 
-function step(s: StageStep, builtInKind: boolean): Make[] {
-  const made: Make[] = [];
+function step(s: StageStep, builtInKind: boolean): StepBuilder[] {
+  const builders: StepBuilder[] = [];
   const { event, finalizers: wanted, apply } = s;
-  if (event) made.push(() => [{ type: "event", event }]);
+  if (event) builders.push(() => [{ type: "event", event }]);
   if (wanted) {
     const next = finalizers(wanted);
-    made.push(() => [{ type: "finalizers", next }]);
+    builders.push(() => [{ type: "finalizers", next }]);
   }
-  if (s.delete) made.push(() => [{ type: "delete" }]);
-  else if (s.patch) made.push(patch(s.patch, builtInKind));
+  if (s.delete) builders.push(() => [{ type: "delete" }]);
+  else if (s.patch) builders.push(patch(s.patch, builtInKind));
   if (apply) {
     if (apply.impersonation) throw new Error("impersonation is not supported: all writes are the simulation's own");
-    const how = hows[(apply.type ?? "") as keyof typeof hows] ?? "apply";
-    if (how === "json") throw new Error("unknown apply type json");
-    const fill = filled(apply.template ?? "", templateFunctions);
+    const patchType = patchTypes[(apply.type ?? "") as keyof typeof patchTypes] ?? "apply";
+    if (patchType === "json") throw new Error("unknown apply type json");
+    const render = compileTemplate(apply.template ?? "", templateFunctions);
     const { subresource } = apply;
-    made.push((object, around) => [
-      { type: "apply", how, object: fill(object, around) as KubeObject, ...(subresource ? { subresource } : {}) },
+    builders.push((object, context) => [
+      { type: "apply", patchType, object: render(object, context) as KubeObject, ...(subresource ? { subresource } : {}) },
     ]);
   }
-  return made;
+  return builders;
 }
 
-/** Fields by where they stand, so that a misspelt one does not stay without effect. */
+/** The known fields by path, so that a misspelled one is rejected. */
 const fields: Readonly<Record<string, string>> = {
   spec: "resourceRef selector weight weightFrom delay immediateNextStage next steps",
   "spec.selector": "matchLabels matchAnnotations matchExpressions",
@@ -189,8 +189,8 @@ function stepsOf({ spec: { steps = [], next } }: Stage): StageStep[] {
 }
 
 /**
- * Undefined for a stage without a selector, which KWOK leaves out too.
- * @throws {Error} for one that can't be followed, with its name
+ * Returns undefined for a stage without a selector, which KWOK also ignores.
+ * @throws {Error} with the stage's name if it is invalid or unsupported
  */
 export function compileStage(stage: Stage): Rule | undefined {
   const { spec } = stage;
@@ -203,11 +203,11 @@ export function compileStage(stage: Stage): Rule | undefined {
     const { matchLabels = {}, matchAnnotations = {}, matchExpressions = [] } = spec.selector;
     const tests = [hasAll(matchLabels, "labels"), hasAll(matchAnnotations, "annotations"), ...matchExpressions.map(expression)];
     const { durationMilliseconds = 0, durationFrom, jitterDurationMilliseconds, jitterDurationFrom } = spec.delay ?? {};
-    const least = milliseconds(durationMilliseconds, durationFrom);
-    const most = milliseconds(jitterDurationMilliseconds, jitterDurationFrom);
+    const minDelay = milliseconds(durationMilliseconds, durationFrom);
+    const maxDelay = milliseconds(jitterDurationMilliseconds, jitterDurationFrom);
     const weight = valueFrom(spec.weightFrom);
     const isPodOrNode = apiGroup === "v1" && (kind === "Pod" || kind === "Node");
-    const makes = stepsOf(stage).flatMap((s) => step(s, isPodOrNode));
+    const builders = stepsOf(stage).flatMap((s) => step(s, isPodOrNode));
     return {
       name,
       kind: `${apiGroup}/${kind}`,
@@ -219,11 +219,11 @@ export function compileStage(stage: Stage): Rule | undefined {
         return Number.isNaN(Number(given)) ? undefined : Math.trunc(Number(given));
       },
       delay(object, now, random) {
-        const [from, to] = [least(object, now), most(object, now)];
+        const [from, to] = [minDelay(object, now), maxDelay(object, now)];
         if (from === undefined) return 0;
         return Math.max(0, to === undefined ? from : to <= from ? to : from + random() * (to - from));
       },
-      steps: (object, around) => makes.flatMap((make) => make(object, around)),
+      steps: (object, context) => builders.flatMap((make) => make(object, context)),
     };
   } catch (error) {
     throw new Error(`stage ${quoted(name)}: ${(error as Error).message}`);

@@ -1,4 +1,4 @@
-/** What a node says of itself that has nothing to complain of. */
+/** The conditions of a healthy node. */
 export const conditionsOfNode = [
   { type: "Ready", status: "True", reason: "KubeletReady", message: "kubelet is posting ready status" },
   {

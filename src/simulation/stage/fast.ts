@@ -1,24 +1,23 @@
-// The stages that hold where nobody gives others: what KWOK's "fast" ones do, without
-// templates, as thousands of pods may come at once.
+// The default stages. They match KWOK's "fast" stages, but use no templates, because thousands of pods may arrive at once.
 
 import type * as core from "../../api/gen/core/v1.ts";
 import type { KubeObject } from "../../api/object.ts";
 import { supportedFeatures } from "../../api/rules/declared-features.ts";
 import { DEFAULT_VERSION, releaseOf } from "../../api/version.ts";
 import { conditionsOfNode } from "./conditions.ts";
-import type { Rule, Step, Surroundings } from "./rule.ts";
+import type { Rule, StageContext, Step } from "./rule.ts";
 
 /** Milliseconds between heartbeats in a node's status, beside its lease. */
 const heartbeat: readonly [least: number, most: number] = [600_000, 610_000];
 
-const statusPatch = (status: object): Step[] => [{ type: "patch", how: "strategic", subresource: "status", body: { status } }];
+const statusPatch = (status: object): Step[] => [{ type: "patch", patchType: "strategic", subresource: "status", body: { status } }];
 
 function rule<T extends KubeObject>(
   kind: string,
   name: string,
   matches: (object: T) => boolean,
-  steps: (object: T, around: Surroundings) => Step[],
-  [least, most]: readonly [number, number] = [0, 0],
+  steps: (object: T, context: StageContext) => Step[],
+  [min, max]: readonly [number, number] = [0, 0],
 ): Rule {
   return {
     name,
@@ -26,7 +25,7 @@ function rule<T extends KubeObject>(
     immediate: false,
     matches: matches as Rule["matches"],
     weight: () => 0,
-    delay: (_, __, random) => least + random() * (most - least),
+    delay: (_, __, random) => min + random() * (max - min),
     steps: steps as Rule["steps"],
   };
 }
@@ -34,7 +33,7 @@ function rule<T extends KubeObject>(
 const isTrue = (type: string, conditions: readonly { type: string; status: string }[] = []) =>
   conditions.some((c) => c.type === type && c.status === "True");
 
-function beat({ metadata, status }: core.Node, now: string) {
+function heartbeatConditions({ metadata, status }: core.Node, now: string) {
   const since = (type: string) => status?.conditions?.find((c) => c.type === type && c.status !== "Unknown")?.lastTransitionTime;
   return conditionsOfNode.map((c) => ({
     ...c,
@@ -43,17 +42,17 @@ function beat({ metadata, status }: core.Node, now: string) {
   }));
 }
 
-const offered = { cpu: "1k", memory: "1Ti", pods: "1M" };
+const defaultCapacity = { cpu: "1k", memory: "1Ti", pods: "1M" };
 
 export function nodeStatus(node: core.Node, now: string, kubernetesVersion = DEFAULT_VERSION): object {
   const { allocatable, capacity, nodeInfo, addresses = [] } = node.status ?? {};
   const { name } = node.metadata;
   const version = "simulated";
   return {
-    conditions: beat(node, now),
+    conditions: heartbeatConditions(node, now),
     ...(addresses.some((a) => a.type === "Hostname") ? {} : { addresses: [...addresses, { type: "Hostname", address: name }] }),
-    allocatable: allocatable ?? capacity ?? offered,
-    capacity: capacity ?? allocatable ?? offered,
+    allocatable: allocatable ?? capacity ?? defaultCapacity,
+    capacity: capacity ?? allocatable ?? defaultCapacity,
     // The API server drops them where their feature gate is off.
     declaredFeatures: node.status?.declaredFeatures ?? supportedFeatures,
     nodeInfo: {
@@ -71,14 +70,14 @@ export function nodeStatus(node: core.Node, now: string, kubernetesVersion = DEF
   };
 }
 
-function running({ metadata, spec }: core.Pod, around: Surroundings): object {
-  const { now } = around;
+function runningStatus({ metadata, spec }: core.Pod, context: StageContext): object {
+  const { now } = context;
   const yes = (type: string) => ({ type, status: "True", lastTransitionTime: now });
   const container = ({ name, image }: core.Container) => ({ name, image, imageID: "", ready: true, restartCount: 0 });
   const isRunning = { running: { startedAt: now } };
   const done = { terminated: { exitCode: 0, reason: "Completed", startedAt: now, finishedAt: now } };
   const node = spec.nodeName!;
-  const [hostIP, podIP] = [around.nodeIp(node), around.podIp({ node, hostNetwork: spec.hostNetwork ?? false, uid: metadata.uid! })];
+  const [hostIP, podIP] = [context.nodeIp(node), context.podIp({ node, hostNetwork: spec.hostNetwork ?? false, uid: metadata.uid! })];
   return {
     phase: "Running",
     startTime: now,
@@ -101,7 +100,7 @@ function running({ metadata, spec }: core.Pod, around: Surroundings): object {
   };
 }
 
-function completed({ spec, status }: core.Pod, now: string): object {
+function completedStatus({ spec, status }: core.Pod, now: string): object {
   const no = (type: string) => ({ type, status: "False", reason: "PodCompleted", lastTransitionTime: now });
   const startedAt = status?.startTime ?? now;
   return {
@@ -130,21 +129,21 @@ export const fastStages: readonly Rule[] = [
     "v1/Node",
     "node-heartbeat-with-lease",
     ({ status }) => isTrue("Ready", status?.conditions),
-    (node, { now }) => statusPatch({ conditions: beat(node, now) }),
+    (node, { now }) => statusPatch({ conditions: heartbeatConditions(node, now) }),
     heartbeat,
   ),
   rule<core.Pod>(
     "v1/Pod",
     "pod-ready",
     ({ metadata, status }) => !metadata.deletionTimestamp && status?.phase === "Pending" && !isTrue("Ready", status.conditions),
-    (pod, around) => statusPatch(running(pod, around)),
+    (pod, context) => statusPatch(runningStatus(pod, context)),
   ),
   rule<core.Pod>(
     "v1/Pod",
     "pod-complete",
     ({ metadata, status }) =>
       !metadata.deletionTimestamp && status?.phase === "Running" && !!metadata.ownerReferences?.some((owner) => owner.kind === "Job"),
-    (pod, { now }) => statusPatch(completed(pod, now)),
+    (pod, { now }) => statusPatch(completedStatus(pod, now)),
   ),
   rule<core.Pod>(
     "v1/Pod",

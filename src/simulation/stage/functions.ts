@@ -2,10 +2,10 @@
 import type { KubeObject } from "../../api/object.ts";
 import type { Functions } from "../template/functions.ts";
 import { conditionsOfNode } from "./conditions.ts";
-import type { Surroundings } from "./rule.ts";
+import type { StageContext } from "./rule.ts";
 import { yaml } from "./yaml.ts";
 
-/** What templates see as the version of the program that fills them in. */
+/** The KWOK version that templates see. */
 const VERSION = "v0.7.0";
 
 export const quoted = (value: unknown): string => {
@@ -15,13 +15,13 @@ export const quoted = (value: unknown): string => {
 
 const started = new Date().toISOString();
 
-export function templateFunctions(around: Surroundings, { metadata }: KubeObject): Functions {
+export function templateFunctions(context: StageContext, { metadata }: KubeObject): Functions {
   const some = (address: string | undefined) => (address ? [address] : []);
-  const podIp = (node: string, hostNetwork: boolean, uid: string) => around.podIp({ node, hostNetwork: !!hostNetwork, uid });
-  const ownNode = () => around.nodeIp(metadata.name ?? "") ?? "";
+  const podIp = (node: string, hostNetwork: boolean, uid: string) => context.podIp({ node, hostNetwork: !!hostNetwork, uid });
+  const ownNode = () => context.nodeIp(metadata.name ?? "") ?? "";
   return {
     Quote: quoted,
-    Now: () => around.now,
+    Now: () => context.now,
     StartTime: () => started,
     YAML(value: unknown, indent = 0) {
       const text = yaml().encodeYaml(value);
@@ -33,9 +33,9 @@ export function templateFunctions(around: Surroundings, { metadata }: KubeObject
     NodeIPs: () => some(ownNode()),
     NodeName: () => metadata.name ?? "",
     NodePort: () => 0,
-    NodeIPWith: (node: string) => around.nodeIp(node) ?? "",
-    NodeIPsWith: (node: string) => some(around.nodeIp(node)),
-    PodIP: () => around.podIp({ node: "", hostNetwork: false, uid: metadata.uid ?? "" }) ?? "",
+    NodeIPWith: (node: string) => context.nodeIp(node) ?? "",
+    NodeIPsWith: (node: string) => some(context.nodeIp(node)),
+    PodIP: () => context.podIp({ node: "", hostNetwork: false, uid: metadata.uid ?? "" }) ?? "",
     PodIPWith: (node: string, hostNetwork: boolean, uid: string) => podIp(node, hostNetwork, uid) ?? "",
     PodIPsWith: (node: string, hostNetwork: boolean, uid: string) => some(podIp(node, hostNetwork, uid)),
   };

@@ -1,22 +1,22 @@
-// A stage ready to be asked: which objects it is for, when, and what it does.
+// A compiled stage: its selector, weight, delay and steps.
 import type { KubeObject } from "../../api/object.ts";
 import type { PatchType } from "../../client/transport.ts";
 import type { StageEvent } from "./types.ts";
 
 export type Step =
   | { type: "event"; event: StageEvent }
-  /** Those that the object is to have, by those that it has then. */
+  /** `next` maps the current finalizers to the new ones. */
   | { type: "finalizers"; next: (present: readonly string[]) => readonly string[] }
-  | { type: "patch"; how: PatchType; body: unknown; subresource?: string }
+  | { type: "patch"; patchType: PatchType; body: unknown; subresource?: string }
   /** Makes or changes another object. */
-  | { type: "apply"; how: "apply" | "merge" | "strategic"; object: KubeObject; subresource?: string }
+  | { type: "apply"; patchType: "apply" | "merge" | "strategic"; object: KubeObject; subresource?: string }
   | { type: "delete" };
 
-/** What a stage may ask about the nodes. */
-export interface Surroundings {
+/** The values that a stage's templates can use. */
+export interface StageContext {
   /** Now, as RFC 3339. */
   readonly now: string;
-  /** Of a node; undefined where it has none. */
+  /** The node's InternalIP, if it has one. */
   nodeIp(node: string): string | undefined;
   /** The address that a pod has or gets. */
   podIp(pod: { node: string; hostNetwork: boolean; uid: string }): string | undefined;
@@ -27,17 +27,17 @@ export interface Rule {
   /** "v1/Pod", "apps/v1/Deployment" */
   readonly kind: string;
   matches(object: KubeObject): boolean;
-  /** Undefined where the object's own weight can't be read. */
+  /** Undefined if `weightFrom` yields no number. */
   weight(object: KubeObject): number | undefined;
-  /** Milliseconds until it happens. `random`: from 0 to less than 1. */
+  /** In milliseconds. `random` returns numbers in [0, 1). */
   delay(object: KubeObject, now: number, random: () => number): number;
-  /** The next stage is looked for at once, not when the apiserver tells of this one. */
+  /** Whether the next stage is matched at once, without waiting for the watch event. */
   readonly immediate: boolean;
-  steps(object: KubeObject, around: Surroundings): Step[];
+  steps(object: KubeObject, context: StageContext): Step[];
 }
 
-/** Which of the stages that match comes next, by their weights. */
-export function chosen(rules: readonly Rule[], object: KubeObject, random: () => number): Rule | undefined {
+/** Picks one of the matching stages at random, by weight. */
+export function matchStage(rules: readonly Rule[], object: KubeObject, random: () => number): Rule | undefined {
   const found = rules.filter((rule) => rule.matches(object));
   if (found.length < 2) return found[0];
   const weighed = found.map((rule) => ({ rule, weight: rule.weight(object) }));

@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import { lacksRequire } from "../../platform/program.ts";
 
-/** The parser, loaded by the first stage that needs it: most clusters of tests have none. */
+/** Loads the YAML parser on first use, because most test clusters have no templates. */
 export const yaml = () =>
   (lacksRequire
     ? createRequire(import.meta.url)("../../api/codec/yaml.ts")

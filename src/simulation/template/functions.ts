@@ -12,12 +12,12 @@ export const isTrue = (value: unknown): boolean => {
 };
 
 /** As Go's fmt prints it. */
-export function shown(value: unknown): string {
+export function formatValue(value: unknown): string {
   if (value === null || value === undefined) return "<no value>";
-  if (Array.isArray(value)) return `[${value.map(shown).join(" ")}]`;
+  if (Array.isArray(value)) return `[${value.map(formatValue).join(" ")}]`;
   if (typeof value !== "object") return String(value);
   const entries = Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1));
-  return `map[${entries.map(([key, inner]) => `${key}:${shown(inner)}`).join(" ")}]`;
+  return `map[${entries.map(([key, inner]) => `${key}:${formatValue(inner)}`).join(" ")}]`;
 }
 
 /** The verbs of Go's printf that text needs. */
@@ -27,9 +27,9 @@ function printf(format: string, ...args: unknown[]): string {
     (_, flags: string, width: string, precision: string | undefined, verb: string) => {
       if (verb === "%") return "%";
       const value = args.shift();
-      let out = verb === "q" ? JSON.stringify(shown(value)) : shown(value);
+      let out = verb === "q" ? JSON.stringify(formatValue(value)) : formatValue(value);
       if (verb === "f") out = Number(value).toFixed(precision === undefined ? 6 : Number(precision));
-      if (verb === "x") out = typeof value === "number" ? value.toString(16) : Buffer.from(shown(value)).toString("hex");
+      if (verb === "x") out = typeof value === "number" ? value.toString(16) : Buffer.from(formatValue(value)).toString("hex");
       return flags.includes("-") ? out.padEnd(Number(width)) : out.padStart(Number(width), flags.includes("0") ? "0" : " ");
     },
   );
@@ -39,16 +39,17 @@ function index(of: unknown, ...keys: unknown[]): unknown {
   let value = of;
   for (const key of keys) {
     if (value === null || value === undefined) return undefined;
-    if (Array.isArray(value) && (Number(key) < 0 || Number(key) >= value.length)) throw new Error(`index out of range: ${shown(key)}`);
+    if (Array.isArray(value) && (Number(key) < 0 || Number(key) >= value.length))
+      throw new Error(`index out of range: ${formatValue(key)}`);
     value = (value as Dict)[key as string];
   }
   return value;
 }
 
 const less = (a: unknown, b: unknown) => (typeof a === "string" ? a < String(b) : Number(a) < Number(b));
-const text = (value: unknown) => (value === null || value === undefined ? "" : shown(value));
-const whole = (value: unknown) => Math.trunc(Number(value)) || 0;
-const total = (values: unknown[]) => values.reduce((sum: number, v) => sum + whole(v), 0);
+const text = (value: unknown) => (value === null || value === undefined ? "" : formatValue(value));
+const toInt = (value: unknown) => Math.trunc(Number(value)) || 0;
+const total = (values: unknown[]) => values.reduce((sum: number, v) => sum + toInt(v), 0);
 const indented = (spaces: number, of: unknown) => text(of).replace(/^/gm, " ".repeat(spaces));
 
 const LETTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";
@@ -67,8 +68,8 @@ const go: Functions = {
   le: (a: unknown, b: unknown) => !less(b, a),
   gt: (a: unknown, b: unknown) => less(b, a),
   ge: (a: unknown, b: unknown) => !less(a, b),
-  print: (...args: unknown[]) => args.map(shown).join(""),
-  println: (...args: unknown[]) => `${args.map(shown).join(" ")}\n`,
+  print: (...args: unknown[]) => args.map(formatValue).join(""),
+  println: (...args: unknown[]) => `${args.map(formatValue).join(" ")}\n`,
   printf,
 };
 
@@ -87,7 +88,7 @@ const sprig: Functions = {
   has: (one: unknown, of: unknown[]) => (of ?? []).some((o) => deepEqual(o, one)),
   join: (between: string, of: unknown[]) => (of ?? []).map(text).join(between),
   splitList: (between: string, of: string) => of.split(between),
-  until: (count: number) => [...Array(whole(count)).keys()],
+  until: (count: number) => [...Array(toInt(count)).keys()],
   quote: (...args: unknown[]) => args.map((a) => JSON.stringify(text(a))).join(" "),
   squote: (...args: unknown[]) => args.map((a) => `'${text(a)}'`).join(" "),
   upper: (a: string) => text(a).toUpperCase(),
@@ -103,17 +104,17 @@ const sprig: Functions = {
   indent: indented,
   nindent: (spaces: number, of: unknown) => `\n${indented(spaces, of)}`,
   toString: text,
-  int: whole,
-  int64: whole,
+  int: toInt,
+  int64: toInt,
   float64: (a: unknown) => Number(a) || 0,
   add: (...args: unknown[]) => total(args),
-  add1: (a: unknown) => whole(a) + 1,
-  sub: (a: unknown, b: unknown) => whole(a) - whole(b),
-  mul: (...args: unknown[]) => args.reduce((product: number, a) => product * whole(a), 1),
-  div: (a: unknown, b: unknown) => Math.trunc(whole(a) / whole(b)),
-  mod: (a: unknown, b: unknown) => whole(a) % whole(b),
-  min: (...args: unknown[]) => Math.min(...args.map(whole)),
-  max: (...args: unknown[]) => Math.max(...args.map(whole)),
+  add1: (a: unknown) => toInt(a) + 1,
+  sub: (a: unknown, b: unknown) => toInt(a) - toInt(b),
+  mul: (...args: unknown[]) => args.reduce((product: number, a) => product * toInt(a), 1),
+  div: (a: unknown, b: unknown) => Math.trunc(toInt(a) / toInt(b)),
+  mod: (a: unknown, b: unknown) => toInt(a) % toInt(b),
+  min: (...args: unknown[]) => Math.min(...args.map(toInt)),
+  max: (...args: unknown[]) => Math.max(...args.map(toInt)),
   randInt: (least: number, most: number) => randomInt(least, most),
   randAlphaNum: (count: number) => random(count, LETTERS),
   randAlpha: (count: number) => random(count, LETTERS.slice(0, 52)),

@@ -32,8 +32,8 @@ export interface Template {
 const WORD =
   /\s*("(?:[^"\\\n]|\\.)*"|`[^`]*`|'(?:[^'\\]|\\.)'|\$?(?:\.[A-Za-z_]\w*)+|\$\w*(?:\.[A-Za-z_]\w*)*|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?|\w+|:=|[|=,().])(?=(\.[A-Za-z_]\w*)*)/y;
 
-/** What stands between {{ and }}, word by word. */
-function words(text: string): string[] {
+/** Splits the text between {{ and }} into tokens. */
+function tokenize(text: string): string[] {
   const found: string[] = [];
   WORD.lastIndex = 0;
   for (let at = 0; text.slice(at).trim() !== ""; at = WORD.lastIndex) {
@@ -52,7 +52,7 @@ class Action {
 
   constructor(text: string, known: (name: string) => boolean) {
     this.#text = text;
-    this.#words = words(text);
+    this.#words = tokenize(text);
     this.#known = known;
   }
 
@@ -134,17 +134,17 @@ class Action {
   }
 }
 
-interface Open {
+interface OpenBlock {
   nodes: Node[];
   close(): void;
   /** Takes what follows {{else}}. */
   otherwise?: (action: Action) => void;
 }
 
-/** @param known whether there is a function of a name */
+/** @param known Whether a function with this name exists. */
 export function parse(text: string, known: (name: string) => boolean): Template {
   const defined = new Map<string, Node[]>();
-  const open: Open[] = [{ nodes: [], close: () => {} }];
+  const open: OpenBlock[] = [{ nodes: [], close: () => {} }];
   const top = () => open.at(-1)!;
 
   const begin = (type: "if" | "with" | "range", pipe: Pipe, ends = 1) => {
@@ -153,7 +153,7 @@ export function parse(text: string, known: (name: string) => boolean): Template 
     const close = () => {
       for (let i = 1; i < ends; i++) open.pop();
     };
-    const part: Open = {
+    const part: OpenBlock = {
       nodes: node.body,
       close,
       otherwise(action) {
@@ -198,7 +198,7 @@ export function parse(text: string, known: (name: string) => boolean): Template 
     else top().nodes.push({ type: "print", pipe: action.pipe() });
   };
 
-  // A dash inside takes away the space outside.
+  // "{{-" and "-}}" trim the adjacent whitespace.
   const ACTION = /\{\{(-\s)?\s*(\/\*[\s\S]*?\*\/|(?:"(?:[^"\\]|\\.)*"|`[^`]*`|[^"`])*?)\s*(\s-)?\}\}/g;
   let last = 0;
   let trims = false;

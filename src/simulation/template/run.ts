@@ -1,11 +1,11 @@
-// Fills templates in.
-import { common, type Functions, isTrue, shown } from "./functions.ts";
+// Executes Go templates.
+import { common, type Functions, formatValue, isTrue } from "./functions.ts";
 import { type Node, type Pipe, parse, type Template, type Value } from "./parse.ts";
 
-/** Variables from the outermost on; an inner one hides those before. */
+/** Variables from outermost to innermost. Later entries shadow earlier ones. */
 type Scope = { name: string; value: unknown }[];
 
-class Leave extends Error {
+class LoopControl extends Error {
   readonly how: "break" | "continue";
   constructor(how: "break" | "continue") {
     super(`{{${how}}} outside of a range`);
@@ -23,7 +23,7 @@ class Run {
     this.#functions = functions;
   }
 
-  whole(data: unknown): string {
+  execute(data: unknown): string {
     this.#nodes(this.#template.nodes, data, [{ name: "$", value: data }]);
     return this.#out;
   }
@@ -41,7 +41,7 @@ class Run {
         return;
       case "print": {
         const value = this.#pipe(node.pipe, dot, scope);
-        if (node.pipe.variables.length === 0) this.#out += shown(value);
+        if (node.pipe.variables.length === 0) this.#out += formatValue(value);
         return;
       }
       case "template": {
@@ -52,7 +52,7 @@ class Run {
       }
       case "break":
       case "continue":
-        throw new Leave(node.type);
+        throw new LoopControl(node.type);
       case "range":
         return this.#range(node, dot, scope);
       default: {
@@ -84,7 +84,7 @@ class Run {
       try {
         this.#nodes(node.body, value, scope);
       } catch (error) {
-        if (!(error instanceof Leave)) throw error;
+        if (!(error instanceof LoopControl)) throw error;
         if (error.how === "break") break;
       }
     }
@@ -130,7 +130,7 @@ class Run {
   }
 
   #call(name: string, args: readonly Value[], dot: unknown, scope: Scope, piped: readonly unknown[]): unknown {
-    // These two look no further than they have to.
+    // `and` and `or` short-circuit.
     if (name === "and" || name === "or") {
       let last: unknown;
       for (const arg of args) {
@@ -149,11 +149,11 @@ class Run {
 }
 
 /**
- * Makes a template ready to be filled in.
- * @throws {Error} for one that Go would not take, or that calls a function which is not there
+ * Compiles a template.
+ * @throws {Error} on a syntax error or an undefined function
  */
 export function template(text: string, more: Functions = {}): (data: unknown) => string {
   const functions: Functions = { ...common, ...more };
   const parsed = parse(text, (name) => Object.hasOwn(functions, name));
-  return (data) => new Run(parsed, functions).whole(data);
+  return (data) => new Run(parsed, functions).execute(data);
 }

@@ -24,7 +24,7 @@ test.each<[text: string, out: string]>([
   expect(template(text)(data)).toBe(out);
 });
 
-test("mistakes are told when it is read", () => {
+test("errors are reported when the template is parsed", () => {
   expect(() => template("{{ frobnicate 1 }}")).toThrow('function "frobnicate" not defined in {{frobnicate 1}}');
   expect(() => template("{{ if .a }}")).toThrow("an {{end}} is missing");
   expect(() => template("{{ .a")).toThrow("unclosed action");

@@ -1,5 +1,4 @@
-// Random packets, good and bad, and what a kernel makes of them: the part of the
-// worker, without its system calls.
+// Generates valid and corrupted packets, and drives a kernel as the worker does, without system calls.
 import fc from "fast-check";
 import * as L from "../../../../wasm/overlay/layout.ts";
 import type { KernelTwin } from "../kernel-twin.ts";
@@ -130,15 +129,15 @@ const packets = fc.tuple(ip, content).map(([outer, inner]) => ({
 }));
 
 /** Changes some bytes near the start, or cuts the end off. */
-const harm = fc.record({
+const corruption = fc.record({
   bytes: fc.array(fc.tuple(fc.integer({ min: 0, max: 70 }), fc.integer({ min: 0, max: 255 })), { maxLength: 3 }),
   length: fc.option(fc.integer({ min: 0, max: 80 }), { nil: undefined }),
 });
-function harmed(bytes: Buffer, how: { bytes: [number, number][]; length: number | undefined } | undefined): Buffer {
+function corrupted(bytes: Buffer, how: { bytes: [number, number][]; length: number | undefined } | undefined): Buffer {
   for (const [at, value] of how?.bytes ?? []) if (at < bytes.length) bytes[at] = value;
   return how?.length === undefined ? bytes : bytes.subarray(0, how.length);
 }
-const sometimesHarmed = rarely(5).chain((yes) => (yes ? harm : fc.constant(undefined)));
+const occasionalCorruption = rarely(5).chain((yes) => (yes ? corruption : fc.constant(undefined)));
 
 export interface ReadPacket {
   /** The virtio-net header; left out where the device has none. */
@@ -146,16 +145,16 @@ export interface ReadPacket {
   packet: Buffer;
 }
 
-/** What a TUN device may give. */
+/** A read from the TUN device. */
 export const readPacket: fc.Arbitrary<ReadPacket> = fc
   .record({
     packet: packets,
-    harm: sometimesHarmed,
-    harmVirtio: sometimesHarmed,
+    corruption: occasionalCorruption,
+    virtioCorruption: occasionalCorruption,
     segment: fc.boolean(),
     size: fc.constantFrom(0, 1, 100, 536, 1400, 1420, 8000),
   })
-  .map(({ packet: p, harm, harmVirtio, segment, size }) => {
+  .map(({ packet: p, corruption, virtioCorruption, segment, size }) => {
     const transport = p.v6 ? 40 : 20 + p.options * 4;
     const check = transportCheck(p.protocol);
     const virtio = Buffer.alloc(L.HEADER_BYTES);
@@ -168,15 +167,18 @@ export const readPacket: fc.Arbitrary<ReadPacket> = fc
         virtio.writeUInt16LE(size, 4);
       }
     }
-    return { virtio: harmed(virtio, harmVirtio && { ...harmVirtio, length: undefined }), packet: harmed(build(p, check >= 0), harm) };
+    return {
+      virtio: corrupted(virtio, virtioCorruption && { ...virtioCorruption, length: undefined }),
+      packet: corrupted(build(p, check >= 0), corruption),
+    };
   });
 
-const bytesAt = (memory: WebAssembly.Memory, pieces: number, count: number) => {
+const bytesAt = (memory: WebAssembly.Memory, iovecs: number, count: number) => {
   const view = new DataView(memory.buffer);
   const origin = view.getBigUint64(L.ORIGIN, true);
   const parts = Array.from({ length: count }, (_, i) => {
-    const at = Number(view.getBigUint64(pieces + i * L.PIECE_BYTES, true) - origin);
-    return new Uint8Array(memory.buffer, at, Number(view.getBigUint64(pieces + i * L.PIECE_BYTES + 8, true)));
+    const at = Number(view.getBigUint64(iovecs + i * L.IOVEC_BYTES, true) - origin);
+    return new Uint8Array(memory.buffer, at, Number(view.getBigUint64(iovecs + i * L.IOVEC_BYTES + 8, true)));
   });
   return Buffer.concat(parts);
 };
@@ -184,7 +186,7 @@ const bytesAt = (memory: WebAssembly.Memory, pieces: number, count: number) => {
 export interface Sent {
   /** The last byte of the host's address. */
   host: number;
-  /** Of each datagram but the last; 0 where there is one. */
+  /** The GSO segment size, or 0 for a single datagram. */
   size: number;
   bytes: Buffer;
 }
@@ -195,11 +197,11 @@ function sentMessages(memory: WebAssembly.Memory, count: number): Sent[] {
   const pointer = (at: number) => Number(view.getBigUint64(at, true) - origin);
   return Array.from({ length: count }, (_, i) => {
     const message = L.AREA_OUT + L.MESSAGES + i * L.MESSAGE_BYTES;
-    const cut = view.getUint32(message + L.MESSAGE_CONTROL_LENGTH, true) > 0;
+    const isGso = view.getUint32(message + L.MESSAGE_CONTROL_LENGTH, true) > 0;
     return {
       host: view.getUint8(pointer(message + L.MESSAGE_NAME) + 7),
-      size: cut ? view.getUint16(pointer(message + L.MESSAGE_CONTROL) + 16, true) : 0,
-      bytes: bytesAt(memory, pointer(message + L.MESSAGE_PIECES), view.getUint32(message + L.MESSAGE_PIECE_COUNT, true)),
+      size: isGso ? view.getUint16(pointer(message + L.MESSAGE_CONTROL) + 16, true) : 0,
+      bytes: bytesAt(memory, pointer(message + L.MESSAGE_IOVECS), view.getUint32(message + L.MESSAGE_IOVEC_COUNT, true)),
     };
   });
 }
@@ -212,14 +214,14 @@ const written = (memory: WebAssembly.Memory, area: number, count: number): Buffe
   });
 };
 
-/** What a kernel sends and answers when these packets are read one after the other. */
+/** Feeds the reads to a kernel, and returns its messages and ICMP errors. */
 export function sentBy(
   memory: WebAssembly.Memory,
   kernel: KernelTwin,
   offload: number,
   reads: readonly ReadPacket[],
-): { sent: Sent[]; answers: Buffer[] } {
-  const [sent, answers]: [Sent[], Buffer[]] = [[], []];
+): { sent: Sent[]; icmpErrors: Buffer[] } {
+  const [sent, icmpErrors]: [Sent[], Buffer[]] = [[], []];
   const left = [...reads];
   for (let again = true; again || left.length > 0; ) {
     let at = L.FIRST_OUT;
@@ -235,21 +237,21 @@ export function sentBy(
       sent.push(...sentMessages(memory, kernel.messagesOut(again ? 1 : 0)));
       more = kernel.moreOut();
     } while (more === L.MORE_MESSAGES);
-    if (more === L.ONLY_ANSWERS) answers.push(...written(memory, L.AREA_OUT, kernel.answersOut()));
+    if (more === L.ONLY_ICMP_ERRORS) icmpErrors.push(...written(memory, L.AREA_OUT, kernel.icmpErrorsOut()));
   }
-  return { sent, answers };
+  return { sent, icmpErrors };
 }
 
 export interface Received {
   /** The last byte of the address that it came from. */
   host: number;
-  /** Of each datagram but the last, where the kernel joined several. */
+  /** The GRO segment size, if Linux coalesced several datagrams. */
   size?: number;
   truncated?: boolean;
   bytes: Uint8Array;
 }
 
-/** Packets of a few flows, most of which go on where the last one ended. */
+/** Packets of a few flows, mostly in sequence. */
 const flows = fc
   .record({
     protocol: fc.constantFrom(TCP, UDP),
@@ -263,7 +265,7 @@ const flows = fc
           { weight: 1, arbitrary: fc.constantFrom(0x11, 0x12, 0x50, 0x90) },
         ),
         jump: rarely(20),
-        harm: rarely(20).chain((yes) => (yes ? harm : fc.constant(undefined))),
+        corruption: rarely(20).chain((yes) => (yes ? corruption : fc.constant(undefined))),
         fragment: fc.oneof({ weight: 15, arbitrary: fc.constant(0x4000) }, { weight: 1, arbitrary: fc.constantFrom(0, 0x2000) }),
       }),
       { minLength: 1, maxLength: 24 },
@@ -288,19 +290,19 @@ const flows = fc
         options: 0,
         content,
       };
-      return harmed(build(p), s.harm);
+      return corrupted(build(p), s.corruption);
     });
   });
 
-/** What a socket may give in one call. */
+/** The result of one recvmmsg. */
 export const received: fc.Arbitrary<Received[]> = fc.array(
   fc.oneof(
     fc.record({
       host: fc.constantFrom(2, 2, 2, 3, 9),
-      bytes: fc.tuple(packets, sometimesHarmed).map(([p, how]) => harmed(build(p), how)),
+      bytes: fc.tuple(packets, occasionalCorruption).map(([p, how]) => corrupted(build(p), how)),
       truncated: rarely(20),
     }),
-    // As the kernel joins them: all of the first one's size, but for a shorter last one.
+    // As with UDP GRO, all datagrams have the same size, except that the last may be shorter.
     flows.map((list) => {
       const size = list[0]!.length;
       const other = list.findIndex((p) => p.length !== size);
@@ -309,7 +311,7 @@ export const received: fc.Arbitrary<Received[]> = fc.array(
     }),
     flows.map((list) => ({ host: 2, bytes: list[0]! })),
   ),
-  { minLength: 1, maxLength: L.IN_JOINED_MAX },
+  { minLength: 1, maxLength: L.IN_GRO_MESSAGES_MAX },
 );
 
 /** What a kernel writes to the device when these datagrams come in one call. */

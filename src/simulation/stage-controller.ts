@@ -1,4 +1,4 @@
-// Plays stages on the objects of one kind.
+// Applies stages to the objects of one kind.
 import type { KubeObject } from "../api/object.ts";
 import { timestamp } from "../api/rules/time.ts";
 import { isNotFound } from "../api/status.ts";
@@ -11,18 +11,18 @@ import { type Outcome, WorkQueue } from "../client/workqueue.ts";
 import type { Logger } from "../platform/log.ts";
 import { collectionOf } from "./kinds.ts";
 import { MAX_REQUESTS } from "./parallel.ts";
-import { chosen, type Rule, type Step, type Surroundings } from "./stage/rule.ts";
+import { matchStage, type Rule, type StageContext, type Step } from "./stage/rule.ts";
 
-/** Stages that follow one another at once, without news from the apiserver. */
+/** Limits a chain of stages with immediateNextStage. */
 const MAX_IMMEDIATE = 100;
 
-export interface PlayerOptions {
+export interface StageControllerOptions {
   of: Collection<KubeObject>;
   informer: Informer<KubeObject>;
   rules: readonly Rule[];
   /** Whether the object is simulated at all. */
-  concerns(object: KubeObject): boolean;
-  around: Omit<Surroundings, "now">;
+  isManaged(object: KubeObject): boolean;
+  context: Omit<StageContext, "now">;
   api: ApiTransport;
   recorder: EventSink;
   random: () => number;
@@ -33,25 +33,25 @@ export interface PlayerOptions {
 interface Planned {
   /** The version of the object that it was planned for. */
   version: string | undefined;
-  /** Undefined once it is done. */
+  /** Undefined once the stage has been applied. */
   rule: Rule | undefined;
   due: number;
 }
 
-export class Player {
-  readonly #options: PlayerOptions;
+export class StageController {
+  readonly #options: StageControllerOptions;
   readonly #planned = new Map<string, Planned>();
   readonly #queue: WorkQueue;
-  readonly #ignore: () => void;
+  readonly #removeHandlers: () => void;
 
-  constructor(options: PlayerOptions) {
+  constructor(options: StageControllerOptions) {
     this.#options = options;
     const { of, informer, clock, log } = options;
-    this.#queue = new WorkQueue(`stages of ${of.resource}`, (key) => this.#play(key), { workers: MAX_REQUESTS, clock, log });
-    const look = (object: KubeObject) => this.look(object);
-    this.#ignore = informer.on({
-      add: look,
-      update: (_, object) => look(object),
+    this.#queue = new WorkQueue(`stages of ${of.resource}`, (key) => this.#sync(key), { workers: MAX_REQUESTS, clock, log });
+    const enqueue = (object: KubeObject) => this.enqueue(object);
+    this.#removeHandlers = informer.on({
+      add: enqueue,
+      update: (_, object) => enqueue(object),
       delete: (object) => void this.#planned.delete(keyOf(object)),
     });
   }
@@ -60,12 +60,12 @@ export class Player {
     this.#queue.start();
   }
   async stop(): Promise<void> {
-    this.#ignore();
+    this.#removeHandlers();
     await this.#queue.stop();
   }
 
-  look(object: KubeObject): void {
-    if (this.#options.concerns(object)) this.#queue.add(keyOf(object));
+  enqueue(object: KubeObject): void {
+    if (this.#options.isManaged(object)) this.#queue.add(keyOf(object));
   }
 
   #plan(key: string, object: KubeObject, now: number): Planned {
@@ -73,37 +73,37 @@ export class Player {
     const version = object.metadata.resourceVersion;
     const known = this.#planned.get(key);
     if (known && known.version === version) return known;
-    const rule = chosen(rules, object, random);
+    const rule = matchStage(rules, object, random);
     const planned = { version, rule, due: now + (rule?.delay(object, now, random) ?? 0) };
     this.#planned.set(key, planned);
     return planned;
   }
 
-  async #play(key: string): Promise<Outcome> {
-    const { informer, rules, random, clock, concerns } = this.#options;
+  async #sync(key: string): Promise<Outcome> {
+    const { informer, rules, random, clock, isManaged } = this.#options;
     let object = informer.lister.get(key);
-    if (!object || !concerns(object)) return void this.#planned.delete(key);
+    if (!object || !isManaged(object)) return void this.#planned.delete(key);
     const now = clock.now();
     const planned = this.#plan(key, object, now);
-    // What it has done is not in the cache yet, or changed nothing.
+    // The stage's writes are not in the cache yet, or changed nothing.
     if (!planned.rule) return;
     if (planned.due > now) return { requeueAfter: planned.due - now };
     let { rule } = planned as { rule: Rule | undefined };
     for (let i = 0; rule && object && i < MAX_IMMEDIATE; i++) {
-      const next: KubeObject | undefined = await this.#do(rule, object);
+      const next: KubeObject | undefined = await this.#playStage(rule, object);
       object = next;
-      rule = rule.immediate && next ? chosen(rules, next, random) : undefined;
-      // One that waits begins with what the apiserver tells.
+      rule = rule.immediate && next ? matchStage(rules, next, random) : undefined;
+      // A stage with a delay starts from the watch event instead.
       if (rule && next && rule.delay(next, clock.now(), random) > 0) rule = undefined;
     }
     planned.rule = undefined;
   }
 
-  /** Returns the object as it is then; undefined when it is gone. */
-  async #do(rule: Rule, object: KubeObject): Promise<KubeObject | undefined> {
-    const { around, clock } = this.#options;
+  /** Returns the updated object, or undefined if it was deleted. */
+  async #playStage(rule: Rule, object: KubeObject): Promise<KubeObject | undefined> {
+    const { context, clock } = this.#options;
     let now: KubeObject | undefined = object;
-    for (const step of rule.steps(object, { ...around, now: timestamp(clock.now()) })) {
+    for (const step of rule.steps(object, { ...context, now: timestamp(clock.now()) })) {
       try {
         now = await this.#step(step, object, now);
       } catch (error) {
@@ -127,7 +127,7 @@ export class Player {
       const { finalizers = [], resourceVersion } = (now ?? object).metadata;
       const next = step.next(finalizers);
       if (next.join() === finalizers.join()) return now;
-      // Others may have put one there meanwhile, which must not get lost.
+      // The precondition protects finalizers that others have just added.
       return api.patch(target, "merge", { metadata: { finalizers: next, resourceVersion } });
     }
     if (step.type === "delete") {
@@ -136,9 +136,10 @@ export class Player {
     }
     const subresource = step.subresource ? { subresource: step.subresource } : {};
     if (step.type === "patch") {
-      // Another object may have the name by now.
-      const body = step.how === "json" ? step.body : { ...(step.body as object), metadata: { ...(step.body as KubeObject).metadata, uid } };
-      return api.patch({ ...target, ...subresource }, step.how, body);
+      // Include the UID, because the object may have been recreated.
+      const body =
+        step.patchType === "json" ? step.body : { ...(step.body as object), metadata: { ...(step.body as KubeObject).metadata, uid } };
+      return api.patch({ ...target, ...subresource }, step.patchType, body);
     }
     const kind = `${step.object.apiVersion}/${step.object.kind}`;
     const found = await collectionOf(api, kind);
@@ -147,9 +148,9 @@ export class Player {
     const where = { ...found, name: metadata.name!, ...(found.namespaced ? { namespace: metadata.namespace ?? namespace } : {}) };
     await api.patch(
       { ...where, ...subresource },
-      step.how,
+      step.patchType,
       step.object,
-      step.how === "apply" ? { fieldManager: "kubun-simulation", force: true } : {},
+      step.patchType === "apply" ? { fieldManager: "kubun-simulation", force: true } : {},
     );
     return now;
   }

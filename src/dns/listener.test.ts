@@ -4,16 +4,16 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { untilTrue } from "../testing/until.ts";
-import type { Answerer } from "./answerer.ts";
 import { framed } from "./frames.ts";
+import type { Handler } from "./handler.ts";
+import { Listener, MAX_PER_SOURCE } from "./listener.ts";
 import { Metrics } from "./metrics.ts";
 import type { Answer } from "./model/answer.ts";
-import { Endpoint, MAX_PER_SOURCE } from "./sockets.ts";
 import { Zone } from "./zone.ts";
 
 const [GREEDY, OTHER] = ["127.0.0.2", "127.0.0.3"];
 
-let endpoint: Endpoint;
+let listener: Listener;
 /** Queries that wait for an upstream server; calling one answers it. */
 let forwarded: (() => void)[];
 const sockets: Socket[] = [];
@@ -24,21 +24,21 @@ beforeEach(async () => {
     const echo = { bytes: Buffer.from(query), rcode: 0, type: 1 };
     return echo.bytes.includes("outside") ? new Promise((resolve) => forwarded.push(() => resolve(echo))) : echo;
   };
-  endpoint = new Endpoint(
-    { answer } as unknown as Answerer,
+  listener = new Listener(
+    { serveDns: answer } as unknown as Handler,
     new Zone({ domain: "cluster.local", ttl: 5, pods: "disabled" }),
     new Metrics(),
   );
-  await endpoint.open({ host: "127.0.0.1", port: 0 });
+  await listener.open({ host: "127.0.0.1", port: 0 });
 });
 afterEach(async () => {
   for (const socket of sockets.splice(0)) socket.destroy();
-  await endpoint.close();
+  await listener.close();
 });
 
 /** Resolves to the connection once a query on it is answered, or to undefined if the server closes it. */
 function served(localAddress: string): Promise<Socket | undefined> {
-  const socket = connect({ host: "127.0.0.1", port: endpoint.port, localAddress });
+  const socket = connect({ host: "127.0.0.1", port: listener.port, localAddress });
   sockets.push(socket);
   socket.write(framed(Buffer.from("a name in the cluster")));
   return new Promise((resolve) => {
@@ -63,7 +63,7 @@ test("a client that has its share of forwarded queries is not served until one i
     // One at a time, so that no queue drops any.
     for (let i = 0; i < count; i++) {
       const before = forwarded.length;
-      socket.send(`a name outside, number ${i}`, endpoint.port, "127.0.0.1");
+      socket.send(`a name outside, number ${i}`, listener.port, "127.0.0.1");
       await untilTrue(() => forwarded.length > before);
     }
   };

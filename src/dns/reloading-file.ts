@@ -1,14 +1,13 @@
-// A file that is read again after it has changed: another network, or a VPN,
-// writes other resolvers into resolv.conf.
+// A file that is reread when it changes, as resolv.conf does when the host joins another network or a VPN.
 import { readFileSync, statSync } from "node:fs";
 import { logger } from "../platform/log.ts";
 
-/** Milliseconds between two looks at a file. */
-export const LOOK_INTERVAL = 1000;
+/** Milliseconds between checks for a change. */
+export const RELOAD_INTERVAL = 1000;
 
-export class FollowedFile {
+export class ReloadingFile {
   readonly #path: string;
-  #looked = Number.NEGATIVE_INFINITY;
+  #checkedAt = Number.NEGATIVE_INFINITY;
   #version = "";
   #text = "";
 
@@ -16,18 +15,18 @@ export class FollowedFile {
     this.#path = path;
   }
 
-  /** Its text; empty while there is none. */
+  /** Returns "" while the file does not exist. */
   text(now: number): string {
-    if (now - this.#looked < LOOK_INTERVAL) return this.#text;
-    this.#looked = now;
+    if (now - this.#checkedAt < RELOAD_INTERVAL) return this.#text;
+    this.#checkedAt = now;
     let version = "none";
     try {
-      // Of the file that a link leads to now.
+      // stat follows symbolic links, so this also notices a new target.
       const { dev, ino, size, mtimeMs } = statSync(this.#path);
       version = [dev, ino, size, mtimeMs].join();
       if (version !== this.#version) this.#text = readFileSync(this.#path, "utf8");
     } catch (error) {
-      // A machine without network may have none; it may come.
+      // A missing file is normal on a host that is offline.
       if (version !== this.#version && (error as NodeJS.ErrnoException).code !== "ENOENT")
         logger("kube-dns").warn("Failed to read file; treating it as empty", { file: this.#path, err: (error as Error).message });
       this.#text = "";

@@ -1,5 +1,5 @@
-// Hosts over weeks: they start and crash, lose the store, sleep over the end of
-// a lease, and administrators delete keys. One seed is one history.
+// Simulates weeks in which hosts start, crash, lose etcd and sleep past their lease's expiry, and administrators delete
+// keys. Each seed is one history.
 import { expect, test } from "bun:test";
 import { formatNetwork } from "../../api/rules/ip.ts";
 import { SimulatedClock } from "../../client/clock.ts";
@@ -14,8 +14,8 @@ const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
 const HOSTS = 5;
 
-/** A host's way to the store, which breaks and comes back. A watch then goes on where it was. */
-class Line {
+/** A connection to etcd that can break and recover. Watches then resume. */
+class Connection {
   #broken = false;
   readonly #resume = new Set<() => void>();
   readonly client: StoreClient;
@@ -75,22 +75,22 @@ class Line {
 }
 
 interface Host {
-  line: Line;
+  line: Connection;
   stop: AbortController;
-  /** Where it is in the network, and whom else it knows there. */
+  /** The host's subnet, and the other subnets that it knows. */
   subnet?: string;
   others?: string[];
 }
 
-/** As the daemon does: whoever loses its lease joins anew. */
-async function live(self: Host, n: number, clock: SimulatedClock, random: () => number): Promise<void> {
+/** Like the daemon, acquires a new lease after losing one. */
+async function runHost(self: Host, n: number, clock: SimulatedClock, random: () => number): Promise<void> {
   const { signal } = self.stop;
   const manager = new EtcdSubnetManager({ store: self.line.client, clock, random });
   while (!signal.aborted) {
     try {
-      const own = await manager.acquire(await manager.networkConfig(signal), host(n), signal);
+      const own = await manager.acquireLease(await manager.networkConfig(signal), host(n), signal);
       self.subnet = formatNetwork(own.ipv4!);
-      await manager.follow(own, (others) => (self.others = others.map((l) => formatNetwork(l.ipv4!))), signal);
+      await manager.watchLeases(own, (others) => (self.others = others.map((l) => formatNetwork(l.ipv4!))), signal);
     } catch (error) {
       if (!signal.aborted && (error as Error).name !== "LeaseLostError") throw error;
     }
@@ -109,7 +109,7 @@ async function history(seed: number): Promise<void> {
       for (let i = 0; i < 3; i++) await new Promise((resolve) => setImmediate(resolve));
       const left = end - clock.elapsed();
       if (left <= 0) return;
-      // Of the many attempts to reach a store that is away for hours, some are enough.
+      // Take large steps, to skip most retries during a long outage.
       clock.advance(Math.min(Math.max(clock.next ?? left, ms / 100), left));
     }
   };
@@ -122,9 +122,9 @@ async function history(seed: number): Promise<void> {
   const steps: Record<string, (n: number) => unknown> = {
     start: (n) => {
       if (hosts.has(n)) return;
-      const self: Host = { line: new Line(store), stop: new AbortController() };
+      const self: Host = { line: new Connection(store), stop: new AbortController() };
       hosts.set(n, self);
-      ended.push(live(self, n, clock, random.next));
+      ended.push(runHost(self, n, clock, random.next));
     },
     crash,
     break: (n) => {
@@ -170,7 +170,7 @@ async function history(seed: number): Promise<void> {
   await store.close();
 }
 
-test("after whatever happened, each host that is there has a subnet of its own, and knows all the others", async () => {
+test("after any history, each running host has its own subnet and knows all the others", async () => {
   const quiet = setLogWriter(() => {});
   try {
     for (let seed = 1; seed <= 5; seed++) await history(seed);

@@ -1,50 +1,52 @@
-// UDP and TCP on one address: messages in, answers out.
+// Serves DNS over UDP and TCP on one address.
 import { parseAddress } from "../api/rules/ip.ts";
 import { type Logger, logger } from "../platform/log.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { listenTcp, type TcpSocket } from "../platform/sockets.ts";
-import type { Answerer } from "./answerer.ts";
 import { flush, framed } from "./frames.ts";
+import type { Handler } from "./handler.ts";
 import type { Metrics } from "./metrics.ts";
 import type { Answer } from "./model/answer.ts";
 import { FairScheduler } from "./model/fair-queue.ts";
-import { PlainUdp, type Udp } from "./udp/plain.ts";
+import { MainThreadUdp, type UdpServer } from "./udp/main-thread.ts";
 import { UdpThread } from "./udp/thread.ts";
 import type { Zone } from "./zone.ts";
 
 export interface Listen {
   /** An address of this machine. */
   host: string;
-  /** 0 takes a free one, the same for UDP and TCP. */
+  /** 0 picks a port that is free for both UDP and TCP. */
   port: number;
 }
 
-/** A longer question carries options, such as a cookie, that no other will have. */
-const LONGEST_COMMON = 300;
+/** A longer query has unique options, such as a cookie, so caching its response is useless. */
+const MAX_CACHEABLE_QUERY_SIZE = 300;
 const MAX_CONNECTIONS = 1000;
 /** Seconds without a message after which a TCP connection ends. */
-const IDLE = 10;
+const IDLE_TIMEOUT = 10;
 /** Answers under way for one TCP connection (RFC 7766 lets clients pipeline). */
 const MAX_PIPELINED = 100;
 /** Answers that wait for a TCP client that does not read. */
 const MAX_UNSENT = 256;
-/** TCP connections of one address, and its queries that wait for an upstream server: half of what all may have by default. */
+/** Limits each client's TCP connections and forwarded queries, to half of the default totals. */
 export const MAX_PER_SOURCE = 500;
-const TRIES = 20;
+const MAX_BIND_ATTEMPTS = 20;
 
-export class Endpoint {
-  readonly #answerer: Answerer;
+export class Listener {
+  readonly #handler: Handler;
   readonly #zone: Zone;
   readonly #metrics: Metrics;
   readonly #log: Logger;
-  #udp: Udp | undefined;
+  #udp: UdpServer | undefined;
   #tcp: { close(): void } | undefined;
-  readonly #connections = new Tally();
-  readonly #forwarded = new Tally();
-  readonly #overTcp = new FairScheduler<{ socket: TcpSocket<Connection>; message: Buffer }>((q) => this.#askOverTcp(q.socket, q.message));
+  readonly #connections = new SourceCounter();
+  readonly #forwarded = new SourceCounter();
+  readonly #overTcp = new FairScheduler<{ socket: TcpSocket<Connection>; message: Buffer }>((q) =>
+    this.#serveTcpQuery(q.socket, q.message),
+  );
 
-  constructor(answerer: Answerer, zone: Zone, metrics: Metrics, log: Logger = logger("kube-dns")) {
-    this.#answerer = answerer;
+  constructor(handler: Handler, zone: Zone, metrics: Metrics, log: Logger = logger("kube-dns")) {
+    this.#handler = handler;
     this.#zone = zone;
     this.#metrics = metrics;
     this.#log = log;
@@ -64,15 +66,15 @@ export class Endpoint {
       } catch (error) {
         await this.#udp.close();
         // The port that was free for UDP need not be for TCP.
-        if (port !== 0 || attempt === TRIES) throw named(error, host, port);
+        if (port !== 0 || attempt === MAX_BIND_ATTEMPTS) throw listenError(error, host, port);
       }
     }
   }
 
-  async #bind(host: string, port: number): Promise<Udp> {
+  async #bind(host: string, port: number): Promise<UdpServer> {
     const options = {
       answer: (data: Uint8Array, from: string) => this.#answer(data, false, from),
-      isCommon: (data: Uint8Array) => data.length < LONGEST_COMMON,
+      isCacheable: (data: Uint8Array) => data.length < MAX_CACHEABLE_QUERY_SIZE,
       kindOf: (query: Uint8Array, answer: Answer) => this.#metrics.kindOf("udp", query, answer),
       counts: this.#metrics.counts,
       generation: this.#zone.shared,
@@ -80,9 +82,9 @@ export class Endpoint {
     };
     const address = parseAddress(host);
     try {
-      return address && !isDeno ? new UdpThread(address, port, options) : await PlainUdp.open({ host, port }, options);
+      return address && !isDeno ? new UdpThread(address, port, options) : await MainThreadUdp.open({ host, port }, options);
     } catch (error) {
-      throw named(error, host, port);
+      throw listenError(error, host, port);
     }
   }
 
@@ -97,17 +99,17 @@ export class Endpoint {
   #answer(data: Uint8Array, tcp: boolean, from: string): Answer | Promise<Answer | undefined> | undefined {
     if (this.#forwarded.of(from) >= MAX_PER_SOURCE) return undefined;
     const began = performance.now();
-    const tell = (answer: Answer) => {
+    const recordMetrics = (answer: Answer) => {
       this.#metrics.answered(tcp ? "tcp" : "udp", data, answer);
       this.#metrics.took(performance.now() - began);
       return answer;
     };
-    const answer = this.#answerer.answer(data, tcp, from);
-    if (!(answer instanceof Promise)) return answer && tell(answer);
+    const answer = this.#handler.serveDns(data, tcp, from);
+    if (!(answer instanceof Promise)) return answer && recordMetrics(answer);
     this.#forwarded.add(from, 1);
     return answer
       .finally(() => this.#forwarded.add(from, -1))
-      .then(tell, (error: unknown) => {
+      .then(recordMetrics, (error: unknown) => {
         this.#log.error("Failed to answer DNS query", error);
         return undefined;
       });
@@ -122,10 +124,10 @@ export class Endpoint {
           socket.data = { received: Buffer.alloc(0), unsent: [], pending: 0, source, isClosed: false };
           this.#connections.add(source, 1);
           if (this.#connections.total > MAX_CONNECTIONS || this.#connections.of(source) > MAX_PER_SOURCE) socket.terminate();
-          else socket.timeout(IDLE);
+          else socket.timeout(IDLE_TIMEOUT);
         },
         data: (socket, data) => {
-          socket.timeout(IDLE);
+          socket.timeout(IDLE_TIMEOUT);
           this.#stream(socket, data);
         },
         drain: (socket) => flush(socket, socket.data.unsent),
@@ -151,7 +153,7 @@ export class Endpoint {
     }
   }
 
-  #askOverTcp(socket: TcpSocket<Connection>, message: Buffer): void {
+  #serveTcpQuery(socket: TcpSocket<Connection>, message: Buffer): void {
     const { data: c } = socket;
     if (c.isClosed) return;
     if (c.pending >= MAX_PIPELINED || c.unsent.length >= MAX_UNSENT) return socket.terminate();
@@ -168,7 +170,7 @@ export class Endpoint {
 }
 
 /** A number for each source, and their sum. */
-class Tally {
+class SourceCounter {
   readonly #counts = new Map<string, number>();
   total = 0;
 
@@ -185,7 +187,7 @@ class Tally {
 }
 
 /** The runtime's errors of sockets leave out the port. */
-function named(error: unknown, host: string, port: number): Error {
+function listenError(error: unknown, host: string, port: number): Error {
   const { code, message } = error as NodeJS.ErrnoException;
   return Object.assign(new Error(`failed to listen on ${host}:${port} for DNS: ${message}`, { cause: error }), { code });
 }

@@ -1,25 +1,24 @@
-// Waiting for what will come by itself: a store that is away, a node that has
-// no podCIDR yet. What is waited for can be read, and is logged when it changes.
+// Retries an operation with backoff, for example while etcd is down or a node has no podCIDR. The current reason is
+// exposed for readiness, and logged when it changes.
 import { Backoff } from "../../client/backoff.ts";
 import { type Clock, wait } from "../../client/clock.ts";
 import type { Logger } from "../../platform/log.ts";
 
-/** Thrown by an attempt that will succeed later without anybody's help here. */
-export class NotYet extends Error {
+/** An attempt throws this to be retried, whatever `isRetryable` says. */
+export class RetryableError extends Error {
   override name = "NotYet";
 }
 
-export class Patience {
+export class Retrier {
   readonly #clock: Clock;
   readonly #log: Logger;
-  readonly #passes: (error: unknown) => boolean;
+  readonly #isRetryable: (error: unknown) => boolean;
   #waitingFor: string | undefined;
 
-  /** @param passes whether an error is one to wait out; any other ends what is attempted */
-  constructor(clock: Clock, log: Logger, passes: (error: unknown) => boolean) {
+  constructor(clock: Clock, log: Logger, isRetryable: (error: unknown) => boolean) {
     this.#clock = clock;
     this.#log = log;
-    this.#passes = passes;
+    this.#isRetryable = isRetryable;
   }
 
   get waitingFor(): string | undefined {
@@ -33,7 +32,7 @@ export class Patience {
     this.#waitingFor = what;
   }
 
-  /** What the first attempt that works returns. Throws the signal's reason when it aborts. */
+  /** Returns the result of the first successful attempt. Throws the signal's reason when it aborts. */
   async until<T>(what: string, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
     const backoff = new Backoff({ initial: 200, max: 5000, factor: 2, jitter: 0.2 });
     for (;;) {
@@ -44,9 +43,9 @@ export class Patience {
         return result;
       } catch (error) {
         signal.throwIfAborted();
-        if (!(error instanceof NotYet) && !this.#passes(error)) throw error;
+        if (!(error instanceof RetryableError) && !this.#isRetryable(error)) throw error;
         const message = error instanceof Error ? error.message : String(error);
-        this.waitingFor = error instanceof NotYet ? message : `${what}: ${message}`;
+        this.waitingFor = error instanceof RetryableError ? message : `${what}: ${message}`;
       }
       await wait(this.#clock, backoff.next(), signal);
     }

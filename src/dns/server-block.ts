@@ -1,5 +1,4 @@
-// What the answerer asks for the names of some zones: the running parts of a
-// server block of the configuration.
+// Instantiates the plugins of one server block.
 import type { Logger } from "../platform/log.ts";
 import { Forwarder } from "./forwarder.ts";
 import { Hosts } from "./hosts.ts";
@@ -8,24 +7,24 @@ import { type ForwardConfig, isWithin, type ServerConfig } from "./model/config.
 import type { UpstreamAddress } from "./model/upstream.ts";
 
 export interface BlockContext {
-  /** The text of a file as it is now; empty where there is none. */
+  /** A file's current contents, or "" if it does not exist. */
   text(path: string): string;
   /** Servers that a file lists; the same array while the file is the same. */
   servers(path: string, now: number): readonly UpstreamAddress[];
-  /** Milliseconds for one try at one resolver. */
+  /** The timeout of one attempt at one upstream server, in milliseconds. */
   timeout?: number | undefined;
   metrics: Metrics;
   log: Logger;
 }
 
-export interface Block extends Pick<ServerConfig, "zones" | "log" | "rewrites" | "kubernetes"> {
+export interface ServerBlock extends Pick<ServerConfig, "zones" | "log" | "rewrites" | "kubernetes"> {
   hosts: Hosts | undefined;
-  /** Who is asked about a name; undefined where nobody is. */
+  /** The forwarder for a name, if any. */
   forwarder(name: string): Forwarder | undefined;
   forwarders: readonly Forwarder[];
 }
 
-/** Addresses and files in their order, as one list that stays the same while they do. */
+/** Merges fixed addresses and resolv.conf files into one list, which keeps its identity until a file changes. */
 function upstreamsOf({ to }: ForwardConfig, { servers }: BlockContext): (now: number) => readonly UpstreamAddress[] {
   const fixed = to.map((one) => ("file" in one ? one : [one]));
   let parts: readonly (readonly UpstreamAddress[])[] = [];
@@ -37,7 +36,7 @@ function upstreamsOf({ to }: ForwardConfig, { servers }: BlockContext): (now: nu
   };
 }
 
-export function makeBlock(config: ServerConfig, context: BlockContext): Block {
+export function newServerBlock(config: ServerConfig, context: BlockContext): ServerBlock {
   const { zones, log, rewrites, kubernetes, cache } = config;
   const forwards = config.forwards.map((forward) => ({
     ...forward,

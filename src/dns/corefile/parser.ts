@@ -1,7 +1,6 @@
-// The form of a Corefile: server blocks with directives in them, which may have
-// blocks of their own; snippets, and what `import` brings in.
+// Parses a Corefile into server blocks and directives, expanding snippets and imports.
 import { ConfigError } from "../model/config.ts";
-import { type Token, tokens } from "./tokens.ts";
+import { type Token, tokenize } from "./lexer.ts";
 
 export interface Directive {
   name: string;
@@ -20,12 +19,11 @@ export interface Block {
 
 export interface Sources {
   env: Readonly<Record<string, string | undefined>>;
-  /** Texts of the files that a pattern of `import` names, by path. */
+  /** The contents of the files that match an `import` pattern, by path. */
   files(pattern: string): ReadonlyMap<string, string>;
 }
 
-/** How deep imports may go. */
-const DEEPEST = 20;
+const MAX_IMPORT_DEPTH = 20;
 
 class Parser {
   readonly #sources: Sources;
@@ -52,7 +50,7 @@ class Parser {
       }
       const keys: string[] = [];
       for (let token = this.#tokens[this.#at]; token?.text !== "{"; token = this.#tokens[++this.#at]) {
-        if (!token || token.text === "}") throw failed(first, `expects { behind ${keys.join(" ") || "a server block's zones"}`);
+        if (!token || token.text === "}") throw syntaxError(first, `expects { behind ${keys.join(" ") || "a server block's zones"}`);
         keys.push(...token.text.split(",").filter((key) => key !== ""));
       }
       this.#at++;
@@ -70,11 +68,11 @@ class Parser {
     for (;;) {
       const token = this.#tokens[this.#at];
       if (!token) {
-        if (opener) throw failed(opener, "the block that starts here is not closed");
+        if (opener) throw syntaxError(opener, "the block that starts here is not closed");
         return found;
       }
       if (token.text === "}") {
-        if (!opener) throw failed(token, "unexpected }");
+        if (!opener) throw syntaxError(token, "unexpected }");
         this.#at++;
         return found;
       }
@@ -108,19 +106,19 @@ class Parser {
   }
 
   #files(at: Token, [pattern, ...more]: readonly string[]): ReadonlyMap<string, string> {
-    if (!pattern || more.length > 0) throw failed(at, "import takes one snippet or file");
-    if (this.#depth >= DEEPEST) throw failed(at, `import ${pattern}: import cycle`);
+    if (!pattern || more.length > 0) throw syntaxError(at, "import takes one snippet or file");
+    if (this.#depth >= MAX_IMPORT_DEPTH) throw syntaxError(at, `import ${pattern}: import cycle`);
     const found = this.#sources.files(pattern);
-    if (found.size === 0 && !/[*?[]/.test(pattern)) throw failed(at, `import ${pattern}: no such snippet or file`);
+    if (found.size === 0 && !/[*?[]/.test(pattern)) throw syntaxError(at, `import ${pattern}: no such snippet or file`);
     return found;
   }
 
   #nested(text: string, file: string): Parser {
-    return new Parser(tokens(text, this.#sources.env, file), this.#sources, this.#snippets, this.#depth + 1);
+    return new Parser(tokenize(text, this.#sources.env, file), this.#sources, this.#snippets, this.#depth + 1);
   }
 }
 
-const failed = ({ line, file }: Token, what: string) => new ConfigError(line, what, file);
+const syntaxError = ({ line, file }: Token, what: string) => new ConfigError(line, what, file);
 
 /** Reads a Corefile. Throws a ConfigError that names the line. */
-export const blocksOf = (text: string, sources: Sources): Block[] => new Parser(tokens(text, sources.env), sources).blocks();
+export const parseServerBlocks = (text: string, sources: Sources): Block[] => new Parser(tokenize(text, sources.env), sources).blocks();

@@ -1,4 +1,4 @@
-// Nodes that a simulation makes itself.
+// Creates and deletes the nodes simulated-0, simulated-1, and so on.
 
 import type * as core from "../api/gen/core/v1.ts";
 import { FAKE_NODE_ANNOTATION } from "../api/rules/well-known.ts";
@@ -10,7 +10,7 @@ import { inParallel } from "./parallel.ts";
 import { nodeStatus } from "./stage/fast.ts";
 
 const PREFIX = "simulated-";
-/** Networks of 256 addresses that no wire carries (240.0.0.0/4), so that the cluster's own are left to real nodes. */
+/** Pod CIDRs are /24s of the reserved 240.0.0.0/4, which leaves the cluster CIDR to real nodes. */
 const FIRST_NETWORK = 248 << 16;
 
 export interface NodeShape {
@@ -23,7 +23,7 @@ export interface NodeShape {
   taints: readonly string[];
 }
 
-function taint(text: string): core.Taint {
+function parseTaint(text: string): core.Taint {
   const [, key = "", value, effect = ""] = /^([^=:]+)(?:=([^:]*))?:(\w+)$/.exec(text) ?? [];
   if (!["NoSchedule", "PreferNoSchedule", "NoExecute"].includes(effect))
     throw new Error(
@@ -32,7 +32,7 @@ function taint(text: string): core.Taint {
   return { key, ...(value ? { value } : {}), effect: effect as core.Taint["effect"] };
 }
 
-export function madeNode(index: number, { capacity, zones, taints, version }: NodeShape, now: string): core.Node {
+export function newNode(index: number, { capacity, zones, taints, version }: NodeShape, now: string): core.Node {
   const name = `${PREFIX}${index}`;
   const network = FIRST_NETWORK + index;
   const podCIDR = `${network >>> 16}.${(network >>> 8) & 255}.${network & 255}.0/24`;
@@ -48,13 +48,13 @@ export function madeNode(index: number, { capacity, zones, taints, version }: No
     apiVersion: "v1",
     kind: "Node",
     metadata: { name, labels, annotations: { [FAKE_NODE_ANNOTATION]: "fake", "node.alpha.kubernetes.io/ttl": "0" } },
-    spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 ? { taints: taints.map(taint) } : {}) },
+    spec: { podCIDR, podCIDRs: [podCIDR], ...(taints.length > 0 ? { taints: taints.map(parseTaint) } : {}) },
     status: { capacity: amounts, allocatable: amounts } as core.NodeStatus,
   };
   return { ...node, status: nodeStatus(node, now, version) as core.NodeStatus };
 }
 
-/** Makes those that are missing of so many, and deletes made ones that are too many. */
+/** Creates and deletes simulated nodes until there are `count`. */
 export async function ensureNodes(
   api: ApiTransport,
   present: Iterable<core.Node>,
@@ -73,7 +73,7 @@ export async function ensureNodes(
   }
   const missing = Array.from({ length: count }, (_, i) => i).filter((i) => !known.has(i));
   await inParallel(missing, async (i) => {
-    await api.create(nodes, madeNode(i, shape, now)).catch((error: unknown) => {
+    await api.create(nodes, newNode(i, shape, now)).catch((error: unknown) => {
       if (!isAlreadyExists(error)) throw error;
     });
   });

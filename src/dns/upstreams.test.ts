@@ -1,4 +1,4 @@
-// The name server and the node's own resolvers, as they come, go and change.
+// The DNS server with upstream servers that fail, recover and change.
 import { describe, expect, test } from "bun:test";
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ import { ask, data, FakeUpstream, Relay } from "./testing.ts";
 
 const a = (name: string, ip: string, ttl = 60) => ({ type: "A" as const, name, ttl, data: ip });
 
-describe("resolvers", () => {
+describe("upstream servers", () => {
   const serve = async (options: Partial<ConstructorParameters<typeof DnsServer>[0]>) => {
     const server = new DnsServer({
       transport: new MemoryApi(),
@@ -26,7 +26,7 @@ describe("resolvers", () => {
     return { server, port: Number(new URL(server.address).port), [Symbol.asyncDispose]: () => server.stop() };
   };
 
-  test("go to the next when one does not answer, fails or refuses", async () => {
+  test("are tried in turn when one times out, fails or refuses", async () => {
     const [silent, failing, good] = await Promise.all([FakeUpstream.start(), FakeUpstream.start(), FakeUpstream.start()]);
     try {
       silent.silent = true;
@@ -39,7 +39,7 @@ describe("resolvers", () => {
     }
   });
 
-  test("that ask this very server are found and left out", async () => {
+  test("that forward to this server are detected and skipped", async () => {
     const port = freePort();
     await using s = await serve({ listen: [{ host: "127.0.0.1", port }], upstreams: [{ host: "127.0.0.1", port }] });
     const began = performance.now();
@@ -49,13 +49,13 @@ describe("resolvers", () => {
   });
 
   test("come from resolv.conf; without any, other names fail at once", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "kubun-dns-"));
+    const directory = mkdtempSync(join(tmpdir(), "kubun-dns-"));
     try {
-      writeFileSync(join(folder, "resolv.conf"), "# nothing\nsearch example.com\noptions ndots:5\n");
-      await using s = await serve({ resolvConf: join(folder, "resolv.conf") });
+      writeFileSync(join(directory, "resolv.conf"), "# nothing\nsearch example.com\noptions ndots:5\n");
+      await using s = await serve({ resolvConf: join(directory, "resolv.conf") });
       expect((await ask(s.port, "x.test", "A")).rcode).toBe("SERVFAIL");
     } finally {
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   });
 
@@ -73,16 +73,16 @@ describe("resolvers", () => {
     expect(data(await ask(s.port, "long.test", "A"))).toEqual(["192.0.2.7"]);
   });
 
-  test("that know no EDNS are asked without it", async () => {
+  test("without EDNS support are queried without it", async () => {
     using old = await resolver("192.0.2.1");
-    old.old = true;
+    old.rejectsEdns = true;
     await using s = await serve({ upstreams: [{ host: "127.0.0.1", port: old.port }] });
     expect(data(await ask(s.port, "x.test", "A"))).toEqual(["192.0.2.1"]);
   });
 
-  test("are others as soon as resolv.conf names others, for names that were asked for before too", async () => {
-    const folder = mkdtempSync(join(tmpdir(), "kubun-dns-"));
-    const file = join(folder, "resolv.conf");
+  test("are replaced as soon as resolv.conf changes, also for cached names", async () => {
+    const directory = mkdtempSync(join(tmpdir(), "kubun-dns-"));
+    const file = join(directory, "resolv.conf");
     try {
       using home = await resolver("192.0.2.1");
       using office = await resolver("198.51.100.1");
@@ -93,17 +93,17 @@ describe("resolvers", () => {
       writeFileSync(`${file}.new`, `nameserver 127.0.0.1:${office.port}\noptions use-vc\n`);
       renameSync(`${file}.new`, file);
       await untilTrue(async () => data(await ask(s.port, "x.test", "A"))[0] === "198.51.100.1");
-      expect(office.asked).toEqual(["tcp x.test A"]);
-      // Without any network what was known is still told.
+      expect(office.queries).toEqual(["tcp x.test A"]);
+      // Cached names are still served while the host is offline.
       rmSync(file);
       await untilTrue(async () => (await ask(s.port, "new.test", "A")).rcode === "SERVFAIL");
       expect(data(await ask(s.port, "x.test", "A"))).toEqual(["198.51.100.1"]);
     } finally {
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   });
 
-  test("that are away cost one question its time, and are asked first again once they answer", async () => {
+  test("that are down delay only one query, and are preferred again once they recover", async () => {
     using first = await resolver("192.0.2.1");
     using second = await resolver("192.0.2.2");
     first.silent = true;
@@ -113,14 +113,14 @@ describe("resolvers", () => {
       const began = performance.now();
       expect(data(await ask(s.port, "y.test", "A"))).toEqual(["192.0.2.2"]);
       expect(performance.now() - began).toBeLessThan(700);
-      // Past its first pause.
-      return second.asked.length > 30;
+      // Continue past the first backoff.
+      return second.queries.length > 30;
     });
     first.silent = false;
     await untilTrue(async () => data(await ask(s.port, "x.test", "A"))[0] === "192.0.2.1");
   });
 
-  test("that begin to ask this server are found and left out", async () => {
+  test("that later start to forward to this server are detected and skipped", async () => {
     using good = await resolver("192.0.2.1");
     using other = await resolver("192.0.2.2");
     using between = await Relay.start(other.port);
@@ -133,7 +133,7 @@ describe("resolvers", () => {
       await ask(s.port, "y.test", "A");
       return performance.now() - began < 200;
     });
-    expect(good.asked.length).toBeGreaterThan(1);
+    expect(good.queries.length).toBeGreaterThan(1);
   });
 });
 

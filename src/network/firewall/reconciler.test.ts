@@ -1,32 +1,32 @@
 import { expect, test } from "bun:test";
 import { SimulatedClock } from "../../client/clock.ts";
-import { FirewallKeeper } from "./keeper.ts";
+import { FirewallReconciler } from "./reconciler.ts";
 
-test("a firewall is looked at again when it has changed, could not be changed, or does not tell", async () => {
+test("the firewall is synced again if it changed, if the last sync failed, or if changes cannot be detected", async () => {
   const clock = new SimulatedClock();
   let generation: number | undefined = 7;
-  let looks = 0;
+  let syncs = 0;
   let refusal: string | undefined;
   const open = async () => {
-    looks++;
+    syncs++;
     if (refusal) throw new Error(refusal);
     return [];
   };
-  const keeper = new FirewallKeeper("kubun-proxy-0badcafe", ["kb-0badcafe"], {
+  const keeper = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
     clock,
     firewall: { generation: () => generation, open },
   });
-  /** How often it looks in half a minute. */
+  /** Counts the syncs in half a minute. */
   const later = async () => {
-    const before = looks;
+    const before = syncs;
     for (let i = 0; i < 3; i++) {
       clock.advance(10_000);
       await Bun.sleep(0);
     }
-    return looks - before;
+    return syncs - before;
   };
   await keeper.start();
-  expect(looks).toBe(1);
+  expect(syncs).toBe(1);
   expect(await later()).toBe(0);
   generation = 8;
   expect(await later()).toBe(1);
@@ -42,17 +42,17 @@ test("a firewall is looked at again when it has changed, could not be changed, o
   await keeper.stop();
 });
 
-test("the machine's network is mended also where the firewall is as it was", async () => {
+test("the machine's network is repaired even if the firewall is unchanged", async () => {
   const clock = new SimulatedClock();
-  let mended = 0;
-  const mend = () => [`${++mended}`];
-  const keeper = new FirewallKeeper("kubun-proxy-0badcafe", ["kb-0badcafe"], {
-    mend,
+  let repairs = 0;
+  const repair = () => [`${++repairs}`];
+  const keeper = new FirewallReconciler("kubun-proxy-0badcafe", ["kb-0badcafe"], {
+    repair,
     clock,
     firewall: { generation: () => 7, open: async () => [] },
   });
   await keeper.start();
   clock.advance(10_000);
-  expect(mended).toBe(1);
+  expect(repairs).toBe(1);
   await keeper.stop();
 });

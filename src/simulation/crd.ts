@@ -1,10 +1,10 @@
-// The definition of KWOK's stages, so that `kubectl apply` takes them.
+// The CRD of KWOK's Stage.
 import type { KubeObject } from "../api/object.ts";
 import { isAlreadyExists } from "../api/status.ts";
 import { collection } from "../client/resources.ts";
 import type { ApiTransport } from "../client/transport.ts";
 
-export const definitions = collection<KubeObject>(
+export const crds = collection<KubeObject>(
   "apiextensions.k8s.io",
   "v1",
   "customresourcedefinitions",
@@ -14,8 +14,8 @@ export const definitions = collection<KubeObject>(
 
 const anything = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
 
-/** Leaves one that is there as it is. What a stage may say is checked when it is played. */
-export async function defineStages(api: ApiTransport): Promise<void> {
+/** Keeps an existing CRD. The schema is open, because stages are validated when they are compiled. */
+export async function installStageCrd(api: ApiTransport): Promise<void> {
   const group = "kwok.x-k8s.io";
   const version = {
     name: "v1alpha1",
@@ -25,13 +25,13 @@ export async function defineStages(api: ApiTransport): Promise<void> {
     schema: { openAPIV3Schema: { type: "object", required: ["spec"], properties: { spec: anything, status: anything } } },
   };
   const names = { kind: "Stage", listKind: "StageList", plural: "stages", singular: "stage" };
-  const definition = {
+  const crd = {
     apiVersion: "apiextensions.k8s.io/v1",
     kind: "CustomResourceDefinition",
     metadata: { name: `stages.${group}` },
     spec: { group, names, scope: "Cluster", versions: [version] },
   };
-  await api.create(definitions, definition).catch((error: unknown) => {
+  await api.create(crds, crd).catch((error: unknown) => {
     if (!isAlreadyExists(error)) throw error;
   });
 }

@@ -1,13 +1,13 @@
-// Keeps a network's tables of nftables in the kernel as they have to be.
+// Installs nftables tables with fixed contents, and recreates them if they drift.
 import type { Nft } from "./nft.ts";
 import { type NftBase, NftTable, type NftTableId } from "./table.ts";
 
-export class KeptTables {
+export class StaticTables {
   readonly #nft: Nft;
   readonly #generation: () => number | undefined;
   readonly #tables: { table: NftTable; listing?: string }[];
-  /** That of the last look at which all was right. */
-  #seen: number | undefined;
+  /** The ruleset generation at the last check that found no drift. */
+  #checkedGeneration: number | undefined;
 
   /** @param generation changes with any table: nftablesGeneration of the host */
   constructor(nft: Nft, generation: () => number | undefined, tables: readonly { id: NftTableId; base: NftBase }[]) {
@@ -16,19 +16,19 @@ export class KeptTables {
     this.#tables = tables.map(({ id, base }) => ({ table: new NftTable(id, base) }));
   }
 
-  /** Whether any table, of whomever, has changed since the last look at which all was right. */
+  /** Whether any program's table has changed since that check. */
   changed(): boolean {
-    return this.#tables.length > 0 && this.#generation() !== this.#seen;
+    return this.#tables.length > 0 && this.#generation() !== this.#checkedGeneration;
   }
 
-  /** Makes each table anew that is not as it was made last. Returns what was done, in words. */
+  /** Recreates the tables that have drifted, and names them. */
   async ensure(): Promise<string[]> {
     const before = this.#generation();
     const done: string[] = [];
     for (const entry of this.#tables) {
       const { table } = entry;
       if (entry.listing !== undefined && (await this.#nft.list(table.id)) === entry.listing) continue;
-      table.distrust();
+      table.invalidate();
       const script = table.script()!;
       await this.#nft.apply(script.text);
       script.commit();
@@ -36,8 +36,8 @@ export class KeptTables {
       if (listing !== undefined) entry.listing = listing;
       done.push(`table ${table.id.family} ${table.id.name}`);
     }
-    // What changed since is looked at the next time.
-    this.#seen = done.length > 0 ? undefined : before;
+    // A repair changes the generation, so check again next time.
+    this.#checkedGeneration = done.length > 0 ? undefined : before;
     return done;
   }
 }

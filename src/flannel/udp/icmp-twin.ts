@@ -1,17 +1,17 @@
-// Which packets are answered by ICMP, and with what.
+// Which dropped packets get an ICMP error, and which error.
 import * as L from "../../../wasm/overlay/layout.ts";
 
 /** Type and code, by the version of IP and the reason. */
-export const answerTypes: Record<4 | 6, Record<number, readonly [type: number, code: number]>> = {
+export const icmpTypes: Record<4 | 6, Record<number, readonly [type: number, code: number]>> = {
   4: { [L.NO_ROUTE]: [3, 0], [L.TTL_EXCEEDED]: [11, 0], [L.TOO_BIG]: [3, 4] },
   6: { [L.NO_ROUTE]: [1, 0], [L.TTL_EXCEEDED]: [3, 0], [L.TOO_BIG]: [2, 0] },
 };
 
-/** What an answer quotes at most: it has to pass everywhere. */
-export const quotedMost = (v6: boolean): number => (v6 ? 1280 - 48 : 576 - 28);
+/** An ICMP error must fit the minimum MTU. */
+export const maxQuotedBytes = (v6: boolean): number => (v6 ? 1280 - 48 : 576 - 28);
 
-/** No answer goes to many hosts or to none, about other errors, or about later fragments. */
-export function mayAnswer(packet: Uint8Array): boolean {
+/** No ICMP error is sent for multicast, invalid sources, other ICMP errors or non-first fragments. */
+export function maySendIcmp(packet: Uint8Array): boolean {
   if (packet[0]! >> 4 === 6) {
     const source = packet.subarray(8, 24);
     const error = packet[6] === 58 && (packet[40] ?? 0) < 128;

@@ -1,68 +1,68 @@
-// The node's resolvers and how they are: which to ask first, which to leave alone.
+// Tracks the health of upstream servers, orders them by policy, and detects forwarding loops.
 import { type Logger, logger } from "../platform/log.ts";
 import { exchange } from "./exchange.ts";
 import type { ForwardConfig } from "./model/config.ts";
-import { nameOf, type UpstreamAddress } from "./model/upstream.ts";
+import { type UpstreamAddress, upstreamName } from "./model/upstream.ts";
 import { encodeQuestion, RecordType } from "./wire.ts";
 
-export interface ResolversOptions {
-  /** In order; asked for at each question. */
+export interface UpstreamsOptions {
+  /** Returns the servers in order. Called for each query. */
   list(now: number): readonly UpstreamAddress[];
-  /** Which of those that answer is asked first; in order without. */
+  /** Default: sequential. */
   policy?: ForwardConfig["policy"] | undefined;
-  /** They are others than before: this machine may be in another network, where the same names and addresses mean something else. */
+  /** Called when the list changes. The host may be on another network, where names resolve differently. */
   changed(): void;
   now: () => number;
   log?: Logger;
 }
 
-/** Milliseconds that a resolver which does not answer is left alone, at first and at most. */
-const FIRST_PAUSE = 500;
-const LONGEST_PAUSE = 15_000;
-/** Milliseconds that an answer to a probe is waited for. */
-const PATIENCE = 2000;
+/** Milliseconds between health checks of a failing server. */
+const INITIAL_BACKOFF = 500;
+const MAX_BACKOFF = 15_000;
+/** Milliseconds. */
+const PROBE_TIMEOUT = 2000;
 
 interface Health {
   failures: number;
-  /** Left alone until then. */
+  /** When the next health check is due. */
   until: number;
-  /** It asks this server what it is asked. */
+  /** Whether the server forwards back to this one. */
   loops: boolean;
 }
 
-export class Resolvers {
-  readonly #options: ResolversOptions;
+export class Upstreams {
+  readonly #options: UpstreamsOptions;
   readonly #log: Logger;
   readonly #health = new Map<string, Health>();
-  /** By the name that a resolver was asked for to see whether the question comes back. */
+  /** Loop detection probes in flight, by query name. */
   readonly #probes = new Map<string, { health: Health; resolver: string; returned: boolean }>();
   #list: readonly UpstreamAddress[] | undefined;
-  #turn = 0;
+  #roundRobin = 0;
 
-  constructor(options: ResolversOptions) {
+  constructor(options: UpstreamsOptions) {
     this.#options = options;
     this.#log = options.log ?? logger("kube-dns");
   }
 
-  /** Looks whether they are still the same ones. */
-  look(): readonly UpstreamAddress[] {
+  /** Returns the current list, and resets all health if it has changed. */
+  refresh(): readonly UpstreamAddress[] {
     const list = this.#options.list(this.#options.now());
     if (list === this.#list) return list;
-    const before = this.#list?.map(nameOf).join();
+    const before = this.#list?.map(upstreamName).join();
     this.#list = list;
-    if (before === undefined || before === list.map(nameOf).join()) return list;
-    this.#log.info("Upstream DNS servers changed", { resolvers: list.map(nameOf).join() || "none" });
+    if (before === undefined || before === list.map(upstreamName).join()) return list;
+    this.#log.info("Upstream DNS servers changed", { resolvers: list.map(upstreamName).join() || "none" });
     this.#health.clear();
     this.#options.changed();
     return list;
   }
 
-  /** Those that answer, in order, then those that did not, longest ago first: all may only seem to be away. */
+  /** Healthy servers come first. Failing ones follow, because they may have recovered. */
   inOrder(): UpstreamAddress[] {
     const now = this.#options.now();
-    const ranked = this.#turned(this.look()).map((upstream) => ({ upstream, health: this.#healthOf(upstream) }));
+    const ranked = this.#applyPolicy(this.refresh()).map((upstream) => ({ upstream, health: this.#healthOf(upstream) }));
     for (const { upstream, health } of ranked)
-      if ((health.failures > 0 || health.loops) && health.until <= now) this.#revisit(upstream, health);
+      if ((health.failures > 0 || health.loops) && health.until <= now) this.#healthCheck(upstream, health);
     const rank = ({ failures, until }: Health) => (failures === 0 ? 0 : until);
     return ranked
       .filter(({ health }) => !health.loops)
@@ -70,16 +70,15 @@ export class Resolvers {
       .map(({ upstream }) => upstream);
   }
 
-  #turned(list: readonly UpstreamAddress[]): readonly UpstreamAddress[] {
+  #applyPolicy(list: readonly UpstreamAddress[]): readonly UpstreamAddress[] {
     const { policy = "sequential" } = this.#options;
     if (list.length < 2 || policy === "sequential") return list;
-    const first = policy === "random" ? Math.floor(Math.random() * list.length) : this.#turn++ % list.length;
+    const first = policy === "random" ? Math.floor(Math.random() * list.length) : this.#roundRobin++ % list.length;
     return [...list.slice(first), ...list.slice(0, first)];
   }
 
-  /** Whether there is nobody to wait for. */
-  allAway(): boolean {
-    return this.look().every((upstream) => {
+  allDown(): boolean {
+    return this.refresh().every((upstream) => {
       const { failures, loops } = this.#healthOf(upstream);
       return failures > 0 || loops;
     });
@@ -87,24 +86,24 @@ export class Resolvers {
 
   answered(upstream: UpstreamAddress): void {
     const health = this.#healthOf(upstream);
-    if (health.failures > 1) this.#log.info("Upstream DNS server is responding again", { resolver: nameOf(upstream) });
+    if (health.failures > 1) this.#log.info("Upstream DNS server is responding again", { resolver: upstreamName(upstream) });
     health.failures = 0;
   }
 
   failed(upstream: UpstreamAddress, error: unknown): void {
     const health = this.#healthOf(upstream);
     health.failures++;
-    this.#pause(health);
-    // One that began to ask this server waits for itself.
-    if (health.failures === 1) void this.#lookForLoop(upstream, health);
+    this.#backOff(health);
+    // A new forwarding loop first shows as a timeout.
+    if (health.failures === 1) void this.#detectLoop(upstream, health);
     if (health.failures === 2)
       this.#log.warn("Upstream DNS server is not responding", {
-        resolver: nameOf(upstream),
+        resolver: upstreamName(upstream),
         err: error instanceof Error ? error.message : String(error),
       });
   }
 
-  /** Whether the question is one of our probes, come back by way of a resolver, which is then left out. */
+  /** Whether the name is a probe that has come back. Its upstream server is then skipped. */
   isLoop(name: string): boolean {
     const probe = this.#probes.get(name);
     if (!probe) return false;
@@ -119,43 +118,43 @@ export class Resolvers {
       );
     probe.returned = true;
     health.loops = true;
-    this.#pause(health);
+    this.#backOff(health);
     return true;
   }
 
-  #pause(health: Health): void {
-    const pause = health.loops ? LONGEST_PAUSE : Math.min(LONGEST_PAUSE, FIRST_PAUSE * 2 ** (health.failures - 1));
-    health.until = this.#options.now() + pause;
+  #backOff(health: Health): void {
+    const delay = health.loops ? MAX_BACKOFF : Math.min(MAX_BACKOFF, INITIAL_BACKOFF * 2 ** (health.failures - 1));
+    health.until = this.#options.now() + delay;
   }
 
   #healthOf(upstream: UpstreamAddress): Health {
-    const name = nameOf(upstream);
+    const name = upstreamName(upstream);
     let health = this.#health.get(name);
     if (!health) {
       health = { failures: 0, until: 0, loops: false };
       this.#health.set(name, health);
-      void this.#lookForLoop(upstream, health);
+      void this.#detectLoop(upstream, health);
     }
     return health;
   }
 
-  /** Asks one that was left alone how it is, so that no client has to wait for that. */
-  #revisit(upstream: UpstreamAddress, health: Health): void {
-    this.#pause(health);
-    if (health.loops) return void this.#lookForLoop(upstream, health);
-    exchange(upstream, question("", RecordType.NS), PATIENCE).then(
+  /** Probes a failing server in the background, so that no client waits for it. */
+  #healthCheck(upstream: UpstreamAddress, health: Health): void {
+    this.#backOff(health);
+    if (health.loops) return void this.#detectLoop(upstream, health);
+    exchange(upstream, question("", RecordType.NS), PROBE_TIMEOUT).then(
       () => this.answered(upstream),
       (error: unknown) => this.failed(upstream, error),
     );
   }
 
-  /** A resolver that asks this server what it is asked would keep both busy for ever. */
-  async #lookForLoop(upstream: UpstreamAddress, health: Health): Promise<void> {
+  /** Queries a random name. If that query arrives at this server, the upstream forwards in a loop. */
+  async #detectLoop(upstream: UpstreamAddress, health: Health): Promise<void> {
     const name = `${crypto.randomUUID()}.loop-probe.kubun`;
-    const probe = { health, resolver: nameOf(upstream), returned: false };
+    const probe = { health, resolver: upstreamName(upstream), returned: false };
     this.#probes.set(name, probe);
     try {
-      await exchange(upstream, question(name, RecordType.HINFO), PATIENCE);
+      await exchange(upstream, question(name, RecordType.HINFO), PROBE_TIMEOUT);
       if (!probe.returned) this.answered(upstream);
     } catch (error) {
       this.#log.info("No response to the loop detection probe", { err: String(error) }, 4);

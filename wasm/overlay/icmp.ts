@@ -1,21 +1,20 @@
-// Answers of ICMP about packets that can't go on, written to the TUN device: the
-// kernel brings them to the packet's source.
+// Builds ICMP errors for undeliverable packets. They are written to the TUN device, and Linux routes them to the source.
 import { copyBlock } from "./blocks";
 import { fold, sum } from "./checksum";
 import { write } from "./device";
-import { ANSWER_BYTES, ANSWERS, ANSWERS_MAX, DEVICE4, DEVICE6, MTU, TOO_BIG, TTL_EXCEEDED } from "./layout";
+import { DEVICE4, DEVICE6, ICMP_ERROR_BYTES, ICMP_ERRORS, ICMP_ERRORS_MAX, MTU, TOO_BIG, TTL_EXCEEDED } from "./layout";
 import { isV6 } from "./packet";
 
 let area: i32 = 0;
-let answers: i32 = 0;
+let icmpErrorCount: i32 = 0;
 
-export function noAnswers(start: i32): void {
+export function resetIcmpErrors(start: i32): void {
   area = start;
-  answers = 0;
+  icmpErrorCount = 0;
 }
 
-/** No answer goes to many hosts or to none, about other errors, or about any but the first fragment (RFC 1812, 4.3.2.7). */
-function mayAnswer4(at: i32, length: i32): bool {
+/** No error is sent for multicast, invalid sources, other ICMP errors or non-first fragments (RFC 1812, 4.3.2.7). */
+function maySendIcmp4(at: i32, length: i32): bool {
   const source = bswap<u32>(load<u32>(at, 12));
   if (source >>> 24 === 0 || source >>> 24 === 127 || source >= 0xe0000000) return false;
   if (bswap<u32>(load<u32>(at, 16)) >= 0xe0000000 || (load<u16>(at, 6) & 0xff1f) !== 0) return false;
@@ -26,13 +25,13 @@ function mayAnswer4(at: i32, length: i32): bool {
 }
 
 /** The same for IPv6 (RFC 4443, 2.4). */
-function mayAnswer6(at: i32, length: i32): bool {
+function maySendIcmp6(at: i32, length: i32): bool {
   if (load<u8>(at, 8) === 0xff || load<u8>(at, 24) === 0xff) return false;
   if ((load<u64>(at, 8) | load<u64>(at, 16)) === 0) return false;
   return load<u8>(at, 6) !== 58 || (length > 40 && load<u8>(at, 40) >= 128);
 }
 
-function answer4(to: i32, at: i32, length: i32, reason: i32): i32 {
+function buildIcmp4(to: i32, at: i32, length: i32, reason: i32): i32 {
   const quoted = min(length, 576 - 28);
   store<u64>(to, 0x0000_0000_0000_0045);
   store<u16>(to, bswap<u16>(<u16>(28 + quoted)), 2);
@@ -48,7 +47,7 @@ function answer4(to: i32, at: i32, length: i32, reason: i32): i32 {
   return 28 + quoted;
 }
 
-function answer6(to: i32, at: i32, length: i32, reason: i32): i32 {
+function buildIcmp6(to: i32, at: i32, length: i32, reason: i32): i32 {
   const quoted = min(length, 1280 - 48);
   store<u32>(to, 0x60);
   store<u16>(to, bswap<u16>(<u16>(8 + quoted)), 4);
@@ -64,18 +63,18 @@ function answer6(to: i32, at: i32, length: i32, reason: i32): i32 {
   return 48 + quoted;
 }
 
-/** Tells the packet's source by ICMP why it was dropped. A flood gets few answers: ANSWERS_MAX in a batch. */
-export function answer(at: i32, length: i32, reason: i32): void {
-  if (answers === ANSWERS_MAX) return;
-  const to = area + ANSWERS + answers * ANSWER_BYTES;
-  let answered: i32;
+/** Reports a dropped packet to its source. A batch produces at most ICMP_ERRORS_MAX errors. */
+export function queueIcmpError(at: i32, length: i32, reason: i32): void {
+  if (icmpErrorCount === ICMP_ERRORS_MAX) return;
+  const to = area + ICMP_ERRORS + icmpErrorCount * ICMP_ERROR_BYTES;
+  let size: i32;
   if (isV6(at)) {
-    if ((load<u64>(DEVICE6) | load<u64>(DEVICE6, 8)) === 0 || !mayAnswer6(at, length)) return;
-    answered = answer6(to, at, length, reason);
+    if ((load<u64>(DEVICE6) | load<u64>(DEVICE6, 8)) === 0 || !maySendIcmp6(at, length)) return;
+    size = buildIcmp6(to, at, length, reason);
   } else {
-    if (load<u32>(DEVICE4) === 0 || !mayAnswer4(at, length)) return;
-    answered = answer4(to, at, length, reason);
+    if (load<u32>(DEVICE4) === 0 || !maySendIcmp4(at, length)) return;
+    size = buildIcmp4(to, at, length, reason);
   }
-  answers++;
-  write(to, answered);
+  icmpErrorCount++;
+  write(to, size);
 }

@@ -1,19 +1,19 @@
-// Words of a Corefile (github.com/coredns/caddy/caddyfile, lexer.go).
+// Splits a Corefile into tokens (github.com/coredns/caddy/caddyfile, lexer.go).
 import { ConfigError } from "../model/config.ts";
 
 export interface Token {
   text: string;
   /** From 1. */
   line: number;
-  /** Where it comes from, when that is another file. */
+  /** Set for tokens of an imported file. */
   file?: string;
 }
 
 /** Variables of the environment: {$NAME} and {%NAME%}. */
 const VARIABLE = /\{(?:\$(\w+)|%(\w+)%)\}/g;
 
-/** Throws a ConfigError for a quotation without an end. */
-export function tokens(text: string, env: Readonly<Record<string, string | undefined>>, file?: string): Token[] {
+/** Throws a ConfigError on an unterminated quoted string. */
+export function tokenize(text: string, env: Readonly<Record<string, string | undefined>>, file?: string): Token[] {
   const found: Token[] = [];
   let line = 1;
   const add = (text: string, at: number) =>
