@@ -147,11 +147,6 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
     reason: "Reviews are never stored, and some components send one for each of their own requests.",
   },
   {
-    difference:
-      "Deleting a pod without a grace period or finalizers causes one watch event, `DELETED`, and the pod in it has no new `deletionTimestamp`.",
-    reason: "It is one write. Upstream marks the pod as deleted and removes it in a second write.",
-  },
-  {
     difference: "An update of a new PVC or Job that changes nothing causes no watch event.",
     reason: "Upstream stores some of their defaults only then.",
   },

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import type { KubeObject } from "../../api/object.ts";
 import { startApiServer } from "../../testing/api-server.ts";
+import { send } from "../testing/raw-requests.ts";
 
 test("a Namespace gets a grace period only from a deletion after it has been finalized", async () => {
   await using s = await startApiServer();
@@ -36,4 +37,25 @@ test("the first deletion of a Namespace without finalizers only marks it", async
   expect((await s.call("DELETE", path)).body).toMatchObject({ kind: "Namespace", status: { phase: "Terminating" } });
   await s.call("DELETE", path);
   expect((await s.call("GET", path)).code).toBe(404);
+});
+
+test.each<[what: string, nodeName: string | undefined, queries: string[], events: string[]]>([
+  ["without a node", undefined, ["?dryRun=All", ""], ["MODIFIED 0", "DELETED 0"]],
+  ["with a grace period of 0", "n", ["?uid=other", "?gracePeriodSeconds=0"], ["MODIFIED 0", "DELETED 0"]],
+  ["by its kubelet", "n", ["", "?gracePeriodSeconds=40", "?gracePeriodSeconds=0"], ["MODIFIED 30", "MODIFIED 0", "DELETED 0"]],
+])("a pod that is deleted %s is marked before it is removed", async (_, nodeName, queries, expected) => {
+  await using s = await startApiServer({ disabledAdmission: ["ServiceAccount"] });
+  const pods = "/api/v1/namespaces/default/pods";
+  const { body } = await s.call("POST", pods, { metadata: { name: "a" }, spec: { nodeName, containers: [{ name: "c", image: "i" }] } });
+  for (const query of queries) await s.call("DELETE", `${pods}/a${query}`);
+  const { text } = await send(s, {
+    method: "GET",
+    path: `${pods}?watch=1&timeoutSeconds=1&resourceVersion=${body.metadata.resourceVersion}`,
+  });
+  const events = text
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line) as { type: string; object: KubeObject });
+  expect(events.map(({ type, object }) => `${type} ${object.metadata.deletionGracePeriodSeconds}`)).toEqual(expected);
+  expect(events.every(({ object }) => object.metadata.deletionTimestamp)).toBe(true);
 });

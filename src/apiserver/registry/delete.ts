@@ -1,7 +1,6 @@
 // DELETE as every resource does it: grace periods, finalizers, propagation
 // (k8s.io/apiserver/pkg/registry/rest/delete.go and .../generic/registry/store.go).
 
-import { deepFreeze } from "../../api/equal.ts";
 import { timestamp } from "../../api/rules/time.ts";
 import { invalid, notFound } from "../../api/status.ts";
 import { Errors } from "../../api/validation/errors.ts";
@@ -81,20 +80,23 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   if (meta.deletionTimestamp && isHeldBack) return "unchanged";
   const held = finalizers.length > 0 || isHeldBack;
   const before = meta.deletionGracePeriodSeconds ?? 0;
-  const grace = strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0;
   let at: number;
   let period: number;
-  if (meta.deletionTimestamp) {
-    // A deletion that is under way can only be shortened.
-    const shorter = before > 0 && options.gracePeriodSeconds !== undefined && grace < before;
-    if (before > 0 && !shorter) return "unchanged";
-    period = shorter ? grace : before;
-    at = Date.parse(meta.deletionTimestamp) - (before - period) * 1000;
-  } else {
-    period = grace;
+  if (!meta.deletionTimestamp) {
+    if (!held && !strategy.gracePeriod) return "gone";
+    period = strategy.gracePeriod?.(object, options.gracePeriodSeconds) ?? 0;
     at = now + period * 1000;
+  } else if (before > 0) {
+    // A deletion that is under way can only be shortened, and not into the past.
+    const { gracePeriodSeconds: asked = before } = options;
+    period = asked < 0 ? 1 : asked;
+    if (period >= before) return "unchanged";
+    at = Date.parse(meta.deletionTimestamp) - (before - period) * 1000;
+    if (at < now) [at, period] = [now, Math.min(period, 1)];
+  } else {
+    if (!held) return "gone";
+    [at, period] = [Date.parse(meta.deletionTimestamp), 0];
   }
-  if (!held && period === 0) return "gone";
   if (meta.deletionTimestamp && period === meta.deletionGracePeriodSeconds && finalizers === (meta.finalizers ?? finalizers))
     return "unchanged";
   const next: Fresh = { ...object, metadata: { ...meta } } as Fresh;
@@ -107,18 +109,18 @@ function deletionStep(resource: Resource, object: Stored, options: DeleteOptions
   return next;
 }
 
-/** An object that can be given time to end, as it is shown when it got none. */
-function withoutGrace({ strategy }: Resource, entry: Entry, now: number): Entry {
-  const { object, key, revision } = entry;
-  const { deletionTimestamp: until, deletionGracePeriodSeconds: period = 0, generation } = object.metadata;
-  if (!strategy.gracePeriod || (until && period === 0)) return entry;
-  const deletionTimestamp = timestamp(until ? Date.parse(until) - period * 1000 : now);
-  const counted = generation && !until && { generation: generation + 1 };
-  return new Entry(
-    key,
-    revision,
-    deepFreeze({ ...object, metadata: { ...object.metadata, ...counted, deletionTimestamp, deletionGracePeriodSeconds: 0 } }),
+/** Whether a pod that was just marked as deleted has nothing to wait for. */
+const isDue = ({ strategy }: Resource, { object: { metadata } }: Entry): boolean =>
+  strategy.gracePeriod !== undefined && metadata.deletionGracePeriodSeconds === 0 && !metadata.finalizers?.length;
+
+/** Removes it in a second write, as upstream does: operators act on the MODIFIED event that has the deletionTimestamp. */
+async function removeMarked({ storage, bucket }: Resource, context: RequestContext, marked: Entry): Promise<Entry> {
+  if (context.dryRun) return marked;
+  // Another request may have removed it, and created a new one of that name.
+  const { entry, deleted } = await storage.updateAs(context, bucket, marked.key, (current) =>
+    current?.object.metadata.uid === marked.object.metadata.uid ? { delete: true } : { keep: true },
   );
+  return deleted ? entry! : marked;
 }
 
 export interface Deleted {
@@ -185,7 +187,8 @@ export async function remove(
   await ending.tell(result.changed);
   const { entry, gone } = context.dryRun && dry ? dry : { entry: result.entry, gone: result.deleted };
   if (!entry) throw notFound(named(resource), name);
-  return { entry: await viewed(resource, gone ? withoutGrace(resource, entry, registry.now()) : entry), gone };
+  if (!gone && isDue(resource, entry)) return { entry: await viewed(resource, await removeMarked(resource, context, entry)), gone: true };
+  return { entry: await viewed(resource, entry), gone };
 }
 
 /** Objects deleted at the same time by one DELETE of a collection. */
