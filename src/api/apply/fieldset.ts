@@ -2,7 +2,7 @@
 // pass before its paths mean something.
 
 import type { ListType, MergeType, SetType } from "../merge-type.ts";
-import { type FieldSet, formatPath, insert } from "./sets.ts";
+import { emptySet, type FieldSet, formatPath, insert, isEmpty } from "./sets.ts";
 import { keyOf } from "./types.ts";
 
 type Json = Record<string, unknown>;
@@ -139,6 +139,20 @@ export function withNamedFields(type: MergeType | undefined, set: FieldSet): Fie
     out[key] = isField && !("." in below) && Object.keys(below).length > 0 ? { ".": {}, ...below } : below;
   }
   return own ? out : set;
+}
+
+/** The set after a change of the schema: whoever managed a part of what is now atomic manages all of it. */
+export function reconciled(type: MergeType | undefined, set: FieldSet): FieldSet {
+  if (type === undefined || type.kind === "untyped" || isEmpty(set)) return set;
+  if (type.kind === "leaf") return emptySet;
+  let changed: Record<string, FieldSet> | undefined;
+  for (const key in set) {
+    const child = reconciled(step(type, key), set[key]!);
+    if (child === set[key]) continue;
+    changed ??= { ...set };
+    changed[key] = child;
+  }
+  return changed ?? set;
 }
 
 /** The type that a path element leads to. */

@@ -6,11 +6,11 @@ import { deepEqual, deepFreeze } from "../equal.ts";
 import type { ManagedFieldsEntry } from "../gen/meta/v1.ts";
 import type { MergeType } from "../merge-type.ts";
 import type { MessageSchema } from "../schema.ts";
-import { badRequest, StatusError } from "../status.ts";
+import { badRequest, StatusError, unknown } from "../status.ts";
 import { type Comparison, compare, unowned } from "./compare.ts";
 import { applyConflict, type Conflict } from "./conflicts.ts";
 import { createdFields } from "./created.ts";
-import { fieldSetOf, TypedError, withNamedFields } from "./fieldset.ts";
+import { fieldSetOf, reconciled, TypedError } from "./fieldset.ts";
 import { lastAppliedPaths, syncLastApplied } from "./last-applied.ts";
 import {
   capManagers,
@@ -22,7 +22,8 @@ import {
   type Managers,
   withSharedFields,
 } from "./managers.ts";
-import { merge, remove } from "./merge.ts";
+import { merge } from "./merge.ts";
+import { prune } from "./prune.ts";
 import {
   difference,
   emptySet,
@@ -36,22 +37,18 @@ import {
   union,
 } from "./sets.ts";
 import { mergeTypeOf } from "./types.ts";
+import { ConversionError, during, type OtherVersions, type Version, Versioned } from "./versions.ts";
 
 type Json = Record<string, unknown>;
 
-export interface ManagerOptions {
-  /** The shape of the object. */
-  schema: MessageSchema;
+export interface ManagerOptions extends Version {
   /** The field manager, as in the request or guessed from its user agent. */
   manager: string;
-  /** "apps/v1" */
-  apiVersion: string;
   /** Of the change, RFC 3339. */
   time: string;
   /** As in the request's path; absent or "" for the object itself. */
   subresource?: string;
-  /** Paths that this endpoint does not write, such as "status" or "metadata.labels". */
-  resetFields?: readonly string[];
+  otherVersions?: OtherVersions;
 }
 
 export interface ApplyOptions extends ManagerOptions {
@@ -126,12 +123,56 @@ const exclude = (c: Comparison, ignored: FieldSet): Comparison =>
         removed: recursiveDifference(c.removed, ignored),
       };
 
-/** Takes paths from every manager but one; those left with nothing go. */
-function takeFrom(managers: Managers, paths: FieldSet, except?: string): void {
-  if (isEmpty(paths)) return;
+const versionOf = ({ apiVersion }: Manager, options: ManagerOptions): Version =>
+  (apiVersion !== options.apiVersion && options.otherVersions?.find(apiVersion)) || options;
+
+const versioned = (object: Json, options: ManagerOptions): Versioned => new Versioned(object, options, options.otherVersions);
+
+/** Fits each manager's paths to the current schema of its version. As upstream, fails if the live object does not fit that. */
+function reconcile(managers: Managers, live: Versioned | undefined, options: ManagerOptions): void {
+  if (!options.schema.own) return;
+  for (const [id, manager] of managers) {
+    const version = versionOf(manager, options);
+    live?.in(version);
+    const set = reconciled(mergeTypeOf(version.schema), manager.set);
+    if (set !== manager.set) managers.set(id, { ...manager, set });
+  }
+}
+
+interface Changes {
+  /** Added or modified. */
+  readonly written: FieldSet;
+  /** Written or removed. */
+  readonly all: FieldSet;
+}
+
+type ChangesFor = (manager: Manager) => Changes;
+
+function changesIn({ resetFields }: Version, comparison: Comparison): Changes {
+  const { added, modified, removed } = exclude(comparison, resetSet(resetFields));
+  const written = difference(union(added, modified), stripped);
+  return { written, all: union(written, removed) };
+}
+
+/** What a write changes in each manager's version, given its `own` changes. */
+function changesByVersion(live: Versioned | undefined, next: Json, own: Changes, options: ManagerOptions): ChangesFor {
+  const known = new Map([[options.apiVersion, own]]);
+  return (manager) => {
+    const version = versionOf(manager, options);
+    if (!known.has(version.apiVersion)) {
+      const before = during("failed to convert old object", () => live?.in(version).value ?? emptyObject(version.schema));
+      const after = during("failed to convert new object", () => versioned(next, options).in(version).value);
+      known.set(version.apiVersion, changesIn(version, compare(mergeTypeOf(version.schema), before, after)));
+    }
+    return known.get(version.apiVersion)!;
+  };
+}
+
+/** Takes changed paths from every manager but one; those left with nothing go. */
+function takeFrom(managers: Managers, changesFor: ChangesFor, except?: string): void {
   for (const [id, m] of managers) {
     if (id === except) continue;
-    const set = difference(m.set, paths);
+    const set = difference(m.set, changesFor(m).all);
     if (set === m.set) continue;
     if (isEmpty(set)) managers.delete(id);
     else managers.set(id, { ...m, set });
@@ -150,7 +191,13 @@ export function updateManagedFields(live: object | undefined, next: object, opti
   const { managers, entries } = managersOf(live as Json | undefined, next as Json, options);
   // An object that nobody has been tracked on stays so, until someone applies.
   if (live !== undefined && managers.size === 0) return undefined;
-  update(managers, (live as Json | undefined) ?? emptyObject(options.schema), next as Json, options);
+  try {
+    update(managers, live && versioned(live as Json, options), next as Json, options);
+  } catch (error) {
+    if (!(error instanceof ConversionError)) throw error;
+    // Only an apply fails because of its managers.
+    return metadataOf(live as Json | undefined)?.managedFields ?? undefined;
+  }
   const result = encodeManagers(managers);
   if (sameEntries(entries, result)) return entries ?? undefined;
   return result.length > 0 ? withSharedFields(result) : undefined;
@@ -177,10 +224,12 @@ function sameEntries(a: readonly ManagedFieldsEntry[] | null | undefined, b: Man
   );
 }
 
-function update(managers: Managers, live: Json, next: Json, options: ManagerOptions): void {
-  const c = exclude(compare(mergeTypeOf(options.schema), live, next, options.resetFields), resetSet(options.resetFields));
-  const own = difference(union(c.added, c.modified), stripped);
-  takeFrom(managers, union(own, c.removed));
+function update(managers: Managers, live: Versioned | undefined, next: Json, options: ManagerOptions): void {
+  const { schema, resetFields } = options;
+  reconcile(managers, live, options);
+  const changes = changesIn(options, compare(mergeTypeOf(schema), live?.value ?? emptyObject(schema), next, resetFields));
+  const own = changes.written;
+  takeFrom(managers, changesByVersion(live, next, changes, options));
   if (isEmpty(own)) return;
   const fresh: Manager = {
     manager: options.manager,
@@ -200,21 +249,30 @@ function update(managers: Managers, live: Json, next: Json, options: ManagerOpti
  * Server-side apply of a configuration.
  * @param live the stored object; absent when the apply creates it
  * @param config the parsed configuration as the client sent it
- * @throws StatusError 409 when others manage what would change and force is not set
+ * @throws StatusError 409 when others manage what would change and force is not set, 500 when the object cannot be converted to their versions
  */
 export function apply(live: object | undefined, config: object, options: ApplyOptions): Applied {
-  const patch = config as Json;
+  try {
+    return applyConfiguration(live, config as Json, options);
+  } catch (error) {
+    throw error instanceof ConversionError ? unknown(error.message) : error;
+  }
+}
+
+function applyConfiguration(live: object | undefined, patch: Json, options: ApplyOptions): Applied {
   checkConfiguration(patch, options);
   const type = mergeTypeOf(options.schema);
   const base = (live as Json | undefined) ?? emptyObject(options.schema);
   const managers: Managers = (live && decodeManagers(metadataOf(base)?.managedFields)) || new Map<string, Manager>();
   const before = new Map(managers);
   if (live && managers.size === 0) {
-    update(managers, emptyObject(options.schema), base, { ...options, manager: "before-first-apply" });
+    update(managers, undefined, base, { ...options, manager: "before-first-apply" });
   }
   const ignored = resetSet(options.resetFields);
   const configured = recursiveDifference(configuredPaths(type, patch, options), ignored);
   const set = difference(configured, stripped);
+  const current = versioned(base, options);
+  reconcile(managers, current, options);
   const applier: Manager = {
     manager: options.manager,
     operation: "Apply",
@@ -226,13 +284,12 @@ export function apply(live: object | undefined, config: object, options: ApplyOp
   const last = managers.get(id);
   managers.set(id, { ...applier, time: last?.time });
   const merged = merge(type, base, patch) as Json;
-  const object = prune(type, merged, managers, last && recursiveDifference(last.set, ignored), configured) as Json;
+  const object = last ? pruned(merged, managers, last, configured, options) : merged;
 
   const whole = compare(type, base, object);
-  const c = exclude(whole, ignored);
-  const changes = union(c.added, c.modified);
-  if (!options.force) refuseConflicts(type, base, managers, id, changes, options);
-  takeFrom(managers, union(changes, c.removed), id);
+  const changesFor = changesByVersion(current, object, changesIn(options, whole), options);
+  if (!options.force) refuseConflicts(type, base, managers, id, changesFor, options);
+  takeFrom(managers, changesFor, id);
   // The comparison does not see a list whose elements have only changed their order.
   const isSame = isEmpty(whole.added) && isEmpty(whole.modified) && isEmpty(whole.removed) && deepEqual(base, object);
   if (isEmpty(set)) managers.delete(id);
@@ -250,7 +307,7 @@ function checkConfiguration(patch: Json, options: ApplyOptions): void {
   if ((metadataOf(patch)?.managedFields?.length ?? 0) > 0) throw badRequest("metadata.managedFields must be nil");
   if (patch.apiVersion !== options.apiVersion)
     throw badRequest(
-      `Incorrect version specified in apply patch. Specified version: ${String(patch.apiVersion ?? "")}, expected: ${options.apiVersion}`,
+      `Incorrect version specified in apply patch. Specified patch version: ${String(patch.apiVersion ?? "")}, expected: ${options.apiVersion}`,
     );
 }
 
@@ -260,31 +317,35 @@ function configuredPaths(type: MergeType, patch: Json, options: ApplyOptions): F
   } catch (error) {
     if (!(error instanceof TypedError)) throw error;
     const m = (patch.metadata ?? {}) as { namespace?: string; name?: string };
-    const gvk = `${options.apiVersion}, Kind=${String(patch.kind ?? "")}`;
+    const gvk = `${options.apiVersion.includes("/") ? "" : "/"}${options.apiVersion}, Kind=${String(patch.kind ?? "")}`;
     const message = `failed to create typed patch object (${m.namespace ?? ""}/${m.name ?? ""}; ${gvk}): ${error.message}`;
     throw new StatusError({ kind: "Status", apiVersion: "v1", metadata: {}, status: "Failure", message, code: 500 }, { cause: error });
   }
 }
 
-/** Takes out what the manager applied last time, no longer applies, and nobody else manages. */
-function prune(type: MergeType, merged: Json, managers: Managers, last: FieldSet | undefined, configured: FieldSet): unknown {
-  if (last === undefined || isEmpty(difference(last, configured))) return merged;
-  const named = (s: FieldSet) => withNamedFields(type, s);
-  const lastPaths = named(last);
-  const mergedPaths = named(fieldSetOf(type, merged));
-  let managed = configured;
-  for (const m of managers.values()) managed = union(managed, m.set);
-  // Without all of it, then with what someone still manages put back, then with what was never this manager's.
-  let pruned = remove(type, merged, lastPaths);
-  pruned = remove(type, merged, difference(mergedPaths, union(named(fieldSetOf(type, pruned)), named(managed))));
-  return remove(type, merged, intersection(difference(mergedPaths, named(fieldSetOf(type, pruned))), lastPaths));
+function pruned(merged: Json, managers: Managers, last: Manager, configured: FieldSet, options: ApplyOptions): Json {
+  const version = versionOf(last, options);
+  const set = recursiveDifference(last.set, resetSet(version.resetFields));
+  if (version === options && isEmpty(difference(set, configured))) return merged;
+  const managed = [
+    { version: options, set: configured },
+    ...managers.values().map((m) => ({ version: versionOf(m, options), set: m.set })),
+  ];
+  return during("failed to prune fields", () => prune(versioned(merged, options), { version, set }, managed).in(options).value);
 }
 
-function refuseConflicts(type: MergeType, live: Json, managers: Managers, self: string, changes: FieldSet, options: ApplyOptions): void {
-  if (isEmpty(changes)) return;
+function refuseConflicts(
+  type: MergeType,
+  live: Json,
+  managers: Managers,
+  self: string,
+  changesFor: ChangesFor,
+  options: ApplyOptions,
+): void {
   const conflicts: Conflict[] = [];
   let allowed: FieldSet | undefined;
   for (const [id, manager] of managers) {
+    const changes = changesFor(manager).written;
     if (id === self || !intersects(manager.set, changes)) continue;
     allowed ??= options.manager === "kubectl" ? lastAppliedPaths(type, live, options.apiVersion) : emptySet;
     const set = difference(intersection(manager.set, changes), allowed);

@@ -1,6 +1,7 @@
 // metadata.managedFields: who set what (src/api/apply), as the verbs use it.
 
-import { apply, updateManagedFields } from "../../api/apply/mod.ts";
+import { apply, type ManagerOptions, updateManagedFields } from "../../api/apply/mod.ts";
+import type { Version } from "../../api/apply/versions.ts";
 import type { ManagedFieldsEntry } from "../../api/gen/meta/v1.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { apiVersion, type KubeObject } from "../../api/object.ts";
@@ -11,6 +12,7 @@ import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 import type { Scope } from "./body.ts";
 import { type Body, decodeBody, repeatedIn, report } from "./body.ts";
+import { type Conversions, otherVersions } from "./manager-versions.ts";
 
 const UNKNOWN_MANAGER = "unknown";
 
@@ -26,6 +28,19 @@ function resets(info: Kind, subresource: string | undefined): readonly string[] 
   return subresource || !info.subresources.includes("status") ? [] : notStatus;
 }
 
+function versionsOf(
+  info: Kind,
+  subresource: string | undefined,
+  conversions: Conversions,
+): Version & Pick<ManagerOptions, "otherVersions"> {
+  const versionOf = (kind: Kind): Version => ({
+    apiVersion: apiVersion(kind),
+    schema: kind.schema,
+    resetFields: resets(kind, subresource),
+  });
+  return { ...versionOf(info), otherVersions: otherVersions(info, conversions, versionOf) };
+}
+
 /** The managedFields of an object after an update: its manager owns what differs from the live one. */
 export function managedFieldsOf(
   info: Kind,
@@ -34,19 +49,24 @@ export function managedFieldsOf(
   context: RequestContext,
   subresource: string,
   time: string,
+  conversions: Conversions = [],
 ): ManagedFieldsEntry[] | undefined {
   return updateManagedFields(live, next, {
-    schema: info.schema,
+    ...versionsOf(info, subresource, conversions),
     manager: context.fieldManager || UNKNOWN_MANAGER,
-    apiVersion: apiVersion(info),
     time,
     subresource,
-    resetFields: resets(info, subresource),
   });
 }
 
 /** The current object after a server-side apply of the body. */
-export function applied(scope: Scope, current: KubeObject | undefined, body: Body, subresource?: string): Fresh {
+export function applied(
+  scope: Scope,
+  current: KubeObject | undefined,
+  body: Body,
+  subresource: string | undefined,
+  conversions: Conversions,
+): Fresh {
   const { info, gates, context } = scope;
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
@@ -54,12 +74,11 @@ export function applied(scope: Scope, current: KubeObject | undefined, body: Bod
   const { apiVersion: given, kind } = value as { apiVersion?: unknown; kind?: unknown };
   if (typeof given === "string" && !kind) throw badRequest(`invalid object type: ${given.includes("/") ? given : `/${given}`}, Kind=`);
   const result = apply(current, value, {
+    ...versionsOf(info, subresource, conversions),
     schema: schemaIn(gates.version, info.schema),
     manager: context.fieldManager || UNKNOWN_MANAGER,
-    apiVersion: apiVersion(info),
     time: timestamp(Date.now()),
     subresource,
-    resetFields: resets(info, subresource),
     force: context.force,
   });
   report(info, repeatedIn(body), context);

@@ -12,6 +12,7 @@ import type { MessageSchema } from "../../api/schema.ts";
 import { badRequest, conflict, type FieldError, invalid } from "../../api/status.ts";
 import { IMMUTABLE } from "../../api/validation/errors.ts";
 import type { Fresh, Stored } from "../model/object.ts";
+import { withConversions } from "./manager-versions.ts";
 import { named } from "./read.ts";
 import type { AdmissionRequest, Registry, Resource } from "./registry.ts";
 import { runTask } from "./tasks.ts";
@@ -135,7 +136,9 @@ export function fieldManagers(write: Write): Promise<void> | void {
     if (entries) object.metadata.managedFields = entries;
     else delete object.metadata.managedFields;
   };
-  const entries = runTask("managedFields", { info, gates: registry.gates, context }, input, large);
+  const entries = withConversions(registry.resources, info, (conversions) =>
+    runTask("managedFields", { info, gates: registry.gates, context }, { ...input, conversions }, large),
+  );
   return entries instanceof Promise ? entries.then(record) : record(entries);
 }
 

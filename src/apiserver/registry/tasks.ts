@@ -15,7 +15,9 @@ import type { Scope } from "./body.ts";
 import { type Body, decodeBody } from "./body.ts";
 import { check } from "./checks.ts";
 import { applied, managedFieldsOf } from "./managed.ts";
+import { type Attempt, attempt, type Conversions, withConversions } from "./manager-versions.ts";
 import { patched } from "./patch.ts";
+import type { Resources } from "./registry.ts";
 
 interface Patch {
   readonly type: PatchType;
@@ -24,12 +26,22 @@ interface Patch {
   readonly subresource: string | undefined;
 }
 
+interface Update {
+  readonly live: KubeObject | undefined;
+  readonly next: Fresh;
+  readonly subresource: string;
+  readonly time: string;
+  readonly conversions: Conversions;
+}
+
 export const tasks = {
   decode: (scope: Scope, { body, alike }: { body: Body; alike?: readonly string[] }): Fresh => decodeBody(scope, body, alike),
-  patch: (scope: Scope, { type, current, body, subresource }: Patch): Fresh =>
-    type === "apply" ? applied(scope, current, body, subresource) : patched(scope, type, current!, body, subresource),
-  managedFields: ({ info, context }: Scope, input: { live: KubeObject | undefined; next: Fresh; subresource: string; time: string }) =>
-    managedFieldsOf(info, input.live, input.next, context, input.subresource, input.time),
+  patch: (scope: Scope, { type, current, body, subresource, conversions }: Patch & { conversions: Conversions }): Attempt<Fresh> =>
+    attempt(() =>
+      type === "apply" ? applied(scope, current, body, subresource, conversions) : patched(scope, type, current!, body, subresource),
+    ),
+  managedFields: ({ info, context }: Scope, { live, next, subresource, time, conversions }: Update) =>
+    attempt(() => managedFieldsOf(info, live, next, context, subresource, time, conversions)),
   check,
 };
 
@@ -87,9 +99,10 @@ export const decode = (scope: Scope, body: Body, alike?: readonly string[]): Fre
   runTask("decode", scope, { body, alike }, isLarge(body.value));
 
 /** The object after a patch of any type and size. */
-export function patch(scope: Scope, input: Patch): Fresh | Promise<Fresh> {
+export function patch(resources: Resources, scope: Scope, input: Patch): Fresh | Promise<Fresh> {
   const { value } = input.body;
   // Copies make a small object large.
   const copies = input.type === "json" && Array.isArray(value) && value.some((operation) => operation?.op === "copy");
-  return runTask("patch", scope, input, copies || isLarge(value) || isLarge(input.current));
+  const large = copies || isLarge(value) || isLarge(input.current);
+  return withConversions(resources, scope.info, (conversions) => runTask("patch", scope, { ...input, conversions }, large));
 }

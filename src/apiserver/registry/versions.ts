@@ -19,6 +19,8 @@ export interface Versions {
   show(stored: KubeObject): KubeObject | undefined;
   /** Asks for what several objects look like, in their order. */
   ask?(stored: readonly KubeObject[]): Promise<readonly KubeObject[]>;
+  /** Asks for an object in any version, without pruning or defaults. */
+  convert?(object: KubeObject, apiVersion: string): Promise<KubeObject>;
   /** The object as it is to be stored. */
   store(object: Fresh): Fresh | Promise<Fresh>;
 }

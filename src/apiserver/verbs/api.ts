@@ -285,7 +285,8 @@ export class Api {
     const sub = target.subresource ? this.subresource(resource, target.subresource) : undefined;
     const info = sub?.kind ?? resource.info;
     if (sub?.write) {
-      const next = (current: KubeObject) => patch(this.#scope(info, context), { type, current, body, subresource: target.subresource });
+      const next = (current: KubeObject) =>
+        patch(this.registry.resources, this.#scope(info, context), { type, current, body, subresource: target.subresource });
       return sub.write(this.registry, resource, context, target, next, type);
     }
     if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
@@ -293,7 +294,12 @@ export class Api {
     const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true };
     const applying = type === "apply" && { create: () => this.authorize(context, "create", target), tracked: true };
     const transform = async (current: KubeObject | undefined) => {
-      const next = await patch(this.#scope(info, context), { type, current, body, subresource: target.subresource });
+      const next = await patch(this.registry.resources, this.#scope(info, context), {
+        type,
+        current,
+        body,
+        subresource: target.subresource,
+      });
       if (!next.metadata.name) throw unnamed(target.name);
       return next;
     };

@@ -140,6 +140,8 @@ export interface Kind extends KindInfo, Traits {
   readonly storedAs?: Kind;
   /** Of a custom kind. */
   readonly definition?: CustomResourceDefinition;
+  /** Of a custom kind: another of its versions, served or not. */
+  readonly inVersion?: (version: string) => Kind | undefined;
   readonly collection: string;
   readonly generation?: Counted<string>;
   readonly formats: readonly Format[];

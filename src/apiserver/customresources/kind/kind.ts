@@ -47,10 +47,25 @@ export function kindsOf(definition: CustomResourceDefinition, host: Host): Custo
   const served = versions.filter((v) => v.served);
   // Objects of a definition that serves nothing have to be found when it is deleted.
   const isHidden = served.length === 0 && definition.metadata.deletionTimestamp !== undefined;
-  return (isHidden ? versions.filter((v) => v.storage) : served).map((version) => kindOf(definition, version, host));
+  const made = new Map<string, CustomKind>();
+  const named = (name: string): CustomKind | undefined => {
+    const version = versions.find((v) => v.name === name);
+    if (version && !made.has(name))
+      made.set(
+        name,
+        kindOf(definition, version, host, (other) => named(other)?.info),
+      );
+    return made.get(name);
+  };
+  return (isHidden ? versions.filter((v) => v.storage) : served).map(({ name }) => named(name)!);
 }
 
-function kindOf(definition: CustomResourceDefinition, version: CustomResourceDefinitionVersion, host: Host): CustomKind {
+function kindOf(
+  definition: CustomResourceDefinition,
+  version: CustomResourceDefinitionVersion,
+  host: Host,
+  inVersion: Kind["inVersion"],
+): CustomKind {
   const { spec, status } = definition;
   const { group, scope } = spec;
   const { plural, singular, kind, listKind, shortNames = [], categories = [] } = status!.acceptedNames!;
@@ -92,6 +107,7 @@ function kindOf(definition: CustomResourceDefinition, version: CustomResourceDef
       resetFields: host.gates.atLeast("1.36") ? undefined : { status: ["spec"] },
       fields: Object.fromEntries(selectable.map((path) => [path, fieldAt(path)])),
       definition,
+      inVersion,
       ...(shared ? { collection: `${storageGroup}/${nameIn(storageGroup, plural)}` } : {}),
       defaults: (object: KubeObject) => fillDefaults(object as unknown as Json, schema, true),
       warnings: ({ metadata }, old) =>

@@ -43,6 +43,11 @@ export function versionsOf(definition: CustomResourceDefinition, version: string
       const converted = await converter.convert(stored.map(current), served);
       return converted.map((object) => deepFreeze(arrived(object, served)));
     },
+    async convert(object, apiVersion) {
+      // As upstream, through the request's version.
+      for (const to of [served, apiVersion]) if (object.apiVersion !== to) object = (await converter.convert([object], to))[0]!;
+      return object;
+    },
     async store(object) {
       if (served === storage) return object;
       const [converted] = await converter.convert([object], storage);

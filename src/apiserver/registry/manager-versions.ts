@@ -1,0 +1,113 @@
+// Converts objects to the API versions of their field managers.
+//
+// Field management is synchronous and may run in the worker, while a conversion may need a webhook. So a task
+// stops at the first conversion that it lacks, and runs again with the results of all that it has asked for.
+import { ConversionError, type OtherVersions, type Version } from "../../api/apply/versions.ts";
+import { DecodeError, decodeJson } from "../../api/codec/json.ts";
+import { resourceKinds } from "../../api/kinds/mod.ts";
+import type { Kind } from "../../api/kinds/model/kind.ts";
+import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
+import { StatusError } from "../../api/status.ts";
+import type { Fresh } from "../model/object.ts";
+import type { Resources } from "./registry.ts";
+
+interface Needed {
+  readonly object: KubeObject;
+  readonly to: string;
+}
+
+/** In the order in which the task asked for them. */
+export type Conversions = readonly ({ readonly object: KubeObject } | { readonly error: string })[];
+
+export type Attempt<T> = { readonly result: T } | { readonly needed: Needed };
+
+class Suspended extends Error {
+  readonly needed: Needed;
+  constructor(needed: Needed) {
+    super(`the object has not been converted to ${needed.to} yet`);
+    this.needed = needed;
+  }
+}
+
+/** Runs code that uses {@link otherVersions}. */
+export function attempt<T>(run: () => T): Attempt<T> {
+  try {
+    return { result: run() };
+  } catch (error) {
+    if (error instanceof Suspended) return { needed: error.needed };
+    throw error;
+  }
+}
+
+function siblingOf(info: Kind, wanted: string): Kind | undefined {
+  if (!info.inVersion) {
+    // Built-in versions without a conversion have the same fields.
+    return resourceKinds.find((k) => k.kind === info.kind && apiVersion(k) === wanted && !info.schema.own && (k.storedAs ?? info.storedAs));
+  }
+  const { group, version } = parseApiVersion(wanted);
+  // Calico's kinds are the same in two groups.
+  if (group !== info.group) return undefined;
+  const sibling = info.inVersion(version);
+  if (!sibling) throw new ConversionError(`request to convert CR to an invalid group/version: ${wanted}`);
+  return sibling;
+}
+
+/** Built-in conversions expect the fields that Go's types always have, which pruning may have removed. */
+function complete({ schema }: Version, object: object): Record<string, unknown> {
+  try {
+    return schema.own ? { ...object } : decodeJson(schema, object).object;
+  } catch (error) {
+    throw error instanceof DecodeError ? new ConversionError(error.message) : error;
+  }
+}
+
+export function otherVersions(info: Kind, conversions: Conversions, versionOf: (kind: Kind) => Version): OtherVersions {
+  let used = 0;
+  return {
+    find(wanted) {
+      const sibling = siblingOf(info, wanted);
+      return sibling && versionOf(sibling);
+    },
+    convert(object, from, to) {
+      if (info.definition && info.definition.spec.conversion?.strategy !== "Webhook") return { ...object, apiVersion: to.apiVersion };
+      const done = conversions[used++];
+      if (done && "error" in done) throw new ConversionError(done.error);
+      if (done) return complete(to, done.object);
+      const whole = { ...complete(from, object), apiVersion: from.apiVersion, metadata: object.metadata ?? {} };
+      throw new Suspended({ object: whole, to: to.apiVersion });
+    },
+  };
+}
+
+async function convert(resources: Resources, info: Kind, { object, to }: Needed): Promise<Conversions[number]> {
+  const conversionOf = (text: string) => {
+    const { group, version } = parseApiVersion(text);
+    return resources.need(group, version, info.plural).strategy.conversion;
+  };
+  if (!info.definition) {
+    const stored = conversionOf(object.apiVersion!)?.toStored(object as Fresh) ?? object;
+    return { object: conversionOf(to)?.fromStored(stored) ?? stored };
+  }
+  try {
+    const { versions } = resources.find(info.group, info.version, info.plural)?.strategy ?? {};
+    return versions?.convert ? { object: await versions.convert(object, to) } : { error: "the CRD has changed during the request" };
+  } catch (error) {
+    if (error instanceof StatusError) return { error: error.message };
+    throw error;
+  }
+}
+
+/** Repeats an attempt until it has all its conversions. Returns no promise unless it has to wait. */
+export function withConversions<T>(
+  resources: Resources,
+  info: Kind,
+  run: (conversions: Conversions) => Attempt<T> | Promise<Attempt<T>>,
+  conversions: Conversions = [],
+): T | Promise<T> {
+  const proceed = (outcome: Attempt<T>): T | Promise<T> =>
+    "needed" in outcome
+      ? convert(resources, info, outcome.needed).then((done) => withConversions(resources, info, run, [...conversions, done]))
+      : outcome.result;
+  const outcome = run(conversions);
+  return outcome instanceof Promise ? outcome.then(proceed) : proceed(outcome);
+}
