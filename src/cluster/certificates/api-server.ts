@@ -9,7 +9,8 @@ import { type PlanePki, PROXY_NAME } from "./plane-pki.ts";
 import type { Renewal } from "./renewal.ts";
 
 export const ADMIN = "system:masters";
-export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN] };
+/** With an RSA key, as kubeadm's: fabric8 6 cannot load an EC key without BouncyCastle. */
+export const adminSpec: LeafSpec = { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN], rsa: true };
 
 /** A CA of its own, since no other client's certificate may say who a user is. */
 const frontProxyPki = (dir: DataDir): Pki => Pki.renewable(dir.file("pki/front-proxy"), "front-proxy-ca");

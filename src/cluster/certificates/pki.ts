@@ -1,8 +1,9 @@
 // The cluster's certificates and keys, laid out as kubeadm does (pki/ca.crt,
 // pki/apiserver.crt, …), made on the first start and renewed before they end.
-import { createPrivateKey, X509Certificate } from "node:crypto";
+import { createPrivateKey, generateKeyPair, generateKeyPairSync, X509Certificate } from "node:crypto";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { type CertificateSpec, issue, type KeyPair, newKeys, privatePem, publicPem } from "../../platform/crypto/certificate.ts";
 import { readText, writeAtomic, writeDurable } from "../../platform/files.ts";
 
@@ -19,7 +20,13 @@ export interface LeafSpec {
   hosts?: string[];
   /** A server that shows the same certificate where it is a client, as members of a store do to each other. */
   peer?: boolean;
+  /** An RSA key instead of an EC key. It takes about 70 ms to generate: see {@link Pki.prepare}. */
+  rsa?: boolean;
 }
+
+const rsaOptions = { modulusLength: 2048 };
+
+type Keys = ReturnType<typeof newKeys>;
 
 const PRIVATE = 0o600;
 
@@ -99,17 +106,22 @@ export class Pki {
    * A certificate signed by the authority: the stored one while it has 30 days
    * left, covers every host asked for and is whole, otherwise a new one for a year.
    */
-  leaf(spec: LeafSpec): KeyPair {
+  leaf(spec: LeafSpec, keys?: Keys): KeyPair {
     const [certFile, keyFile] = [this.certFile(spec.name), join(this.#dir, `${spec.name}.key`)];
     if (existsSync(certFile) && existsSync(keyFile)) {
       const stored = { cert: readFileSync(certFile, "utf8"), key: readFileSync(keyFile, "utf8") };
       if (this.#stillGood(stored, spec)) return this.#readable(stored, keyFile);
     }
-    const pair = this.#sign(spec);
+    const pair = this.#sign(spec, keys ?? (spec.rsa ? generateKeyPairSync("rsa", rsaOptions) : newKeys()));
     mkdirSync(join(certFile, ".."), { recursive: true, mode: 0o700 });
     writeAtomic(keyFile, pair.key, PRIVATE);
     writeAtomic(certFile, pair.cert);
     return pair;
+  }
+
+  /** Creates a missing RSA certificate with a key from another thread, so that `leaf` does not block. */
+  async prepare(spec: LeafSpec): Promise<void> {
+    if (spec.rsa && !existsSync(this.certFile(spec.name))) this.leaf(spec, await promisify(generateKeyPair)("rsa", rsaOptions));
   }
 
   /** Earlier versions wrote keys as PKCS#8: the same key is written anew, and the certificate stays. */
@@ -129,11 +141,11 @@ export class Pki {
     return (spec.hosts ?? []).every((h) => names.has(h));
   }
 
-  #sign({ commonName, organizations, hosts, peer }: LeafSpec): KeyPair {
+  #sign({ commonName, organizations, hosts, peer }: LeafSpec, keys: Keys): KeyPair {
     const usages = peer ? (["serverAuth", "clientAuth"] as const) : ([hosts ? "serverAuth" : "clientAuth"] as const);
     // As kubeadm does. A certificate that was renewed while the clock was ahead stays valid once the clock is corrected.
     const notBefore = new Date(new X509Certificate(this.ca.cert).validFrom);
-    return issue({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca);
+    return issue({ commonName, organizations, hosts, usages, ...lifetime(365), notBefore }, this.ca, keys);
   }
 
   /** The key pair that signs service account tokens. */

@@ -64,9 +64,12 @@ export async function controlPlane(spec: ClusterSpec, pki: PlanePki, store: Stor
   const { group, candidate } = place;
   const hosts = describeHosts(place.listen.map(({ host }) => host));
   const api = await group.start(await createApiServer(spec, pki, store, place), ({ address }) => `${address}  ${hosts}`);
-  await place.serving?.(api);
   const transport = (name: string, ...groups: string[]) => api.transport({ name, groups: [...groups, "system:authenticated"] });
-  const [controllers, scheduler] = await Promise.all([controllersOf(spec, pki, transport, place), schedulerOf(spec, transport, place)]);
+  const [controllers, scheduler] = await Promise.all([
+    controllersOf(spec, pki, transport, place),
+    schedulerOf(spec, transport, place),
+    place.serving?.(api),
+  ]);
   const monitoring = new Monitoring();
   const elected = Object.entries({
     "kube-controller-manager": monitoring.track(controllers),

@@ -5,7 +5,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { type Features, featuresOf } from "../../api/features/gates.ts";
 import type { Component } from "../../platform/component.ts";
-import { ADMIN, issueApiServerCertificates } from "../certificates/api-server.ts";
+import { adminSpec, issueApiServerCertificates } from "../certificates/api-server.ts";
 import { transportWith } from "../certificates/client.ts";
 import { Pki } from "../certificates/pki.ts";
 import type { Renewal } from "../certificates/renewal.ts";
@@ -73,7 +73,8 @@ class ControlPlanes implements Component {
 
 async function certificates(renewal: Renewal, dir: DataDir, cluster: ClusterFile, addresses: readonly string[], hosts: readonly string[]) {
   const [pki, etcd] = [Pki.open(dir.file("pki")), Pki.open(dir.file("pki/etcd"))];
-  const admin = renewal.issue(pki, { name: "admin", commonName: "kubernetes-admin", organizations: [ADMIN] });
+  await pki.prepare(adminSpec);
+  const admin = renewal.issue(pki, adminSpec);
   issueApiServerCertificates(renewal, pki, dir, cluster, [...addresses, ...hosts]);
   // For etcdctl.
   renewal.issue(etcd, { name: "client", commonName: "root" });

@@ -83,10 +83,13 @@ export async function startControlPlane(
       ),
       progress.run("certificates", async () => {
         const pki = Pki.open(dir.file("pki"));
+        // Its key is generated while the API server starts, which reports a failure when it needs the key.
+        const admin = pki.prepare(adminSpec).then(() => renewal.issue(pki, adminSpec));
+        admin.catch(() => undefined);
         return {
           pki,
           certificates: issueApiServerCertificates(renewal, pki, dir, cluster, ips),
-          admin: renewal.issue(pki, adminSpec),
+          admin,
         };
       }),
     ]);
@@ -105,7 +108,7 @@ export async function startControlPlane(
       advertiseAddress: ips[0],
       monitored: true,
       candidate: membership && electionIdentity(place.name, membership),
-      serving: (api) => keepKubeconfigs(dir, options.kubeconfig, { server: api.address!, caPem: pki.ca.cert }, admin),
+      serving: async (api) => keepKubeconfigs(dir, options.kubeconfig, { server: api.address!, caPem: pki.ca.cert }, await admin),
     }).catch((e: unknown) => {
       throw inUse(e, options.port);
     });

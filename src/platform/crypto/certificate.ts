@@ -29,12 +29,15 @@ const usageIds = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3
 
 /** A new P-256 key pair. */
 export const newKeys = (): { privateKey: KeyObject; publicKey: KeyObject } => generateKeyPairSync("ec", { namedCurve: "P-256" });
+
+const keyFormats: Readonly<Record<string, string>> = { ec: "sec1", rsa: "pkcs1" };
+
 /**
  * An EC key as SEC 1 (`BEGIN EC PRIVATE KEY`, RFC 5915), as kubeadm writes it: Java's
- * clients take any other text for an RSA key. Keys of other kinds as PKCS#8.
+ * clients take any other text for an RSA key. An RSA key as PKCS#1, and other keys as PKCS#8.
  */
 export const privatePem = (key: KeyObject) =>
-  String(key.export({ type: key.asymmetricKeyType === "ec" ? "sec1" : "pkcs8", format: "pem" } as { type: "sec1"; format: "pem" }));
+  String(key.export({ type: keyFormats[key.asymmetricKeyType!] ?? "pkcs8", format: "pem" } as { type: "sec1"; format: "pem" }));
 export const publicPem = (key: KeyObject) => String(key.export({ type: "spki", format: "pem" }));
 
 /** Each certificate of a bundle, in PEM. */
@@ -42,9 +45,8 @@ export const certificatesIn = (bundle: string): string[] =>
   bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? [];
 
 /** Makes a key and its certificate, signed by the issuer, or by itself where there is none. */
-export function issue(spec: CertificateSpec, issuer?: KeyPair): KeyPair {
+export function issue(spec: CertificateSpec, issuer?: KeyPair, keys = newKeys()): KeyPair {
   const { commonName, organizations = [], uids, authority = false, usages = [], hosts = [], notBefore, notAfter } = spec;
-  const keys = newKeys();
   const publicKey = spkiOf(keys.publicKey);
   const name = encodeSubject({ commonName, organizations, uids });
   const parent = issuer && authorityOf(issuer.cert);
