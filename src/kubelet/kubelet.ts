@@ -311,6 +311,7 @@ export class Kubelet implements Component {
     this.#background.push(plugins, upkeep);
     if (this.#stopped) return;
     upkeep.start();
+    this.#drivers.ensureCsiNode().catch((err: unknown) => this.#log.warn("Failed to create the CSINode; will retry", { err }));
     this.#deviceDrivers.start();
     const { claims, topology } = context;
     const holders = { devices: this.#devices, claims, topology, active: () => manager.active };

@@ -53,6 +53,7 @@ export function missingDrivers(pod: core.Pod, listers: LimitListers): Limits | u
 export function volumeLimits(pod: core.Pod, listers: LimitListers): Limits | undefined {
   if (listers.csiNodes.size === 0) return undefined;
   const wanted = volumesOf(pod, listers);
+  if (wanted.size === 0) return undefined;
   const drivers = new Set(wanted.values());
   const limits = new Map<string, Map<string, number>>();
   for (const { metadata, spec } of listers.csiNodes.list())

@@ -47,3 +47,9 @@ for (const part of ["exec", "copy", "port_forward", "watch", "apply"]) {
     expect(r.code, r.stderr).toBe(0);
   });
 }
+
+test("as with kubeadm, the kubeconfig has an RSA key, and a node without CSI drivers has a CSINode", async () => {
+  const key = await cluster.kubectl(["config", "view", "--raw", "-o", "jsonpath={.users[0].user.client-key-data}"]);
+  expect(Buffer.from(key, "base64").toString()).toStartWith("-----BEGIN RSA PRIVATE KEY-----");
+  expect(await cluster.kubectl(["get", "csinodes", "--no-headers"])).toMatch(/^\S+ +0 /);
+});

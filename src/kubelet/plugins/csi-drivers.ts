@@ -34,10 +34,20 @@ export class CsiDrivers implements PluginHandler {
   readonly #transport: ApiTransport;
   readonly #nodeName: string;
   readonly #drivers = new Map<string, Registered>();
+  #csiNode: Promise<void> | undefined;
 
   constructor(transport: ApiTransport, nodeName: string) {
     this.#transport = transport;
     this.#nodeName = nodeName;
+  }
+
+  /** Every node has a CSINode, even without drivers. After a failure, the next call tries again. */
+  ensureCsiNode(): Promise<void> {
+    this.#csiNode ??= this.#tellCsiNode("", undefined).catch((error: unknown) => {
+      this.#csiNode = undefined;
+      throw error;
+    });
+    return this.#csiNode;
   }
 
   /** Throws an Error for one that is not registered. */
@@ -88,6 +98,7 @@ export class CsiDrivers implements PluginHandler {
 
   /** The same for those whose `nodeAllocatableUpdatePeriodSeconds` have passed (KEP-4876). */
   async upkeep(now = performance.now()): Promise<void> {
+    await this.ensureCsiNode();
     if (this.#drivers.size === 0) return;
     const { items } = await this.#transport.list<storageV1.CSIDriver>(csiDrivers, { resourceVersion: "0" });
     for (const { metadata, spec } of items) {
@@ -113,6 +124,7 @@ export class CsiDrivers implements PluginHandler {
     if (!info.nodeId) throw new Error("error adding CSI driver node info: driverNodeID must not be empty");
     const topology = info.accessibleTopology?.segments ?? {};
     await this.#tellNode(name, info.nodeId, topology);
+    await this.ensureCsiNode();
     await this.#tellCsiNode(name, {
       name,
       nodeID: info.nodeId,
@@ -148,7 +160,6 @@ export class CsiDrivers implements PluginHandler {
     });
     const others = (present?.spec.drivers ?? []).filter((d) => d.name !== driver);
     const drivers = (entry ? [...others, entry] : others).sort((a, b) => (a.name < b.name ? -1 : 1));
-    if (!present && !entry) return;
     const node = await this.#transport.get<coreV1.Node>({ ...nodes, name: this.#nodeName });
     const owner = { apiVersion: "v1", kind: "Node", name: this.#nodeName, uid: node.metadata.uid! };
     // One that an earlier Node of this name owns would be garbage collected.

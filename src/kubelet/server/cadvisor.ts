@@ -29,10 +29,10 @@ type Link = Interface & Partial<InterfaceCounters>;
 /** cAdvisor reports a pod's network on its pause container, and queries select that by `image!=""`. A sandbox need not have an image here. */
 const SANDBOX_IMAGE = "pod-sandbox";
 
-type Row<T> = [name: string, type: "gauge" | "counter", help: string, read: (of: T) => number | bigint | undefined];
+type Row<T> = [name: string, type: "gauge" | "counter", help: string, read: (of: T) => number | bigint | undefined, more?: Labels];
 
 const ofGroups: Row<Group>[] = [
-  ["container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.", (g) => g.usage.cpu],
+  ["container_cpu_usage_seconds_total", "counter", "Cumulative cpu time consumed in seconds.", (g) => g.usage.cpu, { cpu: "total" }],
   ["container_cpu_cfs_periods_total", "counter", "Number of elapsed enforcement period intervals.", (g) => g.throttling?.periods],
   ["container_cpu_cfs_throttled_periods_total", "counter", "Number of throttled period intervals.", (g) => g.throttling?.throttled],
   [
@@ -150,10 +150,10 @@ async function ofPod(
 
 /** One metric for each row, with a sample for each item that has a value. */
 function families<T>(rows: readonly Row<T>[], items: readonly (readonly [Labels, T, Group])[]): string[] {
-  return rows.map(([name, type, help, read]) => {
+  return rows.map(([name, type, help, read, more]) => {
     const samples = items.flatMap(([labels, item, { usage }]): Sample[] => {
       const value = read(item);
-      return value === undefined ? [] : [[labels, Number(value), usage.time]];
+      return value === undefined ? [] : [[{ ...labels, ...more }, Number(value), usage.time]];
     });
     return family(name, help, type, samples);
   });

@@ -36,10 +36,6 @@ export class VolumeUpkeep {
   async #turn(): Promise<void> {
     for (const [{ metadata }, error] of await this.#volumes.upkeep())
       this.#log.warn("Periodic volume sync failed", { pod: `${metadata.namespace}/${metadata.name}`, err: rpcMessage(error) });
-    await this.#drivers
-      .upkeep()
-      .catch((error: unknown) =>
-        this.#log.warn("Failed to update the allocatable volume count of a CSI driver", { err: rpcMessage(error) }),
-      );
+    await this.#drivers.upkeep().catch((error: unknown) => this.#log.warn("Failed to update the CSINode", { err: rpcMessage(error) }));
   }
 }

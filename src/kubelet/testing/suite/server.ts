@@ -98,7 +98,9 @@ export function serverTests(subject: () => Subject): void {
     expect(await own("container_spec_cpu_quota")).toBe(5000);
     const used = await own("container_cpu_usage_seconds_total");
     expect(used).toBeGreaterThan(0);
-    expect(await value("cadvisor", "container_cpu_usage_seconds_total", 'container=""', 'image=""')).toBeGreaterThanOrEqual(used);
+    expect(await value("cadvisor", "container_cpu_usage_seconds_total", 'cpu="total"', 'container=""', 'image=""')).toBeGreaterThanOrEqual(
+      used,
+    );
     const failed = () => value("probes", "prober_probe_total", 'probe_type="Readiness"', 'result="failed"');
     await eventually("its probe fails", async () => (await failed()) > 0 || undefined);
     expect(await value("cadvisor", "container_network_receive_bytes_total", 'interface="eth0"')).toBeGreaterThan(0);
