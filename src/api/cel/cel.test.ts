@@ -164,3 +164,7 @@ test.each(["namespace", "package", "if"])("a field named %s needs no escape", (w
   const compiled = compileExpression(rule, { variables: { self: typeOfSchema(schema)! } });
   expect("error" in compiled ? compiled.error : compiled.program(() => fromJson({ [word]: "x" }, schema), new Meter())).toBe(true);
 });
+
+test("a stored expression keeps the functions that only kubun had", () => {
+  expect(evaluate("quantity('1').sign() == 1 && jsonpatch.escapeKey('/') == '~1'").value).toBe(true);
+});

@@ -210,7 +210,7 @@ class Estimator {
     if (name === "_[_]" && container) {
       const schema = this.#schemas.get(container.id);
       const inner = schema?.kind === "map" ? schema.params[1] : schema?.params[0];
-      if (inner) this.#schemas.set(e.id, inner);
+      if (inner || !schema) this.#schemas.set(e.id, inner ?? sizeless);
       this.#keep(e, this.#entriesOf(container)?.value);
     }
     if (name === "_+_" && container && other && size) this.#keep(e, undefined, joined(this.#entriesOf(container), this.#entriesOf(other)));

@@ -105,6 +105,7 @@ const macros: Readonly<Record<string, { variables: number; expand: (use: Use) =>
   "exists/2": { variables: 1, expand: (use) => quantifier(use, "_||_") },
   "exists/3": { variables: 2, expand: (use) => quantifier(use, "_||_") },
   "exists_one/2": { variables: 1, expand: existsOne },
+  "exists_one/3": { variables: 2, expand: existsOne },
   "existsOne/2": { variables: 1, expand: existsOne },
   "existsOne/3": { variables: 2, expand: existsOne },
   "filter/2": { variables: 1, expand: (use) => toList(use, use.args[0], use.make.ident(use.at, use.variables[0]!)) },

@@ -10,9 +10,10 @@ import { type Checked, check, type Declarations } from "./checker.ts";
 import { estimateCost } from "./estimate.ts";
 import { collections, includes } from "./library/collections.ts";
 import { kubernetes } from "./library/kubernetes.ts";
+import { cidrType, ipType } from "./library/net.ts";
 import { operators } from "./library/operators.ts";
 import { standard } from "./library/standard.ts";
-import { strings } from "./library/strings.ts";
+import { jsonPatch, strings } from "./library/strings.ts";
 import { time } from "./library/time.ts";
 import { quotedNames, unreadable } from "./literals.ts";
 import { type Functions, merge } from "./model/functions.ts";
@@ -50,6 +51,8 @@ export const OBJECT_LIMIT = 10_000_000;
 
 const older: Functions = merge(operators, standard, time, strings, collections, kubernetes);
 const newest: Functions = merge(older, includes);
+/** With what earlier versions of kubun accepted, and upstream does not. */
+const stored: Functions = merge(newest, jsonPatch, { sign: kubernetes.sign!.map((overload) => ({ ...overload, member: true })) });
 
 export interface Compiled {
   readonly program: Program;
@@ -86,6 +89,8 @@ const names: Readonly<Record<string, Type>> = Object.fromEntries(
     timestampType,
     durationType,
     typeType,
+    ipType,
+    cidrType,
     list(dynType),
     map(dynType, dynType),
     optional(dynType),
@@ -96,7 +101,7 @@ const names: Readonly<Record<string, Type>> = Object.fromEntries(
 export function compileExpression(source: string, environment: Environment): Compiled | { error: string } {
   const parsed = parse(source, environment.hasBind);
   if ("issues" in parsed) return { error: formatIssues(source, parsed.issues) };
-  const functions = environment.gates?.atLeast("1.38") === false ? older : newest;
+  const functions = environment.gates?.atLeast("1.38") === false ? older : environment.isNew ? newest : stored;
   const declarations: Declarations = {
     variables: new Map(Object.entries(environment.variables)),
     types: (name) => (Object.hasOwn(names, name) ? names[name] : environment.types?.(name)),

@@ -59,7 +59,12 @@ const resource: Readonly<Record<string, Schema>> = {
 };
 
 /** Of an object of its own kind, expressions always see what it is and its name. */
-export const asResource = (schema: Schema): Schema => ({ ...schema, properties: { ...schema.properties, ...resource } });
+export function asResource(schema: Schema): Schema {
+  const { kind, apiVersion, metadata } = schema.properties ?? {};
+  // A schema that declares all of these keeps the rest of its metadata too.
+  const isDeclared = [kind, apiVersion, metadata?.properties?.name, metadata?.properties?.generateName].every((s) => s?.type === "string");
+  return isDeclared ? schema : { ...schema, properties: { ...schema.properties, ...resource } };
+}
 
 const sized = (t: Type, leastBytes: number, most?: number): Type => ({
   ...t,
@@ -186,9 +191,27 @@ export function fromJson(json: unknown, schema: Schema): Value {
   }
 }
 
+const durationUnits: readonly (readonly [name: RegExp, factor: number, unit: string])[] = [
+  [/^n/i, 1, "ns"],
+  [/^([uµμ]|micro)/i, 1, "us"],
+  [/^(ms|milli)/i, 1, "ms"],
+  [/^s/i, 1, "s"],
+  [/^m/i, 1, "m"],
+  [/^h/i, 1, "h"],
+  [/^d/i, 24, "h"],
+  [/^w/i, 168, "h"],
+];
+
+/** OpenAPI's format also has days, weeks and units in words: "2d", "5 minutes". */
+const inGoUnits = (text: string): string =>
+  text.replace(/([+-]?)([\d.]+)\s*([a-zµμ]+)\s*/giy, (term, sign: string, amount: string, name: string) => {
+    const [, factor, unit] = durationUnits.find(([pattern]) => pattern.test(name)) ?? [];
+    return factor ? `${sign}${factor === 1 ? amount : Number(amount) * factor}${unit}` : term;
+  });
+
 function fromText(text: string, format?: string): Value {
   try {
-    if (format === "duration") return parseDuration(text);
+    if (format === "duration") return parseDuration(inGoUnits(text));
     if (format === "date") return parseTimestamp(`${text}T00:00:00Z`);
     if (format === "date-time") return parseTimestamp(text);
   } catch (e) {

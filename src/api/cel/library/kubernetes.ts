@@ -177,7 +177,7 @@ export const kubernetes: Functions = merge(
   {
     quantity: [global("string_to_quantity", [stringType], quantityType, toQuantity, reads())],
     isQuantity: [global("is_quantity_string", [stringType], boolType, succeeds(toQuantity), reads())],
-    sign: [method("quantity_sign", [quantityType], intType, (q: QuantityValue) => order(q.quantity.nano, 0n))],
+    sign: [global("quantity_sign", [quantityType], intType, (q: QuantityValue) => order(q.quantity.nano, 0n))],
     isGreaterThan: [
       method(
         "quantity_is_greater_than",

@@ -4,8 +4,8 @@ import { add, CHARACTER, cost, exactly, type Functions, global, method, one, typ
 import { boolType, intType, list, map, opaque, stringType } from "../model/types.ts";
 import { CelError, Entries, List, Opaque } from "../model/values.ts";
 
-const ipType = opaque("net.IP");
-const cidrType = opaque("net.CIDR");
+export const ipType = opaque("net.IP");
+export const cidrType = opaque("net.CIDR");
 const urlType = opaque("kubernetes.URL");
 
 class Ip extends Opaque {

@@ -144,13 +144,12 @@ export const strings: Functions = {
       })),
     ),
   ],
-  "jsonpatch.escapeKey": [
-    global(
-      "string_jsonpatch_escapeKey_string",
-      [stringType],
-      stringType,
-      (key: string) => key.replaceAll("~", "~0").replaceAll("/", "~1"),
-      sameSizeCost,
-    ),
-  ],
+};
+
+/** A name as a part of a JSON pointer (RFC 6901). */
+const escapeKey = (key: string): string => key.replaceAll("~", "~0").replaceAll("/", "~1");
+
+/** Only for mutations. */
+export const jsonPatch: Functions = {
+  "jsonpatch.escapeKey": [global("string_jsonpatch_escapeKey_string", [stringType], stringType, escapeKey, reads())],
 };

@@ -66,6 +66,14 @@ export function fieldType({ fields }: Type, name: string): Type | undefined {
   return fields.get(name) ?? (reservedWords.has(name) ? fields.get(`__${name}__`) : undefined);
 }
 
+/** Names each object type by its path, so that objects from two places of a schema cannot be compared or joined. */
+export function withTypeNames(t: Type, name: string): Type {
+  if (t.kind === "list") return { ...t, params: [withTypeNames(t.params[0]!, `${name}.@idx`)] };
+  if (t.kind === "map") return { ...t, params: [t.params[0]!, withTypeNames(t.params[1]!, `${name}.@elem`)] };
+  if (!t.fields) return t;
+  return { ...t, name, fields: new Map(t.fields.entries().map(([field, type]) => [field, withTypeNames(type, `${name}.${field}`)])) };
+}
+
 /** As error messages name a type. */
 export function formatType(t: Type): string {
   switch (t.kind) {

@@ -1,6 +1,7 @@
 // What expressions of admission configurations see: the request, its objects,
 // and what the user may do (k8s.io/apiserver/pkg/admission/plugin/cel).
 
+import { jsonPatch } from "../../../api/cel/library/strings.ts";
 import {
   CALL_LIMIT,
   CelError,
@@ -21,7 +22,7 @@ import type * as admission from "../../../api/gen/admission/v1.ts";
 import type { KubeObject } from "../../../api/object.ts";
 import type { Attributes, UserInfo } from "../../model/request.ts";
 import { authorizerFunctions, authorizerTypes, authorizerValue, requestResource } from "./authorizer.ts";
-import { patchFunctions, patchTypes } from "./patch-types.ts";
+import { patchTypes } from "./patch-types.ts";
 
 const text: Schema = { type: "string" };
 const number: Schema = { type: "integer" };
@@ -45,7 +46,7 @@ const request: Schema = {
   required: ["kind", "resource", "requestKind", "requestResource", "name", "operation", "userInfo"],
   properties: {
     ...{ kind, resource, subResource: text, requestKind: kind, requestResource: resource, requestSubResource: text },
-    ...{ name: text, namespace: text, operation: text, dryRun: { type: "boolean" } },
+    ...{ uid: text, name: text, namespace: text, operation: text, dryRun: { type: "boolean" } },
     options: { "x-kubernetes-preserve-unknown-fields": true, type: "object" },
     userInfo: {
       type: "object",
@@ -61,7 +62,7 @@ const namespace: Schema = {
     metadata: {
       type: "object",
       properties: {
-        ...{ name: text, generateName: text, namespace: text, uid: text, resourceVersion: text, finalizers: texts },
+        ...{ name: text, generateName: text, namespace: text, uid: text, UID: text, resourceVersion: text, finalizers: texts },
         ...{ labels: { type: "object", additionalProperties: text }, annotations: { type: "object", additionalProperties: text } },
         ...{ creationTimestamp: time, deletionTimestamp: time, deletionGracePeriodSeconds: number, generation: number },
       },
@@ -89,7 +90,7 @@ const always: Readonly<Record<string, types.Type>> = {
 };
 const authorizer = { authorizer: authorizerTypes.authorizer, "authorizer.requestResource": authorizerTypes.resource };
 
-const patching = { types: patchTypes, functions: { ...authorizerFunctions, ...patchFunctions } };
+const patching = { types: patchTypes, functions: { ...authorizerFunctions, ...jsonPatch } };
 
 /** What not all expressions see. */
 export interface Scope {

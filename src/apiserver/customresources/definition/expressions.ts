@@ -51,6 +51,7 @@ const MAX_NAME_LENGTH = 253;
 
 /** A resource whose name costs what a valid one can, and not what fits in a request. */
 function withBoundedNames(schema: Schema): Schema {
+  if (asResource(schema) === schema) return schema;
   const given = schema.properties?.metadata?.properties;
   const text = (field: string, most: number): Schema => ({ type: "string", maxLength: Math.min(given?.[field]?.maxLength ?? most, most) });
   const properties = { name: text("name", MAX_NAME_LENGTH), generateName: text("generateName", MAX_NAME_LENGTH - 1) };
@@ -119,7 +120,7 @@ export class Scope {
     return this.#type.found;
   }
 
-  /** @param lenient whatever one expression costs has been taken before */
+  /** @param lenient the rules are stored already, whatever one of them costs */
   check(errors: Errors, at: string, uncorrelated: string | undefined, lenient: boolean): void {
     const rules = this.#schema["x-kubernetes-validations"] ?? [];
     if (rules.length === 0) return;
@@ -131,8 +132,9 @@ export class Scope {
       return;
     }
     const occurs = this.#occurs ?? Math.floor(REQUEST / (type.leastBytes! + 1));
+    const self = lenient ? type : types.withTypeNames(type, "selfType");
     for (const [i, rule] of rules.entries())
-      this.#rule(rule, type, occurs, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelated, lenient);
+      this.#rule(rule, self, occurs, errors, `${at}.x-kubernetes-validations[${i}]`, uncorrelated, lenient);
   }
 
   #rule(
@@ -145,7 +147,8 @@ export class Scope {
     lenient: boolean,
   ): void {
     const variables = { self: type, oldSelf: rule.optionalOldSelf ? types.optional(type) : type };
-    const holds = compileExpression(rule.rule, { variables, isNew: true, gates: this.#gates });
+    const environment = lenient ? { variables } : { variables, isNew: true, gates: this.#gates };
+    const holds = compileExpression(rule.rule, environment);
     let error = "error" in holds ? `compilation failed: ${holds.error}` : undefined;
     if (!("error" in holds) && holds.type.kind !== "bool") error = "cel expression must evaluate to a bool";
     const charge = (name: string, what: string, cost: number) => {
@@ -155,7 +158,7 @@ export class Scope {
     charge("rule", "rule", "error" in holds || error ? 0 : Math.min(holds.mostCost * occurs, UNCOUNTABLE));
     if (error) errors.invalid(`${at}.rule`, asGo(rule), error);
     else if (rule.messageExpression) {
-      const message = compileExpression(rule.messageExpression, { variables, isNew: true, gates: this.#gates });
+      const message = compileExpression(rule.messageExpression, environment);
       if ("error" in message)
         errors.invalid(`${at}.messageExpression`, asGo(rule), `messageExpression compilation failed: ${message.error}`);
       else if (message.type.kind !== "string")
