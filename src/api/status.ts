@@ -80,8 +80,8 @@ export const forbidden = (r: Named, name: string, why: string) =>
 export const badRequest = (why: string) => failure(400, "BadRequest", why);
 export const entityTooLarge = (why: string) => failure(413, "RequestEntityTooLarge", `Request entity too large: ${why}`);
 export const gone = (why: string) => failure(410, "Expired", why);
-export const methodNotAllowed = (r: Named, verb: string) =>
-  failure(405, "MethodNotAllowed", `${verb} is not supported on resources of kind ${JSON.stringify(qualified(r))}`, named(r, ""));
+export const methodNotAllowed = () =>
+  failure(405, "MethodNotAllowed", "the server does not allow this method on the requested resource", {});
 export const notAcceptableAs = (why: string) => failure(406, "NotAcceptable", why);
 export const notAcceptable = (types: string[]) =>
   failure(406, "NotAcceptable", `only the following media types are accepted: ${types.join(", ")}`);

@@ -18,9 +18,10 @@ import { allows, Impersonation } from "./auth/impersonation.ts";
 import type { Fairness, Leave } from "./fairness/fairness.ts";
 import { oneSeat, workOf } from "./fairness/work.ts";
 import type { FaultInjector } from "./faults/injector.ts";
-import { type Asked, ask, attributesOf, isRead, labelsOf, wantsMessages } from "./http/asked.ts";
+import { type Asked, ask, attributesOf, dryRunOf, isRead, labelsOf, wantsMessages } from "./http/asked.ts";
 import { askedTimeout, inTime } from "./http/asked-timeout.ts";
 import type { Documents } from "./http/documents.ts";
+import { Failure } from "./http/failure.ts";
 import { injectFaults } from "./http/faults.ts";
 import type { FrontProxy } from "./http/front-proxy.ts";
 import { type HealthChecks, health } from "./http/health.ts";
@@ -163,7 +164,7 @@ export class App {
         };
       }
       const limit = incoming.unhurried ? undefined : askedTimeout(asked.query);
-      const cause = () => ({ labels: labelsOf(incoming.method, this.#served(asked)), path: asked!.path, user: user.name });
+      const cause = () => ({ labels: labelsOf(incoming, this.#served(asked)), path: asked!.path, user: user.name });
       incoming.resumed = () => stalls.mark(cause);
       incoming.resumed();
       reply = await inTime(limit, this.#dispatch(incoming, user, asked, isUpgrade));
@@ -171,20 +172,25 @@ export class App {
       reply = failure(error, incoming);
       // Handlers answer with their own errors, so these are the chain's: load shedding and timeouts.
       if (error instanceof StatusError && (error.code === 429 || error.code === 504))
-        this.metrics.terminated(labelsOf(incoming.method, this.#served(asked)), error.code);
+        this.metrics.terminated(labelsOf(incoming, this.#served(asked)), error.code);
     }
+    const plain = reply;
+    // A webhook's Status may not fit the types of protobuf.
+    if (plain instanceof Failure && asked && !isUpgrade) reply = await plain.negotiated(incoming, asked).catch(() => plain);
     stalls.mark(undefined);
     // What lasts has its place only while it begins: then it mostly waits.
     if (incoming.unhurried) leave?.();
     const code = reply instanceof Reply ? reply.code : reply.status;
     const { audit } = incoming;
     if (audit) reply = told(audit, incoming.unhurried, code, reply);
-    const labels = labelsOf(isUpgrade ? "CONNECT" : incoming.method, this.#served(asked));
+    else incoming.marks = [...incoming.marks, "audit-id", incoming.header("audit-id") || crypto.randomUUID()];
+    const labels = labelsOf(incoming, this.#served(asked));
+    if (asked?.target && labels.resource && this.#options.api.kind(asked.target)?.deprecated) this.metrics.deprecated(labels);
     const left = incoming.unhurried ? this.metrics.enter(labels) : leave;
     incoming.onDone = (bytes) => {
       left?.();
       audit?.reach("ResponseComplete");
-      this.metrics.observe(labels, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds);
+      this.metrics.observe(labels, code, (performance.now() - started) / 1000, bytes, incoming.waits.seconds, dryRunOf(asked));
     };
     return reply;
   }
@@ -210,7 +216,7 @@ export class App {
   /** The answer to a request that takes longer than it may. */
   late(incoming: Incoming): Response {
     const reply = failure(timeout("request did not complete within the allotted timeout"), incoming);
-    this.metrics.terminated(labelsOf(incoming.method, this.#served(ask(incoming))), reply.code);
+    this.metrics.terminated(labelsOf(incoming, this.#served(ask(incoming))), reply.code);
     return incoming.audit ? told(incoming.audit, false, reply.code, reply) : reply;
   }
 
@@ -426,7 +432,7 @@ function failure(error: unknown, incoming: Incoming, warnings?: Warnings): Reply
   incoming.audit?.answeredBy(status.status);
   incoming.audit?.answered(JSON.stringify(status.status));
   const retry = status.status.details?.retryAfterSeconds;
-  return new Reply(
+  return new Failure(
     status.code,
     {
       "content-type": "application/json",
@@ -435,6 +441,6 @@ function failure(error: unknown, incoming: Incoming, warnings?: Warnings): Reply
       ...(retry ? { "retry-after": String(retry) } : {}),
       ...(status.code === 401 ? { "www-authenticate": 'Bearer realm="kubernetes-master"' } : {}),
     },
-    JSON.stringify(status.status),
+    status.status,
   );
 }

@@ -98,7 +98,8 @@ export async function startApiServer({
         body: body === undefined ? undefined : JSON.stringify(body),
         tls: { ca: pki.ca.cert, cert: admin.cert, key: admin.key },
       });
-      return { code: response.status, headers: response.headers, body: await response.json() };
+      const isText = response.status === 404 && response.headers.get("content-type")?.startsWith("text/plain");
+      return { code: response.status, headers: response.headers, body: await (isText ? response.text() : response.json()) };
     },
     async kubectl(args, { stdin, fails, kubeconfig: config = kubeconfig } = {}) {
       const child = Bun.spawn(["kubectl", ...args], {

@@ -132,7 +132,7 @@ const apiServer: readonly Omit<AcceptedDifference, "area">[] = [
   {
     matches:
       /^\w+ (status 20[01]\/422 |object \.metadata\.(generation|managedFields)).*steps: .*([=:]\[\]|caBundle"?[=:]"")[^;]*$|^\w+WebhookConfiguration object \.metadata\.generation.*caBundle"?[=:]""|^\w+ additional cause \S*spec\.(resources|metadata)\.(?<field>claims|finalizers|ownerReferences): FieldValueForbidden;.*\k<field>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.(?<list>ports|resizePolicy|restartPolicyRules): FieldValueForbidden;.*\k<list>"?[=:]\[\]|^\w+ additional cause \S*spec\.ephemeralContainers\[\]\.resources: FieldValueForbidden; ours: "(?![^;]*\]\.resources: Forbidden).*"resources":\{"claims":\[\]\}|^HorizontalPodAutoscaler additional cause spec\.behavior\.\w+\.policies: FieldValueRequired;.*policies"?[=:]\[\][^;]*$|^ResourceSlice additional cause \S*attributes\[\]\.(?<values>\w+): FieldValueInvalid;.*\k<values>"?[=:]\[\][^;]*$|^Widget watch .*steps: .*apply[^;]* metadata\.finalizers=\[\]|^ResourceSlice additional cause spec: FieldValueInvalid;.*only one of `sharedCounters`.*(sharedCounters|devices)"?[=:]\[\][^;]*$/,
-    difference: "An empty list or `caBundle` always means the same as none.",
+    difference: "In an update, an empty list or `caBundle` means the same as none.",
     reason: "Upstream stores both alike, but a few of its checks reject `[]` or count it as a change.",
   },
   {

@@ -265,7 +265,7 @@ test("a configuration that its type does not allow is refused in upstream's word
   );
   expect(() => applied(undefined, config({}, { managedFields: [{ manager: "x" }] }), "me")).toThrow("metadata.managedFields must be nil");
   expect(() => applied(undefined, { ...config({}), apiVersion: "v1" }, "me")).toThrow(
-    "Incorrect version specified in apply patch. Specified version: v1, expected: apps/v1",
+    "Incorrect version specified in apply patch. Specified patch version: v1, expected: apps/v1",
   );
 });
 

@@ -13,7 +13,7 @@ export const mediaTypes: Readonly<Record<Format, string>> = {
 
 /** The media type of a watch stream in each format. */
 export const streamTypes: Readonly<Record<Format, string>> = {
-  json: "application/json;stream=watch",
+  json: "application/json",
   yaml: "application/yaml;stream=watch",
   protobuf: "application/vnd.kubernetes.protobuf;stream=watch",
   cbor: "application/cbor-seq",

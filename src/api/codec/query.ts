@@ -42,6 +42,7 @@ const conversions = {
   pretty: strictBoolean,
   includeObject: string,
   // Get, list and watch
+  export: boolean,
   labelSelector: string,
   fieldSelector: string,
   shardSelector: string,

@@ -150,10 +150,10 @@ export function decodeYaml(source: string | Uint8Array, isExact = false, maxToke
 export function encodeYaml(value: unknown): string {
   const document = new Document(value, { version: "1.1", sortMapEntries: true, aliasDuplicateObjects: false, customTags: plainTags });
   document.directives!.yaml.explicit = false;
-  // Only a bare << would merge.
+  // Only a bare << would merge, and most parsers read a bare timestamp as a date.
   visit(document, {
     Scalar: (_, node) => {
-      if (node.value === "<<") node.type = Scalar.QUOTE_DOUBLE;
+      if (node.value === "<<" || /^\d{4}-\d\d?-\d\d?($|[Tt ]\d)/.test(String(node.value))) node.type = Scalar.QUOTE_DOUBLE;
     },
   });
   return document.toString({ lineWidth: 0, indentSeq: false });

@@ -16,9 +16,8 @@ const forbidden = [
   "lifecycle",
 ] as const;
 
-/** Lists and requests without content say nothing; a hook or a probe is one also without content. */
-const isEmpty = (key: string, value: unknown) =>
-  value === undefined || (["ports", "resizePolicy", "resources"].includes(key) && Object.keys(value as object).length === 0);
+/** Requests without content say nothing; a hook or a probe is one also without content. */
+const isEmpty = (key: string, value: unknown) => value === undefined || (key === "resources" && Object.keys(value as object).length === 0);
 
 /** @param context has the names of all other containers */
 export function ephemeralContainers(

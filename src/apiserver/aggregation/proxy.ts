@@ -157,7 +157,7 @@ export class AggregationProxy {
     // Documents have been asked for, which the path's own rules have allowed.
     if (!target) return;
     const verb = resourceVerb(incoming.method, target, watch);
-    if (!verb) throw methodNotAllowed({ group: target.group, resource: target.resource }, incoming.method);
+    if (!verb) throw methodNotAllowed();
     await this.#api.check({ user, verb, resource: target, path: "" }, incoming.audit);
   }
 }

@@ -98,22 +98,27 @@ export class Fairness {
     const ticket: Ticket = { seats: Math.min(seats, most) };
     const outcome = level.queues.offer(ticket, this.#hand(flow, attributes), now);
     this.#note(level, now);
+    this.metrics.queued(labels, ticket.seats, outcome === "wait" ? 1 : 0);
+    const isWatch = attributes.verb === "watch";
     if (outcome === "execute") {
-      this.metrics.begun(labels, 0);
-      return this.#place(level, ticket, labels, now, after);
+      this.metrics.waited(labels, 0, true);
+      return this.#place(level, ticket, labels, now, after, isWatch);
     }
     if (outcome !== "wait") throw this.#refusal(labels, outcome);
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         if (!level.queues.leave(ticket)) return;
         this.#note(level, this.#now());
+        this.metrics.queued(labels, ticket.seats, -1);
+        this.metrics.waited(labels, (this.#now() - now) / 1000, false);
         reject(this.#refusal(labels, "time-out"));
       }, this.#options.patience);
       ticket.start = () => {
         clearTimeout(timer);
         const started = this.#now();
-        this.metrics.begun(labels, (started - now) / 1000);
-        resolve(this.#place(level, ticket, labels, started, after));
+        this.metrics.queued(labels, ticket.seats, -1);
+        this.metrics.waited(labels, (started - now) / 1000, true);
+        resolve(this.#place(level, ticket, labels, started, after, isWatch));
       };
     });
   }
@@ -123,10 +128,12 @@ export class Fairness {
     return tooManyRequests("Too many requests, please try again later.", 1);
   }
 
-  #place(level: Level, ticket: Ticket, labels: string, since: number, after: number): Leave {
+  #place(level: Level, ticket: Ticket, labels: string, since: number, after: number, isWatch: boolean): Leave {
+    this.metrics.executing(labels, ticket.seats, 1);
     let isLeft = false;
     const free = () => {
       const now = this.#now();
+      this.metrics.executing(labels, ticket.seats, -1);
       level.queues.finish(ticket, now);
       this.#note(level, now);
     };
@@ -135,7 +142,7 @@ export class Fairness {
       isLeft = true;
       if (after > 0) setTimeout(free, after);
       else free();
-      this.metrics.ended(labels, (this.#now() - since) / 1000);
+      this.metrics.ended(labels, (this.#now() - since) / 1000, isWatch);
     };
   }
 

@@ -25,12 +25,12 @@ export class FairnessMetrics {
     `${PREFIX}_seat_fair_frac`,
     "Fraction of its target seats that each priority level gets, within its bounds.",
   );
+  readonly #queued = this.#set.gauge(`${PREFIX}_current_inqueue_requests`, "Number of requests waiting in queues.");
+  readonly #queuedSeats = this.#set.gauge(`${PREFIX}_current_inqueue_seats`, "Number of seats that queued requests are waiting for.");
+  readonly #executing = this.#set.gauge(`${PREFIX}_current_executing_requests`, "Number of requests currently executing.");
+  readonly #executingSeats = this.#set.gauge(`${PREFIX}_current_executing_seats`, "Number of seats occupied by executing requests.");
   readonly #gauges = (
     [
-      ["current_inqueue_requests", "Number of requests waiting in queues.", (l) => l.queues.waiting],
-      ["current_inqueue_seats", "Number of seats that queued requests are waiting for.", (l) => l.queues.waitingSeats],
-      ["current_executing_requests", "Number of requests currently executing.", (l) => l.queues.executing],
-      ["current_executing_seats", "Number of seats occupied by executing requests.", (l) => l.queues.seatsInUse],
       ["nominal_limit_seats", "Nominal number of seats of the priority level, from its share.", (l) => l.nominal],
       ["lower_limit_seats", "Lower bound on the number of seats of the priority level.", (l) => l.least],
       ["upper_limit_seats", "Upper bound on the number of seats of the priority level, including borrowed ones.", (l) => l.most],
@@ -46,13 +46,25 @@ export class FairnessMetrics {
     ] as const satisfies [string, string, (l: Level) => number][]
   ).map(([name, help, value]) => ({ gauge: this.#set.gauge(`${PREFIX}_${name}`, help), value }));
 
-  begun(labels: string, waited: number): void {
-    this.#dispatched.inc(1, labels);
-    this.#waits.observe(waited, labels);
+  /** @param change 1 when a request enters a queue, -1 when it leaves it, and 0 for one that does not wait */
+  queued(labels: string, seats: number, change: number): void {
+    this.#queued.inc(change, labels);
+    this.#queuedSeats.inc(change * seats, labels);
   }
 
-  ended(labels: string, seconds: number): void {
-    this.#times.observe(seconds, labels);
+  executing(labels: string, seats: number, change: 1 | -1): void {
+    this.#executing.inc(change, labels);
+    this.#executingSeats.inc(change * seats, labels);
+  }
+
+  /** @param execute false if the request gave up */
+  waited(labels: string, seconds: number, execute: boolean): void {
+    if (execute) this.#dispatched.inc(1, labels);
+    this.#waits.observe(seconds, `execute="${execute}",${labels}`);
+  }
+
+  ended(labels: string, seconds: number, isWatch: boolean): void {
+    this.#times.observe(seconds, `${labels},type="${isWatch ? "watch" : "regular"}"`);
   }
 
   refused(labels: string, reason: string): void {

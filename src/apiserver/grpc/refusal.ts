@@ -40,7 +40,7 @@ export function refusalOf(http: number, body: Uint8Array): RpcError {
   } catch {
     // Other API servers may answer in plain words.
   }
-  return refusal({ metadata: {}, code: http, message: text.trim() || `HTTP ${http}` });
+  return refusal({ metadata: {}, code: http, ...(http === 404 && { reason: "NotFound" }), message: text.trim() || `HTTP ${http}` });
 }
 
 export const invalid = (message: string): RpcError => new RpcError(Code.InvalidArgument, message);

@@ -112,7 +112,7 @@ test("bodies that are too long, of no known type, or no JSON are refused", async
     "unknown conversion",
   );
   expect((await call("POST", path, { apiVersion: "v2", metadata: { name: "p" } })).json().message).toBe(
-    "the API version in the data (v2) does not match the expected API version (v1)",
+    'ConfigMap in version "v2" cannot be handled as a ConfigMap: no kind "ConfigMap" is registered for version "v2" in scheme "pkg/api/legacyscheme/scheme.go:30"',
   );
   expect((await call("POST", path, { metadata: { name: "p", namespace: "other" } })).json().message).toBe(
     "the namespace of the provided object does not match the namespace sent on the request",

@@ -95,22 +95,39 @@ const methods = new Set(["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNE
  * them, or anybody could make series without end.
  * @param asked undefined where it could not be read, or names nothing that is served
  */
-export function labelsOf(method: string, asked: Asked | undefined): RequestLabels {
+export function labelsOf(incoming: Incoming, asked: Asked | undefined): RequestLabels {
   const { group = "", version = "", resource = "", subresource = "", name, namespace } = asked?.target ?? {};
-  return { verb: verbOf(method, asked), group, version, resource, subresource, scope: scopeOf(resource, name, namespace) };
+  return {
+    verb: verbOf(incoming, asked),
+    group,
+    version,
+    resource,
+    subresource,
+    scope: scopeOf(resource, name !== undefined || incoming.method === "POST", namespace),
+  };
 }
 
-function verbOf(method: string, asked: Asked | undefined): string {
+/** The label `dry_run`. */
+export function dryRunOf(asked: Asked | undefined): string {
+  if (!asked?.query.has("dryRun")) return "";
+  return asked.query.getAll("dryRun").every((value) => value === "All") ? "All" : "invalid";
+}
+
+const connections = new Set<string | undefined>(["log", "exec", "portforward", "attach", "proxy"]);
+
+function verbOf(incoming: Incoming, asked: Asked | undefined): string {
+  const { method } = incoming;
   if (asked?.watch) return "WATCH";
+  if (connections.has(asked?.target?.subresource) || (incoming.unhurried && incoming.header("upgrade"))) return "CONNECT";
   if (!methods.has(method)) return "other";
   const collection = asked?.target && asked.target.name === undefined;
   if (isRead(method)) return collection ? "LIST" : method;
-  return method === "DELETE" && collection ? "DELETECOLLECTION" : method;
+  return method === "PATCH" && incoming.header("content-type") === "application/apply-patch+yaml" ? "APPLY" : method;
 }
 
-function scopeOf(resource: string, name: string | undefined, namespace: string | undefined): string {
+function scopeOf(resource: string, isSingle: boolean, namespace: string | undefined): string {
   if (!resource) return "";
-  return name ? "resource" : namespace ? "namespace" : "cluster";
+  return isSingle ? "resource" : namespace ? "namespace" : "cluster";
 }
 
 /** Whether a watch or a log is asked for as messages of a WebSocket. */

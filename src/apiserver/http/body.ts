@@ -34,9 +34,9 @@ const reworded =
     throw isReason(error, "BadRequest") ? badRequest(text((error as Error).message)) : error;
   };
 
-function objectError(format: Format, cause: string): string {
+function objectError(format: Format, kind: string, cause: string): string {
   if (format === "json")
-    return `the object provided is unrecognized (must be of type ): couldn't get version/kind; json parse error: ${cause}`;
+    return `the object provided is unrecognized (must be of type ${kind}): couldn't get version/kind; json parse error: ${cause}`;
   return format === "yaml" ? `error decoding YAML: ${cause}` : `unable to decode the body of the request: ${cause}`;
 }
 
@@ -54,12 +54,12 @@ function patchError(type: PatchType, format: Format, gates: FeatureGates, cause:
  * The body of a create, update or delete; undefined where there is none. Throws 415 on a type that is not known.
  * @param isExact keeps whole numbers that are beyond what a double holds, which only custom kinds take
  */
-export async function readBody({ incoming, user }: Sender, isExact = false): Promise<Body | undefined> {
+export async function readBody({ incoming, user }: Sender, kind: string, isExact = false): Promise<Body | undefined> {
   const format = bodyFormat(incoming.header("content-type"));
   if (!format) throw unsupportedMediaType(Object.values(mediaTypes));
   const bytes = await bytesOf(incoming);
   if (bytes.length === 0) return undefined;
-  return parseBody(bytes, format, isExact, user.name).catch(reworded((cause) => objectError(format, cause)));
+  return parseBody(bytes, format, isExact, user.name).catch(reworded((cause) => objectError(format, kind, cause)));
 }
 
 /** The type of a patch, and a function that reads its body. Throws 415 with the media types that there are. */

@@ -2,7 +2,7 @@
 // service account tokens. Each document is made once.
 
 import { createHash, createPublicKey } from "node:crypto";
-import { mediaTypes, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
+import { mediaTypes, type Negotiated, negotiate, parseAccept, type Transform } from "../../api/codec/media.ts";
 import { Discovery } from "../../api/discovery/discovery.ts";
 import { type GroupDiscovery, mergeDiscovery } from "../../api/discovery/peer-discovery.ts";
 import type { RemoteVersion } from "../../api/discovery/remote-discovery.ts";
@@ -13,11 +13,14 @@ import type { Document, OpenApi } from "../../api/openapi/mod.ts";
 import { notAcceptable } from "../../api/status.ts";
 import { type KubernetesVersion, versionInfo } from "../../api/version.ts";
 import type { Signer, SignerKey } from "../model/signer.ts";
-import { encoderOf } from "./encode.ts";
+import { ask } from "./asked.ts";
+import { encoderOf, terminated, wantsPretty } from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
-import { json, Reply } from "./reply.ts";
+import { Reply } from "./reply.ts";
 
 const aggregated: Transform[] = ["v2", "v2beta1"].map((v) => ({ group: "apidiscovery.k8s.io", version: v, kind: "APIGroupDiscoveryList" }));
+
+const keysCaching = { "cache-control": "public, max-age=3600" };
 
 export interface DocumentsOptions {
   version: KubernetesVersion;
@@ -116,7 +119,11 @@ export class Documents {
   }
 
   version(): Reply {
-    return json(200, versionInfo(this.#options.version));
+    return new Reply(
+      200,
+      { "content-type": mediaTypes.json, "cache-control": "no-cache, private" },
+      JSON.stringify(versionInfo(this.#options.version), null, 2),
+    );
   }
 
   /** /api or /apis, in the form that the client asks for. */
@@ -132,7 +139,7 @@ export class Documents {
         : which === "api"
           ? this.discovery.versions(this.#options.serverAddress())
           : this.discovery.groups();
-    return this.#document(`${which} ${type} ${peers.length > 0}`, type, incoming, (await encoderOf(format)).object, document);
+    return this.#document(`${which} ${type} ${peers.length > 0}`, type, incoming, negotiated, document);
   }
 
   /** /apis/GROUP */
@@ -150,35 +157,45 @@ export class Documents {
     if (!negotiated) throw notAcceptable(Object.values(mediaTypes));
     const { format } = negotiated;
     if (!make()) return undefined;
-    return this.#document(`${name} ${format}`, mediaTypes[format], incoming, (await encoderOf(format)).object, make);
+    return this.#document(`${name} ${format}`, mediaTypes[format], incoming, negotiated, make);
   }
 
-  #document(name: string, type: string, incoming: Incoming, encode: (o: object) => Uint8Array, make: () => object | undefined): Reply {
-    let found = this.#made.get(name);
+  async #document(
+    name: string,
+    type: string,
+    incoming: Incoming,
+    { format, as }: Negotiated,
+    make: () => object | undefined,
+  ): Promise<Reply> {
+    const pretty = wantsPretty(incoming, ask(incoming).query);
+    const encoder = await encoderOf(format, pretty);
+    const key = `${name} ${pretty}`;
+    let found = this.#made.get(key);
     if (!found) {
-      const body = encode(make() ?? {});
+      const body = Buffer.concat(terminated({ format, pretty }, encoder.object(make() ?? {})));
       found = { body, etag: `"${createHash("sha512").update(body).digest("hex").toUpperCase()}"` };
-      this.#made.set(name, found);
+      this.#made.set(key, found);
     }
-    const fields = { "content-type": type, etag: found.etag, vary: "Accept", "cache-control": "public" };
+    const fields = { "content-type": type, etag: found.etag, vary: "Accept", "cache-control": as ? "public" : "no-cache, private" };
     if (incoming.header("if-none-match") === found.etag) return new Reply(304, fields);
     return new Reply(200, fields, found.body);
   }
 
   /** /.well-known/openid-configuration */
   async openid(): Promise<Reply> {
-    return json(200, {
+    const document = {
       issuer: this.#options.issuer,
       jwks_uri: `https://${this.#options.serverAddress()}/openid/v1/jwks`,
       response_types_supported: ["id_token"],
       subject_types_supported: ["public"],
       id_token_signing_alg_values_supported: [...new Set((await this.#keys()).map((k) => k.alg))],
-    });
+    };
+    return new Reply(200, { "content-type": mediaTypes.json, ...keysCaching }, JSON.stringify(document));
   }
 
   /** /openid/v1/jwks */
   async jwks(): Promise<Reply> {
-    return new Reply(200, { "content-type": "application/jwk-set+json" }, JSON.stringify({ keys: await this.#keys() }));
+    return new Reply(200, { "content-type": "application/jwk-set+json", ...keysCaching }, JSON.stringify({ keys: await this.#keys() }));
   }
 
   async #keys() {

@@ -4,6 +4,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { goJson } from "../../api/codec/go-json.ts";
 import type { Format, Negotiated } from "../../api/codec/media.ts";
+import { decodeParameters } from "../../api/codec/query.ts";
 import { kinds } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { isDeeperThan, MAX_INDENTED_DEPTH } from "../../api/limits.ts";
@@ -17,12 +18,13 @@ import type { WatchItem } from "../registry/watch.ts";
 import type { Entry } from "../storage/entry.ts";
 import { bookmark } from "../verbs/direct.ts";
 import type { Encoder } from "./encoder.ts";
+import type { Incoming } from "./incoming.ts";
 
 const utf8 = (s: string): Buffer => Buffer.from(s);
 const comma = utf8(",");
 const open = utf8("{");
 const next = utf8(",{");
-const close = utf8("]}\n");
+const close = utf8("]}");
 const heads: Record<string, Uint8Array> = Object.fromEntries(
   ["ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"].map((t) => [t, utf8(`{"type":"${t}","object":`)]),
 );
@@ -64,7 +66,7 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   if (format === "json")
     return {
       ...jsonEncoder,
-      object: (o) => utf8(`${JSON.stringify(o, null, isDeeperThan(o, MAX_INDENTED_DEPTH) ? 0 : 2)}\n`),
+      object: (o) => utf8(JSON.stringify(o, null, isDeeperThan(o, MAX_INDENTED_DEPTH) ? 0 : 2)),
       list: undefined,
     };
   if (format === "protobuf") return (await import("./encode-protobuf.ts")).protobufEncoder;
@@ -84,6 +86,18 @@ export async function encoderOf(format: Format, pretty = false): Promise<Encoder
   };
 }
 
+/** Command-line tools and browsers get indented JSON unless the query says otherwise. */
+export const wantsPretty = (incoming: Incoming, query: URLSearchParams): boolean =>
+  decodeParameters(query, ["pretty"]).pretty ?? /^(curl|Wget|Mozilla)/.test(incoming.header("user-agent") ?? "");
+
+const newline = utf8("\n");
+
+/** A whole response body. Go ends compact JSON with a newline, and indented JSON without one. */
+export function terminated({ format, pretty }: Pick<Negotiated, "format" | "pretty">, body: Uint8Array | Uint8Array[]): Uint8Array[] {
+  const parts = body instanceof Uint8Array ? [body] : body;
+  return format === "json" && !pretty ? parts.concat([newline]) : parts;
+}
+
 export type IncludeObject = "None" | "Metadata" | "Object";
 
 export interface Form {
@@ -94,11 +108,11 @@ export interface Form {
   readonly version: KubernetesVersion;
 }
 
-const META_VERSION = "meta.k8s.io/v1";
+const metaVersion = ({ negotiated }: Form): string => `meta.k8s.io/${negotiated.as!.version}`;
 
-const partial = (object: KubeObject): KubeObject => ({
+const partial = (form: Form, object: KubeObject): KubeObject => ({
   kind: "PartialObjectMetadata",
-  apiVersion: META_VERSION,
+  apiVersion: metaVersion(form),
   metadata: object.metadata,
 });
 
@@ -113,21 +127,22 @@ const printerOf = (info: Kind, { version }: Form) => printerIn(version, (info.st
 
 const printed = (entry: Entry): KubeObject => (entry.stored ?? entry).object;
 
-function row(printer: Printer<KubeObject>, entry: Entry, include: IncludeObject, listed?: readonly KubeObject[]): Row {
+function row(printer: Printer<KubeObject>, entry: Entry, form: Form, listed?: readonly KubeObject[]): Row {
+  const { include } = form;
   const object = printed(entry);
   const conditions = printer.conditions?.(object);
   return {
     cells: printer.cells(object, listed),
     ...(conditions ? { conditions } : {}),
-    object: include === "None" ? null : include === "Object" ? entry.object : partial(entry.object),
+    object: include === "None" ? null : include === "Object" ? entry.object : partial(form, entry.object),
   };
 }
 
 function table(info: Kind, form: Form, metadata: object, shown: Entry | readonly Entry[], withColumns = true) {
   const printer = printerOf(info, form);
   const listed = Array.isArray(shown) ? shown.map(printed) : undefined;
-  const rows = [shown].flat().map((entry) => row(printer, entry, form.include, listed));
-  return { kind: "Table", apiVersion: META_VERSION, metadata, columnDefinitions: withColumns ? printer.columns : null, rows };
+  const rows = [shown].flat().map((entry) => row(printer, entry, form, listed));
+  return { kind: "Table", apiVersion: metaVersion(form), metadata, columnDefinitions: withColumns ? printer.columns : null, rows };
 }
 
 const isTable = (n: Negotiated) => n.as?.kind === "Table";
@@ -148,7 +163,9 @@ export function encodeEntry(info: Kind, entry: Entry, form: Form): Uint8Array {
     const { resourceVersion } = entry.object.metadata ?? {};
     return encoder.object(table(info, form, resourceVersion ? { resourceVersion } : {}, entry));
   }
-  if (isPartial(n)) return encoder.object(partial(entry.object));
+  if (n.as?.kind === "PartialObjectMetadataList")
+    throw notAcceptableAs("you requested PartialObjectMetadataList, but the requested object is not a list");
+  if (isPartial(n)) return encoder.object(partial(form, entry.object));
   if (n.pretty || entry.object.kind !== info.kind) return encoder.object(entry.object);
   return encoder.single(info, itemOf(info, entry, form));
 }
@@ -188,9 +205,9 @@ export function encodeList(info: Kind, list: ListResult, form: Form): Uint8Array
     return [
       encoder.object({
         kind: "PartialObjectMetadataList",
-        apiVersion: META_VERSION,
+        apiVersion: metaVersion(form),
         metadata,
-        items: list.entries.map((e) => partial(e.object)),
+        items: list.entries.map((e) => partial(form, e.object)),
       }),
     ];
   if (encoder.list)
@@ -252,7 +269,7 @@ export class EventEncoder {
     const { negotiated: n, encoder } = this.#form;
     if (item.type === "ERROR") return encoder.object(item.status);
     if (item.type === "BOOKMARK") return encoder.object(this.#bookmark(item.resourceVersion, item.initialEventsEnd));
-    if (isPartial(n)) return encoder.object(partial(item.entry.object));
+    if (isPartial(n)) return encoder.object(partial(this.#form, item.entry.object));
     const first = this.#first;
     this.#first = false;
     const { resourceVersion } = item.entry.object.metadata;
@@ -262,9 +279,9 @@ export class EventEncoder {
   #bookmark(resourceVersion: string, initialEventsEnd?: boolean): object {
     const { negotiated: n } = this.#form;
     const mark = bookmark(this.#info.kind, apiVersion(this.#info), resourceVersion, initialEventsEnd);
-    if (isPartial(n)) return partial(mark);
+    if (isPartial(n)) return partial(this.#form, mark);
     if (!isTable(n)) return mark;
-    const rows = [{ cells: printerOf(this.#info, this.#form).columns.map(() => ""), object: partial(mark) }];
+    const rows = [{ cells: printerOf(this.#info, this.#form).columns.map(() => ""), object: partial(this.#form, mark) }];
     return { ...table(this.#info, this.#form, { resourceVersion }, [], false), rows };
   }
 }

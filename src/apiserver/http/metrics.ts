@@ -55,6 +55,7 @@ export class ApiMetrics {
     "apiserver_longrunning_requests",
     "Number of open long-running requests: watches, logs, proxies and streams.",
   );
+  readonly #deprecated = this.#set.gauge("apiserver_requested_deprecated_apis", "1 for each deprecated API that has been requested.");
   readonly #objects = this.#set.gauge("apiserver_storage_objects", "Number of stored objects at the last check, by resource.");
   readonly #size = this.#set.gauge("apiserver_storage_size_bytes", "Size of the storage database file physically allocated in bytes.");
   readonly #series = new Map<string, { duration: Series; sli: Series; size: Series | undefined }>();
@@ -66,22 +67,28 @@ export class ApiMetrics {
    * Counts a request that is over.
    * @param waited seconds of `seconds` that it spent in webhooks and queues
    */
-  observe(labels: RequestLabels, code: number, seconds: number, bytes: number, waited: number): void {
+  observe(labels: RequestLabels, code: number, seconds: number, bytes: number, waited: number, dryRun = ""): void {
     if (labels.verb !== "WATCH" && labels.verb !== "CONNECT") {
       this.total.count++;
       this.total.seconds += seconds;
     }
     const all = labelText({ ...labels, component: "apiserver" });
-    this.#requests.inc(1, `${all},code="${code}"`);
-    let series = this.#series.get(all);
+    const withDryRun = `${all},dry_run="${dryRun}"`;
+    this.#requests.inc(1, `${withDryRun},code="${code}"`);
+    let series = this.#series.get(withDryRun);
     if (!series) {
       const size = labels.verb === "GET" || labels.verb === "LIST" ? this.#sizes.series(all) : undefined;
-      series = { duration: this.#duration.series(all), sli: this.#sliDuration.series(all), size };
-      this.#series.set(all, series);
+      series = { duration: this.#duration.series(withDryRun), sli: this.#sliDuration.series(all), size };
+      this.#series.set(withDryRun, series);
     }
     series.duration.observe(seconds);
     series.sli.observe(Math.max(0, seconds - waited));
     series.size?.observe(bytes);
+  }
+
+  /** No deprecated API that kubun serves by default has a release in which it is removed. */
+  deprecated({ group, version, resource, subresource }: RequestLabels): void {
+    this.#deprecated.set(1, { group, removed_release: "", resource, subresource, version });
   }
 
   terminated(labels: RequestLabels, code: number): void {

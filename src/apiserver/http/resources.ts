@@ -13,7 +13,18 @@ import type { Entry } from "../storage/entry.ts";
 import { successMeta } from "../subresources/success.ts";
 import type { Api } from "../verbs/api.ts";
 import { patchOf, readBody } from "./body.ts";
-import { EventEncoder, encodeEntry, encodeItems, encodeList, encoderOf, type Form, type IncludeObject, jsonEncoder } from "./encode.ts";
+import {
+  EventEncoder,
+  encodeEntry,
+  encodeItems,
+  encodeList,
+  encoderOf,
+  type Form,
+  type IncludeObject,
+  jsonEncoder,
+  terminated,
+  wantsPretty,
+} from "./encode.ts";
 import type { Incoming } from "./incoming.ts";
 import type { ResourcePath } from "./path.ts";
 import { deleteOptions, listOptions, wantsWatch, watchOptions, writeOptions } from "./query.ts";
@@ -48,11 +59,9 @@ async function formOf(api: Api, { incoming, query, target }: ResourceRequest, ki
   const transforms = hasTable(kind, target.subresource) ? metaTransforms : withoutTable;
   const negotiated = negotiate(incoming.header("accept"), { formats, transformed: allFormats, transforms, stream });
   if (!negotiated) throw notAcceptable(formats.map((f) => mediaTypes[f]));
-  const { pretty, includeObject: include = "" } = decodeParameters(query, ["pretty", "includeObject"]);
-  if (pretty !== undefined) negotiated.pretty ||= pretty;
-  else if (/^(curl|Wget|Mozilla)/.test(incoming.header("user-agent") ?? "")) negotiated.pretty = true;
-  if (stream) negotiated.pretty = false;
-  if (!["", "None", "Metadata", "Object"].includes(include))
+  negotiated.pretty = !stream && (negotiated.pretty || wantsPretty(incoming, query));
+  const { includeObject: include = "" } = decodeParameters(query, ["includeObject"]);
+  if (negotiated.as?.kind === "Table" && !["", "None", "Metadata", "Object"].includes(include))
     throw badRequest(`unrecognized includeObject value: ${JSON.stringify(include)}`);
   const encoder = await encoderOf(negotiated.format, negotiated.pretty);
   return { negotiated, include: (include || "Metadata") as IncludeObject, encoder, version: api.registry.gates.version };
@@ -69,11 +78,11 @@ function answer(request: ResourceRequest, code: number, form: Form, encode: Enco
   const { audit } = request.incoming;
   const fields = { "content-type": mediaTypes[format], "cache-control": "no-cache, private", ...warnings.fields };
   const isAudited = audit?.keeps("RequestResponse");
-  if (format !== "yaml" && !isAudited) return new Reply(code, fields, encode(form));
+  if (format !== "yaml" && !isAudited) return new Reply(code, fields, terminated(form.negotiated, encode(form)));
   // The audit log has bodies as JSON, whatever the client asked for, and YAML is made from JSON.
   const json = joined(encode({ ...form, negotiated: { ...form.negotiated, format: "json", pretty: false }, encoder: jsonEncoder }));
-  if (isAudited) audit!.answered(json.toString().trimEnd());
-  if (format !== "yaml") return new Reply(code, fields, encode(form));
+  if (isAudited) audit!.answered(json.toString());
+  if (format !== "yaml") return new Reply(code, fields, terminated(form.negotiated, encode(form)));
   return yamlOf(json, request.user.name).then((yaml) => new Reply(code, fields, yaml));
 }
 
@@ -102,7 +111,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
   switch (incoming.method) {
     case "GET":
     case "HEAD": {
-      if (request.oldWatch || (wantsWatch(query) && !named)) return startWatch(api, request, asking);
+      if (request.oldWatch || (wantsWatch(query) && !named)) return startWatch(api, request, asking, warnings);
       const form = await formOf(api, request, kind);
       if (!named) {
         const list = await api.list(asking, target, listOptions(query));
@@ -110,6 +119,8 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
         await encodeItems(info, list, form, incoming.resumed);
         return answer(request, 200, form, (f) => encodeList(info, list, f), warnings);
       }
+      if (decodeParameters(query, ["export"]).export)
+        throw badRequest("the export parameter, deprecated since v1.14, is no longer supported");
       const entry = await api.get(asking, target as Named, query.get("resourceVersion") ?? undefined);
       return answer(request, 200, form, (f) => encodeEntry(api.bodyKind(target), entry, f), warnings);
     }
@@ -126,13 +137,13 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       );
     }
     case "PUT": {
-      needName(target, "update");
+      needName(target);
       const form = await formOf(api, request, kind);
       const { entry, created } = await api.update(writing("UpdateOptions"), target as Named, () => needBody(request, kind));
       return written(api, request, entry, created ? 201 : 200, form, warnings);
     }
     case "PATCH": {
-      needName(target, "patch");
+      needName(target);
       const form = await formOf(api, request, kind);
       const { type, read } = patchOf(request, kind ? patchTypesOf(kind) : patchMediaTypes, api.registry.gates, isCustom(kind));
       const { entry, created } = await api.patch(writing("PatchOptions", type), target as Named, type, read);
@@ -142,7 +153,7 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       const form = await formOf(api, request, kind);
       let options: DeleteOptions = {};
       const read = async () => {
-        const body = await readBody(request);
+        const body = await readBody(request, "DeleteOptions");
         if (body) audit?.sent(body.value);
         options = deleteOptions(query, body);
         return options;
@@ -155,20 +166,20 @@ export async function handleResource(api: Api, request: ResourceRequest, warning
       return answer(request, 200, form, (f) => encodeList(api.listKind(target), { entries, resourceVersion }, f), warnings);
     }
     default:
-      throw methodNotAllowed({ group: target.group, resource: target.resource }, incoming.method.toLowerCase());
+      throw methodNotAllowed();
   }
 }
 
 type Named = ResourcePath & { name: string };
 
-function needName(target: ResourcePath, verb: string): void {
-  if (target.name === undefined) throw methodNotAllowed({ group: target.group, resource: target.resource }, verb);
+function needName(target: ResourcePath): void {
+  if (target.name === undefined) throw methodNotAllowed();
 }
 
 const isCustom = (kind: Kind | undefined) => kind?.schema.own !== undefined;
 
 async function needBody(request: ResourceRequest, kind: Kind | undefined) {
-  const body = await readBody(request, isCustom(kind));
+  const body = await readBody(request, kind?.kind ?? "", isCustom(kind));
   if (!body) throw badRequest("the body of the request is empty");
   return body;
 }
@@ -205,7 +216,7 @@ function deletion(
   return answer(request, 200, { ...form, negotiated: { ...form.negotiated, as: undefined } }, (f) => f.encoder.object(status), warnings);
 }
 
-async function startWatch(api: Api, request: ResourceRequest, context: RequestContext): Promise<Reply> {
+async function startWatch(api: Api, request: ResourceRequest, context: RequestContext, warnings: Warnings): Promise<Reply> {
   const { target, query } = request;
   const form = await formOf(api, request, api.kind(target), true);
   const options = watchOptions(query);
@@ -226,7 +237,7 @@ async function startWatch(api: Api, request: ResourceRequest, context: RequestCo
   const seconds = options.timeoutSeconds || MIN_WATCH_SECONDS * (1 + Math.random());
   const reply = new Reply(
     200,
-    { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private" },
+    { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private", ...warnings.fields },
     async (sink) => {
       sink.flush();
       if (!watcher) {

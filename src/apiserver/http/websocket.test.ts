@@ -55,3 +55,16 @@ test("what can't be watched is refused before the WebSocket opens", async () => 
   await expect(watch("/api/v1/nothing?watch=true", [], () => {})).rejects.toThrow("101");
   await expect(watch(`${MAPS}?watch=true&resourceVersion=x`, [], () => {})).rejects.toThrow("101");
 });
+
+test("a watch in protobuf sends each event without its length, under any subprotocol", async () => {
+  const options = {
+    protocols: ["v4.channel.k8s.io"],
+    headers: { accept: "application/vnd.kubernetes.protobuf" },
+    tls: { ca: s.ca, ...s.admin },
+  };
+  const socket = new WebSocket(`${s.server.replace("https", "wss")}/api/v1/namespaces?watch=1&timeoutSeconds=1`, options as never);
+  const starts: string[] = [];
+  socket.onmessage = ({ data }) => starts.push(Buffer.from(data).toString("latin1", 0, 7));
+  await new Promise((resolve) => socket.addEventListener("close", resolve));
+  expect([socket.protocol, ...starts]).toEqual(["v4.channel.k8s.io", ...Array(4).fill("\n\x05ADDED")]);
+});

@@ -1,21 +1,25 @@
 // Watches and logs for clients that can read nothing but WebSockets, such as
 // pages in browsers (k8s.io/apimachinery/pkg/util/httpstream/wsstream).
 import type { Duplex } from "node:stream";
+import { streamTypes } from "../../api/codec/media.ts";
 import { acceptWebSocket, websocketProtocol } from "../../rpc/remotecommand/accept.ts";
+import { requestedProtocols } from "../../rpc/websocket/connection.ts";
 import type { Incoming } from "./incoming.ts";
 import type { Reply } from "./reply.ts";
 
 const BASE64 = "base64.binary.k8s.io";
 
-/** Events are messages of their own, and texts where they are JSON; logs are bytes, as they come. */
-function* messages(chunk: Uint8Array | string, isEvents: boolean): Generator<Uint8Array> {
-  const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
-  if (!isEvents) return yield bytes;
-  for (let from = 0; from < bytes.length; ) {
-    const end = bytes.indexOf(10, from);
-    const to = end < 0 ? bytes.length : end + 1;
+/** Upstream reads a log in pieces of this many bytes. */
+const LOG_MESSAGE = 2048;
+
+/** Each event of a watch is a message, in protobuf without its length. A chunk has only whole events. */
+function* messages(chunk: Uint8Array | string, type: string): Generator<Uint8Array> {
+  const bytes = Buffer.from(chunk);
+  for (let from = 0, to = bytes.length; from < bytes.length; from = to) {
+    if (type === streamTypes.json) to = bytes.indexOf(10, from) + 1 || bytes.length;
+    else if (type === streamTypes.protobuf) [from, to] = [from + 4, from + 4 + bytes.readUInt32BE(from)];
+    else if (type === "text/plain") to = from + LOG_MESSAGE;
     yield bytes.subarray(from, to);
-    from = to;
   }
 }
 
@@ -23,11 +27,17 @@ function* messages(chunk: Uint8Array | string, isEvents: boolean): Generator<Uin
 export async function sendMessages(incoming: Incoming, socket: Duplex, head: Uint8Array, reply: Reply): Promise<void> {
   const { payload, fields } = reply;
   const upgrade = { request: incoming.message, socket, head };
-  const protocol = websocketProtocol(upgrade, ["binary.k8s.io", BASE64]) ?? "";
+  const type = String(fields["content-type"]);
+  const isLog = type === "text/plain";
+  // A watch has one form, and agrees to any name for it. A browser's token travels as a subprotocol too.
+  const offered = isLog
+    ? ["binary.k8s.io", BASE64]
+    : requestedProtocols(upgrade.request).filter((name) => !name.startsWith("base64url.bearer."));
+  const protocol = websocketProtocol(upgrade, offered) ?? "";
+  const isBase64 = isLog && protocol === BASE64;
   const connection = acceptWebSocket(upgrade, protocol);
   const gone = new AbortController();
   if (!connection || typeof payload !== "function") return;
-  const isEvents = String(fields["content-type"]).startsWith("application/json");
   let drained: (() => void) | undefined;
   connection.start({
     message: () => undefined,
@@ -37,15 +47,18 @@ export async function sendMessages(incoming: Incoming, socket: Duplex, head: Uin
       drained?.();
     },
   });
+  // An empty message tells the client that it is connected before there is output.
+  if (isLog) connection.send(new Uint8Array(0), isBase64);
   await payload({
     signal: gone.signal,
     flush: () => undefined,
     whenEnding: () => () => undefined,
     async write(chunk) {
-      for (const message of messages(chunk, isEvents)) {
-        // Upstream's watches have one form, whatever the protocol is called.
-        const isText = protocol === BASE64 && !isEvents;
-        const sent = connection.send(isText ? Buffer.from(Buffer.from(message).toString("base64")) : message, isText || isEvents);
+      for (const message of messages(chunk, type)) {
+        const sent = connection.send(
+          isBase64 ? Buffer.from(Buffer.from(message).toString("base64")) : message,
+          isBase64 || type === streamTypes.json,
+        );
         if (!sent && !gone.signal.aborted) await new Promise<void>((resolve) => (drained = resolve));
       }
     },

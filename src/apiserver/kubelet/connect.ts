@@ -17,6 +17,7 @@ import type { RequestContext } from "../model/request.ts";
 import { admitted } from "../registry/admit.ts";
 import type { Api } from "../verbs/api.ts";
 import type { KubeletClient } from "./client.ts";
+import { withContentType } from "./content-type.ts";
 import { type Page, rewrittenLink, rewrittenPage } from "./links.ts";
 import { connectOptions, type KubeletLocation, kubeletOrigin, podLocation } from "./location.ts";
 import { isGlobalUnicast, originOf, proxyTarget } from "./proxy-target.ts";
@@ -121,7 +122,7 @@ export class Connect {
     if (isStream(target.subresource)) throw badRequest("Upgrade request required");
     const location = podLocation("log", await this.#pod(target), await this.#nodeOf(target), query);
     const headers = { "content-type": "text/plain", "cache-control": "no-cache, private" };
-    if (!location) return new Reply(200, headers, "");
+    if (!location) return new Reply(204, { "cache-control": headers["cache-control"] });
     const response = await this.#kubelets.get(location, incoming.signal);
     const { body } = response;
     if (!body) return new Reply(200, headers, "");
@@ -158,7 +159,7 @@ export class Connect {
   #authorize({ incoming, context, target }: ConnectRequest): Promise<void> | void {
     // No rule names this one, so that only who may do all may ask for it.
     const verb = incoming.method === "OPTIONS" && target.subresource === "proxy" ? "" : verbs.get(incoming.method);
-    if (verb === undefined) throw methodNotAllowed({ group: target.group, resource: target.resource }, incoming.method);
+    if (verb === undefined) throw methodNotAllowed();
     return this.#api.authorize(context, verb, target);
   }
 
@@ -210,7 +211,7 @@ export class Connect {
     const to = await this.#destination(request);
     const hosts = [incoming.header("host") ?? incoming.header(":authority") ?? "", to.authority];
     try {
-      return replyOf(rewritten(await passOn(incoming, to), { prefix, hosts }, incoming.method));
+      return replyOf(await withContentType(rewritten(await passOn(incoming, to), { prefix, hosts }, incoming.method)));
     } catch (error) {
       if (error instanceof StatusError || incoming.signal.aborted) throw error;
       throw serviceUnavailable(`error trying to reach service: ${(error as Error).message}`);

@@ -38,21 +38,14 @@ const names = (list: readonly { name: string }[] | undefined) => (list ?? []).ma
 
 /** The container that a request means. Throws a 400 in upstream's words when that is not clear. */
 export function containerOf(pod: core.Pod, asked: string | null): string {
-  const all = {
-    containers: names(pod.spec.containers),
-    init: names(pod.spec.initContainers),
-    ephemeral: names(pod.spec.ephemeralContainers),
-  };
+  const { initContainers, containers, ephemeralContainers } = pod.spec;
+  const all = [initContainers, containers, ephemeralContainers].flatMap(names);
   if (asked) {
-    if (![...all.containers, ...all.init, ...all.ephemeral].includes(asked))
-      throw badRequest(`container ${asked} is not valid for pod ${pod.metadata.name}`);
+    if (!all.includes(asked)) throw badRequest(`container ${asked} is not valid for pod ${pod.metadata.name}`);
     return asked;
   }
-  if (all.containers.length === 1) return all.containers[0]!;
-  let message = `a container name must be specified for pod ${pod.metadata.name}, choose one of: [${all.containers.join(" ")}]`;
-  if (all.init.length > 0) message += ` or one of the init containers: [${all.init.join(" ")}]`;
-  if (all.ephemeral.length > 0) message += ` or one of the ephemeral containers: [${all.ephemeral.join(" ")}]`;
-  throw badRequest(message);
+  if (containers.length === 1) return containers[0]!.name;
+  throw badRequest(`a container name must be specified for pod ${pod.metadata.name}, choose one of: [${all.join(" ")}]`);
 }
 
 const logParameters = ["follow", "previous", "timestamps", "sinceSeconds", "sinceTime", "tailLines", "limitBytes", "stream"] as const;
@@ -92,8 +85,8 @@ export function podLocation(
   node: core.Node | undefined,
   query: URLSearchParams,
 ): KubeletLocation | undefined {
-  const container = kind === "portforward" ? "" : `/${containerOf(pod, query.get("container"))}`;
   const options = kind === "log" ? logQuery(query, pod.metadata.name ?? "") : streamQuery(query, kind);
+  const container = kind === "portforward" ? "" : `/${containerOf(pod, query.get("container"))}`;
   if (!node) {
     if (kind === "log") return undefined;
     throw badRequest(`pod ${pod.metadata.name} does not have a host assigned`);

@@ -3,11 +3,13 @@
 
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
 import type { FeatureGates } from "../../api/features/gates.ts";
+import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { MAX_STRICT_ERRORS, truncated } from "../../api/limits.ts";
-import { apiVersion } from "../../api/object.ts";
+import { apiVersion, parseApiVersion } from "../../api/object.ts";
 import { schemaIn } from "../../api/schema.ts";
-import { badRequest, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
+import { badRequest, invalid, MAX_CAUSE_LENGTH, StatusError } from "../../api/status.ts";
+import { Errors } from "../../api/validation/errors.ts";
 import type { Fresh } from "../model/object.ts";
 import type { RequestContext } from "../model/request.ts";
 
@@ -35,13 +37,42 @@ export const repeatedIn = ({ duplicates = [], repeated }: Body): string[] =>
 /** A body that is no object of its kind. */
 export class Undecodable extends StatusError {
   readonly why: string;
-  constructor(info: Kind, why: string) {
-    super(badRequest(`${info.kind} in version ${JSON.stringify(info.version)} cannot be handled as a ${info.kind}: ${why}`).status);
+  constructor(info: Kind, why: string, sent: Pick<Kind, "kind" | "version"> = info) {
+    super(badRequest(`${sent.kind} in version ${JSON.stringify(sent.version)} cannot be handled as a ${info.kind}: ${why}`).status);
     this.why = why;
   }
 }
 
 const cannot = (info: Kind, why: string) => new Undecodable(info, why);
+
+/** The API version and kind that a body names, or else those of its path. */
+function typeOf(info: Kind, body: { kind?: unknown; apiVersion?: unknown }): [apiVersion: string, kind: string] {
+  const or = (given: unknown, expected: string): string => (typeof given === "string" && given) || expected;
+  return [or(body.apiVersion, apiVersion(info)), or(body.kind, info.kind)];
+}
+
+/** Upstream decodes a custom resource of any type, and then rejects it with 422. */
+export function validateCustomType(info: Kind, body: Partial<Fresh>): void {
+  const [given, kind] = typeOf(info, body);
+  const errors = new Errors();
+  if (kind !== info.kind) errors.invalid("kind", kind, `must be ${info.kind}`);
+  if (given !== apiVersion(info)) errors.invalid("apiVersion", given, `must be ${apiVersion(info)}`);
+  if (errors.list.length > 0) throw invalid({ group: parseApiVersion(given).group, kind }, String(body.metadata?.name ?? ""), errors.list);
+}
+
+function checkType(info: Kind, body: object, alike: readonly string[]): void {
+  const [given, kind] = typeOf(info, body);
+  const isExpected = given === apiVersion(info) || alike.includes(given);
+  if (isExpected && kind === info.kind) return;
+  if (info.schema.own && isExpected) validateCustomType(info, body);
+  const sent = { ...parseApiVersion(given), kind };
+  if (info.schema.own || (kind === info.kind && kindOf(sent)))
+    throw badRequest(`the API version in the data (${given}) does not match the expected API version (${apiVersion(info)})`);
+  const why = kindOf(sent)
+    ? `converting (${sent.version}.${kind}) to (${info.group.split(".")[0] || "core"}.${info.kind}): unknown conversion`
+    : `no kind ${JSON.stringify(kind)} is registered for version ${JSON.stringify(given)} in scheme "pkg/api/legacyscheme/scheme.go:30"`;
+  throw new Undecodable(info, why, sent);
+}
 
 /**
  * A fresh, defaulted object of a kind. Throws 400 where the value is no such object, or not strictly.
@@ -54,14 +85,7 @@ export function decodeBody({ info, gates, context }: Scope, body: Body, alike: r
       info,
       `json: cannot unmarshal ${Array.isArray(value) ? "array" : typeof value} into Go value of type ${info.version}.${info.kind}`,
     );
-  const { kind, apiVersion: given } = value as { kind?: unknown; apiVersion?: unknown };
-  const expected = apiVersion(info);
-  if (typeof given === "string" && given !== "" && given !== expected && !alike.includes(given))
-    throw badRequest(`the API version in the data (${given}) does not match the expected API version (${expected})`);
-  if (typeof kind === "string" && kind !== "" && kind !== info.kind)
-    throw badRequest(
-      `${kind} in version ${JSON.stringify(info.version)} cannot be handled as a ${info.kind}: converting (${info.version}.${kind}) to (${info.version}.${info.kind}): unknown conversion`,
-    );
+  checkType(info, value, alike);
   let decoded: ReturnType<typeof decodeJson>;
   try {
     decoded = decodeJson(schemaIn(gates.version, info.schema), value);

@@ -4,6 +4,7 @@ import type { FeatureGates } from "../../api/features/gates.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
 import { type FieldError, invalid } from "../../api/status.ts";
 import { declarative } from "../../api/validation/declarative.ts";
+import { withEmptyFields } from "../../api/validation/empty-fields.ts";
 import { Errors, TooManyErrors } from "../../api/validation/errors.ts";
 import { validate } from "../../api/validation/mod.ts";
 import { warningsOf } from "../../api/warnings/mod.ts";
@@ -23,6 +24,8 @@ export interface Checked {
   readonly object: Fresh;
   readonly old: Stored | undefined;
   readonly subresource: string;
+  /** What the client sent for the parts that this write can change. */
+  readonly sent?: unknown;
   /** Errors that were found before, and are listed first. */
   readonly known?: readonly FieldError[];
 }
@@ -45,7 +48,7 @@ export function check(checker: Checker, checked: Checked): Promise<void> | void 
   };
   let found: ReturnType<typeof problems> | readonly FieldError[];
   try {
-    found = problems(checker, checked);
+    found = problems(checker, { ...checked, object: withEmptyFields(info.schema, object, checked.sent) });
   } catch (error) {
     found = errorsSoFar(error);
   }

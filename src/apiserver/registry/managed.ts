@@ -71,8 +71,11 @@ export function applied(
   const { value } = body;
   if (typeof value !== "object" || value === null || Array.isArray(value))
     throw badRequest(`error decoding ${gates.atLeast("1.37") ? "patch" : "YAML"}: the configuration is not an object`);
-  const { apiVersion: given, kind } = value as { apiVersion?: unknown; kind?: unknown };
-  if (typeof given === "string" && !kind) throw badRequest(`invalid object type: ${given.includes("/") ? given : `/${given}`}, Kind=`);
+  const [given, kind] = ["apiVersion", "kind"]
+    .map((name) => (value as Record<string, unknown>)[name])
+    .map((v) => (typeof v === "string" ? v : ""));
+  if (given !== apiVersion(info) || kind !== info.kind)
+    throw badRequest(`invalid object type: ${given!.includes("/") ? given : `/${given}`}, Kind=${kind}`);
   const result = apply(current, value, {
     ...versionsOf(info, subresource, conversions),
     schema: schemaIn(gates.version, info.schema),

@@ -4,9 +4,9 @@
 // stops at the first conversion that it lacks, and runs again with the results of all that it has asked for.
 import { ConversionError, type OtherVersions, type Version } from "../../api/apply/versions.ts";
 import { DecodeError, decodeJson } from "../../api/codec/json.ts";
-import { resourceKinds } from "../../api/kinds/mod.ts";
+import { kindOf } from "../../api/kinds/mod.ts";
 import type { Kind } from "../../api/kinds/model/kind.ts";
-import { apiVersion, type KubeObject, parseApiVersion } from "../../api/object.ts";
+import { type KubeObject, parseApiVersion } from "../../api/object.ts";
 import { StatusError } from "../../api/status.ts";
 import type { Fresh } from "../model/object.ts";
 import type { Resources } from "./registry.ts";
@@ -40,13 +40,14 @@ export function attempt<T>(run: () => T): Attempt<T> {
 }
 
 function siblingOf(info: Kind, wanted: string): Kind | undefined {
-  if (!info.inVersion) {
-    // Built-in versions without a conversion have the same fields.
-    return resourceKinds.find((k) => k.kind === info.kind && apiVersion(k) === wanted && !info.schema.own && (k.storedAs ?? info.storedAs));
-  }
   const { group, version } = parseApiVersion(wanted);
-  // Calico's kinds are the same in two groups.
+  // Upstream does not convert Events between their groups here, and Calico's kinds are the same in both of theirs.
   if (group !== info.group) return undefined;
+  if (!info.inVersion) {
+    const builtIn = kindOf({ group, version, kind: info.kind });
+    // Versions without a conversion have the same fields.
+    return builtIn?.storedAs || info.storedAs ? builtIn : undefined;
+  }
   const sibling = info.inVersion(version);
   if (!sibling) throw new ConversionError(`request to convert CR to an invalid group/version: ${wanted}`);
   return sibling;

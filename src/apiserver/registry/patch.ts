@@ -12,7 +12,7 @@ import { badRequest, entityTooLarge, invalid, StatusError, unknown } from "../..
 import type { PatchType } from "../../client/transport.ts";
 import type { ApiObject, Fresh } from "../model/object.ts";
 import type { Scope } from "./body.ts";
-import { type Body, decodeBody, Undecodable } from "./body.ts";
+import { type Body, decodeBody, Undecodable, validateCustomType } from "./body.ts";
 
 const functions: Record<Exclude<PatchType, "apply">, (original: unknown, patch: unknown, schema: MessageSchema) => unknown> = {
   json: applyJsonPatch,
@@ -20,12 +20,22 @@ const functions: Record<Exclude<PatchType, "apply">, (original: unknown, patch: 
   strategic: applyStrategicMergePatch,
 };
 
+/** Go decodes null as an empty patch, which is what clients send for a nil slice of operations. */
+function patchValue(type: Exclude<PatchType, "apply">, value: unknown): unknown {
+  if (value === null && type === "merge") throw badRequest("Invalid JSON Patch");
+  if (value === null) return type === "json" ? [] : {};
+  const sent = Array.isArray(value) ? "array" : typeof value === "boolean" ? "bool" : typeof value;
+  const [expected, goType] = type === "json" ? ["array", "[]handlers.jsonPatchOp"] : ["object", "map[string]interface {}"];
+  if (sent === expected) return value;
+  throw badRequest(`${type === "strategic" ? "" : "error decoding patch: "}json: cannot unmarshal ${sent} into Go value of type ${goType}`);
+}
+
 /** The current object with a JSON, merge or strategic merge patch; what the patch brings is decoded strictly. */
 export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current: KubeObject, patch: Body, door = ""): Fresh {
   const { info } = scope;
   let next: unknown;
   try {
-    next = functions[type](current, patch.value, info.schema);
+    next = functions[type](current, patchValue(type, patch.value), info.schema);
   } catch (error) {
     if (!(error instanceof PatchError)) throw error;
     if (error.reason === "malformed") throw badRequest(error.message);
@@ -33,6 +43,9 @@ export function patched(scope: Scope, type: Exclude<PatchType, "apply">, current
     if (error.reason === "too-large") throw entityTooLarge(error.message);
     throw unprocessable(error.message);
   }
+  // Upstream converts the result of a strategic merge patch without looking at its type.
+  if (type === "strategic") next = { ...(next as object), kind: current.kind, apiVersion: current.apiVersion };
+  else if (info.schema.own && next) validateCustomType(info, next);
   const spec = door === "status" ? keptSpec(info, current, next) : undefined;
   const object = decodePatched(scope, type, { ...patch, value: spec ? { ...(next as object), spec: undefined } : next }, patch);
   if (spec) object.spec = spec;

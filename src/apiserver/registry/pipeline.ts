@@ -61,7 +61,7 @@ export const pipeline: readonly Step[] = [
 
 /** Brings a write to where its object can be stored. */
 export async function run(write: Write): Promise<void> {
-  write.large = isLarge(write.object) || isLarge(write.old);
+  write.large = isLarge(write.object) || isLarge(write.old) || isLarge(write.options.sent);
   for (const step of pipeline) {
     const wait = step.run(write);
     if (wait) await wait;

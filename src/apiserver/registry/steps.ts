@@ -18,6 +18,8 @@ import type { AdmissionRequest, Registry, Resource } from "./registry.ts";
 import { runTask } from "./tasks.ts";
 
 export interface WriteOptions {
+  /** The request's body before decoding. */
+  readonly sent?: unknown;
   /** Stands in for the strategy: what a subresource takes over from the next state. */
   readonly prepare?: (next: Fresh, old: Stored, gates: FeatureGates) => void;
   /** The transform says itself who manages what: an apply does, and a binding changes nothing of it. */
@@ -188,10 +190,20 @@ export function generation({ registry, kind, subresource, object, old }: Write):
   else metadata.generation = next;
 }
 
-export function validation({ registry, resource, object, old, subresource, context, large = false }: Write): Promise<void> | void {
+export function validation({ registry, resource, object, old, subresource, context, options, large = false }: Write): Promise<void> | void {
   const checker = { info: resource.info, strategy: resource.strategy, gates: registry.gates, context };
   const known = resource.strategy.validateInCluster?.(object, old, registry.parts);
-  return runTask("check", checker, { object, old, subresource, known }, large);
+  return runTask(
+    "check",
+    checker,
+    { object, old, subresource, known, sent: resource.info.schema.own ? undefined : writtenPart(options.sent, subresource) },
+    large,
+  );
+}
+
+function writtenPart(sent: unknown, subresource: string): unknown {
+  if (subresource !== "ephemeralcontainers") return subresource ? undefined : sent;
+  return { spec: { ephemeralContainers: (sent as { spec?: { ephemeralContainers?: unknown } } | null)?.spec?.ephemeralContainers } };
 }
 
 const statuses = new WeakMap<MessageSchema, unknown>();

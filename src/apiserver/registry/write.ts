@@ -31,8 +31,7 @@ export function seenBy(resource: Resource, entry: Entry): KubeObject | Promise<K
 /** What strategies have worked on, as the store is to hold it. */
 export const toStore = ({ strategy }: Resource, object: Fresh): Fresh | Promise<Fresh> => strategy.versions?.store(object) ?? object;
 
-interface CreateOptions {
-  readonly tracked?: boolean;
+interface CreateOptions extends Pick<WriteOptions, "tracked" | "sent"> {
   /** The path's name, where a PUT or an apply creates. */
   readonly name?: string;
 }
@@ -65,7 +64,7 @@ async function createNamed(
   resource: Resource,
   context: RequestContext,
   given: Fresh,
-  { tracked, name }: CreateOptions,
+  { tracked, sent, name }: CreateOptions,
   generated = false,
 ): Promise<Entry> {
   const write: Write = {
@@ -75,7 +74,7 @@ async function createNamed(
     subresource: "",
     gates: registry.gates,
     ending: new Ending(),
-    options: { tracked },
+    options: { tracked, sent },
     operation: "create",
     kind: resource.info,
     object: given,
@@ -228,7 +227,10 @@ export async function update(
     absent.metadata.name ??= name;
     if (absent.metadata.name !== name) throw nameMismatch(absent.metadata.name, name);
     try {
-      return { entry: await create(registry, resource, context, namespace, absent, { tracked: options.tracked, name }), created };
+      return {
+        entry: await create(registry, resource, context, namespace, absent, { tracked: options.tracked, sent: options.sent, name }),
+        created,
+      };
     } catch (error) {
       // Somebody else was faster; there is an object to update now.
       if (isAlreadyExists(error)) return update(registry, resource, context, namespace, name, transform, options);

@@ -178,7 +178,7 @@ export class Api {
     const resource = this.resource(target);
     if (!target.subresource) return get(resource, target.namespace, target.name, resourceVersion);
     const sub = this.subresource(resource, target.subresource);
-    if (!sub.read) throw methodNotAllowed({ group: target.group, resource: target.resource }, "get");
+    if (!sub.read) throw methodNotAllowed();
     const entry = await get(resource, target.namespace, target.name, resourceVersion);
     return sub.read(entry, resource);
   }
@@ -219,7 +219,7 @@ export class Api {
     const resource = this.resource(target);
     if (target.subresource) {
       const sub = this.subresource(resource, target.subresource);
-      if (!sub.create || !target.name) throw methodNotAllowed({ group: target.group, resource: target.resource }, "create");
+      if (!sub.create || !target.name) throw methodNotAllowed();
       const kind = sub.kind ?? resource.info;
       const given = await decode(this.#scope(kind, context), body, sub.alike);
       context.audit?.requested(kind, given);
@@ -231,10 +231,10 @@ export class Api {
       const inner = { ...context, admitted: true };
       return { entry: await sub.create(this.registry, resource, inner, target as Named, object), created: true };
     }
-    if (target.name) throw methodNotAllowed({ group: target.group, resource: target.resource }, "create");
+    if (target.name) throw methodNotAllowed();
     const object = await decode(this.#scope(resource.info, context), body);
     context.audit?.requested(resource.info, object);
-    return { entry: await create(this.registry, resource, context, target.namespace, object), created: true };
+    return { entry: await create(this.registry, resource, context, target.namespace, object, { sent: body.value }), created: true };
   }
 
   async update(context: RequestContext, target: Named, sent: Sent<Body>): Promise<Written> {
@@ -252,8 +252,7 @@ export class Api {
     if (object.metadata.name !== target.name) throw nameMismatch(object.metadata.name, target.name);
     checkNamespace(resource, object, target.namespace);
     if (sub?.write) return sub.write(this.registry, resource, context, target, () => copy(object) as typeof object);
-    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("update"))
-      throw methodNotAllowed({ group: target.group, resource: target.resource }, "update");
+    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("update")) throw methodNotAllowed();
     let first = true;
     return update(
       this.registry,
@@ -270,6 +269,7 @@ export class Api {
       {
         subresource: target.subresource,
         prepare: sub?.prepare,
+        sent: body.value,
         create: resource.info.createOnUpdate ? () => this.authorize(context, "create", target) : undefined,
       },
     );
@@ -289,9 +289,8 @@ export class Api {
         patch(this.registry.resources, this.#scope(info, context), { type, current, body, subresource: target.subresource });
       return sub.write(this.registry, resource, context, target, next, type);
     }
-    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch"))
-      throw methodNotAllowed({ group: target.group, resource: target.resource }, "patch");
-    const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true };
+    if (sub && !subresourceOf(resource.info, target.subresource!).verbs.includes("patch")) throw methodNotAllowed();
+    const options = { subresource: target.subresource, prepare: sub?.prepare, isPatch: true, sent: body.value };
     const applying = type === "apply" && { create: () => this.authorize(context, "create", target), tracked: true };
     const transform = async (current: KubeObject | undefined) => {
       const next = await patch(this.registry.resources, this.#scope(info, context), {
@@ -309,7 +308,7 @@ export class Api {
   async delete(context: RequestContext, target: Named, sent: Sent<DeleteOptions>): Promise<Deleted> {
     await this.authorize(context, "delete", target);
     const options = typeof sent === "function" ? await sent() : sent;
-    if (target.subresource) throw methodNotAllowed({ group: target.group, resource: target.resource }, "delete");
+    if (target.subresource) throw methodNotAllowed();
     const resource = this.resource(target);
     if (!isUnsafe(options, this.registry.gates)) return remove(this.registry, resource, context, target.namespace, target.name, options);
     await this.authorize(context, "unsafe-delete-ignore-read-errors", target);
@@ -320,7 +319,7 @@ export class Api {
     await this.authorize(context, "deletecollection", target, { ...target, fieldSelector: fieldRequirements(selection.fieldSelector) });
     const options = typeof sent === "function" ? await sent() : sent;
     const resource = this.resource(target);
-    if (!resource.info.deleteCollection) throw methodNotAllowed({ group: target.group, resource: target.resource }, "deletecollection");
+    if (!resource.info.deleteCollection) throw methodNotAllowed();
     if (isUnsafe(options, this.registry.gates))
       throw misused(["is not allowed with DELETECOLLECTION, try again after removing the option"]);
     return removeCollection(this.registry, resource, context, target.namespace, options, selection, this.#shardOf(selection));
@@ -341,13 +340,12 @@ const ofNamespace = ({ group, resource, name }: Target) => group === "" && resou
  * namespace, or a Role there would allow it. A namespaced kind can be listed and
  * watched across all namespaces, but not written.
  */
-function checkScope({ namespaced, group, plural, virtual, verbs }: Kind, verb: string, { namespace, name }: Target): void {
+function checkScope({ namespaced, virtual, verbs }: Kind, verb: string, { namespace, name }: Target): void {
   // Only what can be read has paths with a name.
-  if (virtual && !verbs.includes(verb) && (name === undefined || verbs.includes("get")))
-    throw methodNotAllowed({ group, resource: plural }, verb);
+  if (virtual && !verbs.includes(verb) && (name === undefined || verbs.includes("get"))) throw methodNotAllowed();
   if (namespaced === (namespace !== undefined)) return;
   if (!namespaced || name !== undefined) throw unknownPath();
-  if (verb !== "list" && verb !== "watch") throw methodNotAllowed({ group, resource: plural }, verb);
+  if (verb !== "list" && verb !== "watch") throw methodNotAllowed();
 }
 
 /** The target of a list or watch. One that selects a single name needs no more than the right to that name. */

@@ -1,6 +1,7 @@
 // Plays the same random requests to kubun's API server and to upstream's, and compares the responses and watch events.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import { apiContract } from "../../../src/apiserver/testing/contract.ts";
 import { lacks } from "../../../src/testing/needs.ts";
 import { seed, seeded } from "../../../src/testing/seed.ts";
 import { isAccepted } from "../accepted.ts";
@@ -53,6 +54,8 @@ describe.skipIf(lacks(upstreamProgram("kube-apiserver"), "etcd"))("kubun and kub
     expect(ours).toEqual(theirs);
     expect(theirs.filter((name) => !(name in samples))).toEqual(withoutSample);
   });
+
+  describe("kube-apiserver passes the tests of kubun's API server", () => apiContract(() => servers.upstream));
 
   for (const { kind, sample } of starts)
     test.concurrent(

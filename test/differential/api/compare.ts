@@ -43,21 +43,15 @@ const changesOnlyTimes = (line: string, previous: string | undefined): boolean =
   withoutVersion(line) !== withoutVersion(previous) &&
   Bun.deepEquals(normalized(line), { ...normalized(previous), type: "MODIFIED" });
 
-/** The events of a watch. Upstream marks a pod as deleted before it removes it, even without a grace period; that write is left out. */
+/** The events of a watch. */
 export function eventsOf(text: string): JsonObject[] {
   const events = text.split("\n").flatMap((line, i, lines) => (line && !changesOnlyTimes(line, lines[i - 1]) ? [normalized(line)] : []));
-  const metadataOf = ({ object }: JsonObject): JsonObject => (object as JsonObject).metadata as JsonObject;
-  const isMarked = (event: JsonObject): boolean =>
-    (event.object as JsonObject).kind === "Pod" && metadataOf(event).deletionGracePeriodSeconds === 0 && !metadataOf(event).finalizers;
   // Upstream stores a new PVC or Job without some defaults, so the first update is a write even if it changes nothing.
   const storesDefaults = (event: JsonObject, i: number): boolean =>
     event.type === "MODIFIED" &&
     ["PersistentVolumeClaim", "Job"].includes((event.object as JsonObject).kind as string) &&
     Bun.deepEquals({ ...event, type: "ADDED" }, events[i - 1]);
-  return events.flatMap((event, i) => {
-    if (event.type === "DELETED" && (event.object as JsonObject).kind === "Pod") return [{ type: "DELETED" }];
-    return isMarked(event) || storesDefaults(event, i) ? [] : [event];
-  });
+  return events.filter((event, i) => !storesDefaults(event, i));
 }
 
 export function* between(ours: Json | undefined, upstream: Json | undefined, name: string): Generator<Difference> {

@@ -2,6 +2,7 @@
 
 import { dirname, join } from "node:path";
 import { parseKubernetesVersion } from "../../../src/api/version.ts";
+import type { Endpoint } from "../../../src/apiserver/testing/contract.ts";
 import { send } from "../../../src/apiserver/testing/raw-requests.ts";
 import { startApiServer } from "../../../src/testing/api-server.ts";
 import { startEtcd } from "../../../src/testing/etcd.ts";
@@ -13,6 +14,7 @@ import { definition } from "./custom-resource.ts";
 
 export interface Servers extends AsyncDisposable {
   both: readonly [ours: Client, upstream: Client];
+  upstream: Endpoint;
   versions: Versions;
 }
 
@@ -76,5 +78,5 @@ export async function startServers(): Promise<Servers> {
   }
   const both = [resources.use(new Client(servers[0])), resources.use(new Client(servers[1]))] as const;
   const owned = resources.move();
-  return { both, versions, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return { both, upstream: servers[1], versions, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }

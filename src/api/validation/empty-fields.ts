@@ -1,0 +1,53 @@
+// Decoding drops empty lists and maps. A few of upstream's checks tell them from absent ones, and clients such as
+// client-java send them for every unset field. So validation sees these fields as they were sent.
+import type { MessageSchema } from "../schema.ts";
+
+type Json = Record<string, unknown>;
+
+/** The ends of their paths, without list indexes and map keys. */
+const SIGNIFICANT = new RegExp(
+  `\\.(${[
+    "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.claims)",
+    "spec.resources.claims",
+    "volumeClaimTemplate.metadata.(ownerReferences|finalizers|managedFields)",
+    "behavior.scale(Up|Down).policies",
+    "openAPIV3Schema.(allOf|anyOf|oneOf|enum|definitions|patternProperties|x-kubernetes-list-map-keys)",
+    "dependencies",
+  ].join("|")})$`,
+);
+
+const isComposite = (value: unknown): value is Json => typeof value === "object" && value !== null;
+
+/** The members of an object or list, each changed by `restore`. Copies only if one changes. */
+function mapped(value: Json, keys: readonly string[], restore: (key: string) => unknown): Json {
+  let result = value;
+  for (const key of keys) {
+    const member = restore(key);
+    if (member === value[key]) continue;
+    if (result === value) result = (Array.isArray(value) ? [...value] : { ...value }) as Json;
+    result[key] = member;
+  }
+  return result;
+}
+
+/**
+ * The object with the significant empty fields of the request's body. Neither is changed.
+ * @param sent a whole object, or a patch of the same shape
+ */
+export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unknown, path = ""): T {
+  if (!isComposite(object) || !isComposite(sent)) return object;
+  return mapped(object, Object.keys(sent), (name) => {
+    const [field, value, given] = [schema.byJsonName.get(name), object[name], sent[name]];
+    if (!field || !isComposite(given)) return value;
+    const at = `${path}.${name}`;
+    const isCollection = field.list || field.map;
+    if (isCollection && Object.keys(given).length === 0) return SIGNIFICANT.test(at) ? given : value;
+    const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
+    if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
+    if (!isCollection) return withEmptyFields(inner, value, given, at);
+    // Patches and admission move the elements of a list.
+    const idOf = (key: string, element: unknown): unknown => (field.list && (element as Json | null)?.name) || key;
+    const byId = new Map(Object.entries(given).map(([key, element]) => [idOf(key, element), element]));
+    return mapped(value, Object.keys(value), (key) => withEmptyFields(inner, value[key], byId.get(idOf(key, value[key])), at));
+  }) as T;
+}

@@ -1,0 +1,37 @@
+// Errors as responses.
+import { goEscaped } from "../../api/codec/go-json.ts";
+import { mediaTypes, negotiate } from "../../api/codec/media.ts";
+import { resourceKinds } from "../../api/kinds/mod.ts";
+import { allFormats } from "../../api/kinds/model/kind.ts";
+import type { Status } from "../../api/status.ts";
+import { unknownPath } from "../verbs/api.ts";
+import type { Asked } from "./asked.ts";
+import { encoderOf, wantsPretty } from "./encode.ts";
+import type { Incoming } from "./incoming.ts";
+import { Reply, text } from "./reply.ts";
+
+/** Upstream's routers for the built-in groups answer an unknown path with a Status. Elsewhere Go's default handler answers. */
+function isBuiltIn(path: string): boolean {
+  const [, root, group] = path.split("/");
+  return root === "api" || (root === "apis" && resourceKinds.some((kind) => kind.group === group));
+}
+
+/** A Status as compact JSON. */
+export class Failure extends Reply {
+  readonly #status: Status;
+
+  constructor(code: number, fields: Reply["fields"], status: Status) {
+    super(code, fields, `${goEscaped(JSON.stringify(status))}\n`);
+    this.#status = status;
+  }
+
+  /** The same in the format that the client asked for. */
+  async negotiated(incoming: Incoming, { path, query }: Asked): Promise<Reply> {
+    const { code, fields } = this;
+    if (code === 404 && !isBuiltIn(path) && this.#status.message === unknownPath().message) return text(404, "404 page not found\n");
+    const { format = "json", pretty = true } = negotiate(incoming.header("accept"), { formats: allFormats }) ?? {};
+    if (format !== "json" && code !== 406)
+      return new Reply(code, { ...fields, "content-type": mediaTypes[format] }, (await encoderOf(format)).object(this.#status));
+    return pretty || wantsPretty(incoming, query) ? new Reply(code, fields, goEscaped(JSON.stringify(this.#status, null, 2))) : this;
+  }
+}

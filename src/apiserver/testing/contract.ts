@@ -1,0 +1,280 @@
+// Behavior that clients and other projects' tests rely on. The unit tests run this against kubun, and the
+// differential tests against kube-apiserver, which shows that the expected values are upstream's.
+import { describe, expect, test } from "bun:test";
+import type { TestApiServer } from "../../testing/api-server.ts";
+import { testPki } from "../../testing/certificates.ts";
+import { until } from "../../testing/until.ts";
+import { send, types } from "./raw-requests.ts";
+
+export type Endpoint = Pick<TestApiServer, "server" | "ca" | "admin">;
+
+const CRDS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const CORE = "/api/v1/namespaces/kube-public";
+const GROUP = "contract.example.com";
+
+const string = { type: "string", maxLength: 20 };
+const integer = { type: "integer" };
+const objectOf = (properties: object, more?: object): object => ({ type: "object", properties, ...more });
+const podSpec = { containers: [{ name: "c", image: "i" }] };
+const scaleTargetRef = { apiVersion: "apps/v1", kind: "Deployment", name: "a" };
+
+/** @param specs the schema of `spec` in v1, v2 and so on */
+function definition(kind: string, specs: readonly object[], { conversion, root }: { conversion?: object; root?: object } = {}) {
+  const plural = `${kind.toLowerCase()}s`;
+  const versions = specs.map((spec, i) => ({
+    name: `v${i + 1}`,
+    served: true,
+    storage: i === specs.length - 1,
+    subresources: { status: {} },
+    schema: { openAPIV3Schema: objectOf({ spec }, root) },
+  }));
+  return {
+    metadata: { name: `${plural}.${GROUP}` },
+    spec: { group: GROUP, scope: "Cluster", names: { kind, plural }, versions, conversion },
+  };
+}
+
+function clientOf(endpoint: () => Endpoint) {
+  async function call(method: string, path: string, body?: object | string, type?: string) {
+    const { code, text } = await send(endpoint(), { method, path, body, type });
+    return { code, ...(text.startsWith("{") && JSON.parse(text)) };
+  }
+  return {
+    call,
+    get(path: string, headers?: Record<string, string>): Promise<Response> {
+      const { server, ca, admin } = endpoint();
+      return fetch(server + path, { headers, tls: { ca, ...admin } });
+    },
+    async define(crd: ReturnType<typeof definition>): Promise<void> {
+      expect((await call("POST", CRDS, crd)).message).toBeUndefined();
+      await until(
+        "the custom resource",
+        async () => (await call("GET", `/apis/${GROUP}/v1/${crd.spec.names.plural}`)).code === 200,
+        60_000,
+      );
+    },
+    apply(kind: string, name: string, manager: string, version: string, spec: object) {
+      const path = `/apis/${GROUP}/${version}/${kind.toLowerCase()}s/${name}?fieldManager=${manager}`;
+      return call("PATCH", path, { apiVersion: `${GROUP}/${version}`, kind, metadata: { name }, spec }, types.apply);
+    },
+  };
+}
+
+type Client = ReturnType<typeof clientOf>;
+
+/** Renames `size` in v1 to `count` in v2. */
+function startConverter(): { conversion: object } & AsyncDisposable {
+  const pki = testPki();
+  const server = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    tls: pki.issue("webhook"),
+    async fetch(message) {
+      const { request, ...review } = await message.json();
+      const [from, to] = request.desiredAPIVersion.endsWith("v2") ? ["size", "count"] : ["count", "size"];
+      const convertedObjects = (request.objects as { spec?: Record<string, unknown> }[]).map(({ spec, ...object }) => ({
+        ...object,
+        apiVersion: request.desiredAPIVersion,
+        spec: spec && { ...spec, [from]: undefined, [to]: spec[from] },
+      }));
+      return Response.json({ ...review, response: { uid: request.uid, convertedObjects, result: { status: "Success" } } });
+    },
+  });
+  const clientConfig = { url: `https://localhost:${server.port}/`, caBundle: btoa(pki.ca) };
+  return {
+    conversion: { strategy: "Webhook", webhook: { clientConfig, conversionReviewVersions: ["v1"] } },
+    [Symbol.asyncDispose]: () => server.stop(true),
+  };
+}
+
+function fieldManagement({ call, define, apply }: Client): void {
+  test("managers keep a field that a webhook renames", async () => {
+    await using converter = startConverter();
+    const list = { type: "array", items: integer };
+    await define(definition("Tile", [objectOf({ size: integer, note: list }), objectOf({ count: integer, note: list })], converter));
+    // kubun handles the larger objects in another thread.
+    for (const note of [[1], Array(30_000).fill(1)]) {
+      const tile = (name: string, manager: string, version: string, spec: object) =>
+        apply("Tile", name + note.length, manager, version, spec);
+      for (const name of "abcd") await tile(name, "one", "v1", { size: 1, note });
+      await call("PATCH", `/apis/${GROUP}/v2/tiles/a${note.length}?fieldManager=two`, { spec: { count: 5 } }, types.merge);
+      expect((await tile("a", "one", "v1", { note })).spec.size).toBe(5);
+      await tile("b", "two", "v2", { count: 1 });
+      expect((await tile("b", "two", "v2", {})).spec.count).toBe(1);
+      expect((await tile("c", "two", "v2", { count: 2 })).message).toBe('Apply failed with 1 conflict: conflict with "one": .spec.size');
+      expect(Object.keys((await tile("d", "one", "v2", { note })).spec)).toEqual(["note"]);
+    }
+  });
+
+  test("an apply fails if the object has a field that a manager's version lacks, and a patch does not", async () => {
+    await define(definition("Slab", [objectOf({ a: string }), objectOf({ a: string, b: { ...string, default: "b" } })]));
+    await apply("Slab", "a", "one", "v1", { a: "a" });
+    expect(await apply("Slab", "a", "one", "v2", { a: "a" })).toMatchObject({
+      code: 500,
+      message: ".spec.b: field not declared in schema",
+    });
+    expect((await call("PATCH", `/apis/${GROUP}/v2/slabs/a`, { spec: { a: "c" } }, types.merge)).spec).toEqual({ a: "c", b: "b" });
+  });
+
+  test("the manager of a part of a map owns all of it once it is atomic", async () => {
+    const fields = { a: string, b: string };
+    await define(definition("Brick", [objectOf(fields)]));
+    await apply("Brick", "a", "one", "v1", { a: "a" });
+    await call(
+      "PATCH",
+      `${CRDS}/bricks.${GROUP}`,
+      definition("Brick", [objectOf(fields, { "x-kubernetes-map-type": "atomic" })]),
+      types.merge,
+    );
+    const conflict = await until("a conflict", async () => (await apply("Brick", "a", "two&dryRun=All", "v1", { b: "b" })).message, 30_000);
+    expect(conflict).toBe('Apply failed with 1 conflict: conflict with "one": .spec');
+  });
+
+  test("managers of an HPA conflict across its versions", async () => {
+    const hpa = (manager: string, version: string, spec: object) => {
+      const body = {
+        apiVersion: `autoscaling/${version}`,
+        kind: "HorizontalPodAutoscaler",
+        metadata: { name: "a" },
+        spec: { scaleTargetRef, maxReplicas: 3, ...spec },
+      };
+      return call(
+        "PATCH",
+        `/apis/autoscaling/${version}/namespaces/kube-public/horizontalpodautoscalers/a?fieldManager=${manager}`,
+        body,
+        types.apply,
+      );
+    };
+    const cpu = (averageUtilization: number) => ({
+      metrics: [{ type: "Resource", resource: { name: "cpu", target: { type: "Utilization", averageUtilization } } }],
+    });
+    await hpa("one", "v1", { targetCPUUtilizationPercentage: 50 });
+    expect((await hpa("two", "v2", cpu(60))).message).toEndWith('conflict with "one": .spec.targetCPUUtilizationPercentage');
+    expect((await hpa("one", "v2", cpu(60))).spec).toMatchObject(cpu(60));
+    expect((await hpa("two", "v1", { targetCPUUtilizationPercentage: 50 })).message).toEndWith('conflict with "one": .spec.metrics');
+  });
+}
+
+function rules({ call, define, apply }: Client): void {
+  const metadata = objectOf({ name: string, generateName: string, namespace: string });
+  const properties = {
+    namespace: string,
+    a: objectOf({ x: string }),
+    b: objectOf({ x: string }),
+    wait: { type: "string", format: "duration" },
+    inner: objectOf({ apiVersion: string, kind: string, metadata }, { "x-kubernetes-embedded-resource": true }),
+  };
+  const ruled = (kind: string, ...all: string[]) =>
+    definition(kind, [objectOf(properties, { "x-kubernetes-validations": all.map((rule) => ({ rule })) })]);
+
+  test("valid rules are accepted and evaluated", async () => {
+    await define(
+      ruled(
+        "Rule",
+        "has(self.namespace) && self.inner.metadata.namespace == self.__namespace__",
+        "self.a.x.split('/')[0].matches('^a$')",
+        "self.wait == duration('48h')",
+        "['a'].exists_one(i, v, v == 'a')",
+        "type(ip('::1')) == net.IP && type(cidr('::/0')) == net.CIDR",
+        "sign(quantity('-1')) == -1",
+      ),
+    );
+    const spec = { namespace: "n", a: { x: "a/b" }, wait: "2d", inner: { apiVersion: "v1", kind: "K", metadata: { namespace: "n" } } };
+    expect((await apply("Rule", "a", "one", "v1", spec)).message).toBeUndefined();
+    expect((await apply("Rule", "a", "one", "v1", { ...spec, namespace: "m" })).message).toContain("failed rule: has(self.namespace)");
+  });
+
+  test.each([
+    ["self.a == self.b", "found no matching overload for '_==_' applied to '(selfType"],
+    ["quantity('1').sign() == 1", "found no matching overload for 'sign'"],
+    ["jsonpatch.escapeKey('a') == 'a'", "undeclared reference to 'jsonpatch'"],
+  ])("%s is rejected", async (rule, message) => {
+    expect((await call("POST", CRDS, ruled("Wrong", rule))).message).toContain(message);
+  });
+}
+
+function decoding({ call }: Client): void {
+  test("each type of patch treats a wrong kind and a null in its own way", async () => {
+    const path = "/apis/apps/v1/namespaces/kube-public/deployments";
+    const spec = { selector: { matchLabels: { a: "b" } }, template: { metadata: { labels: { a: "b" } }, spec: podSpec } };
+    await call("POST", path, { metadata: { name: "a" }, spec });
+    const body = { apiVersion: "extensions/v9", kind: "deployment", spec: { replicas: 2 } };
+    for (const target of [`${path}/a?fieldManager=a`, `${path}/a/scale?fieldManager=a`]) {
+      expect((await call("PATCH", target, body, types.strategic)).spec.replicas).toBe(2);
+      expect((await call("PATCH", target, body, types.merge)).code).toBe(422);
+      expect((await call("PATCH", target, body, types.apply)).message).toBe("invalid object type: extensions/v9, Kind=deployment");
+      expect((await call("PATCH", target, "null", types.jsonPatch)).code).toBe(200);
+      expect((await call("PATCH", target, "null", types.merge)).code).toBe(400);
+    }
+  });
+
+  test.each<[field: string, path: string, body: object]>([
+    ["spec.validation.openAPIV3Schema", CRDS, definition("Wrong", [string], { root: { allOf: [] } })],
+    ["spec.validation.openAPIV3Schema.properties[spec].dependencies", CRDS, definition("Wrong", [{ ...string, dependencies: {} }])],
+    ["spec.resources.claims", `${CORE}/pods`, { spec: { ...podSpec, volumes: [], resources: { claims: [] } } }],
+    [
+      "spec.behavior.scaleUp.policies",
+      "/apis/autoscaling/v2/namespaces/kube-public/horizontalpodautoscalers",
+      { spec: { scaleTargetRef, maxReplicas: 1, behavior: { scaleUp: { policies: [] } } } },
+    ],
+  ])("an empty value is not an absent one in %s", async (field, path, body) => {
+    expect((await call("POST", path, { metadata: { name: "empty" }, ...body })).details.causes).toMatchObject([{ field }]);
+  });
+}
+
+function responses({ call, get }: Client): void {
+  test.each([CORE, `${CORE}/secrets`, `${CORE}/secrets/absent`, "/apis/apps/v1"])(
+    "%s ends with a newline unless it is indented",
+    async (path) => {
+      const response = await get(path);
+      expect(await response.text()).toMatch(/^\{.*\}\n$/);
+      expect([response.headers.get("cache-control"), response.headers.get("audit-id")?.length]).toEqual(["no-cache, private", 36]);
+      expect(await (await get(path, { "user-agent": "curl/8" })).text()).toMatch(/^\{\n.*\n\}$/s);
+    },
+  );
+
+  test.each<[path: string, accept: string, code: number, type: string, part: string]>([
+    [`${CORE}/secrets/absent`, types.yaml, 404, types.yaml, "reason: NotFound"],
+    [`${CORE}/secrets/absent`, types.protobuf, 404, types.protobuf, "k8s\0"],
+    [`${CORE}/secrets/a<b`, types.json, 404, types.json, "a\\u003cb"],
+    ["/apis/absent.example.com/v1/things", types.json, 404, "text/plain; charset=utf-8", "404 page not found\n"],
+    ["/apis/apps/v1/things", types.json, 404, types.json, "the server could not find the requested resource"],
+    [CORE, types.yaml, 200, types.yaml, 'creationTimestamp: "'],
+    [CORE, `${types.json};as=Table;g=meta.k8s.io;v=v1beta1`, 200, types.json, '"apiVersion":"meta.k8s.io/v1beta1"'],
+    [`${CORE}?export=True`, types.json, 400, types.json, "no longer supported"],
+    [`${CORE}/secrets?limit=`, types.json, 400, types.json, "strconv.ParseInt"],
+    [`${CORE}/secrets?watch=False&includeObject=x`, types.json, 200, types.json, "SecretList"],
+  ])("GET %s as %s gives %d", async (path, accept, code, type, part) => {
+    const response = await get(path, { accept });
+    expect([response.status, response.headers.get("content-type"), await response.text()]).toEqual([
+      code,
+      type,
+      expect.stringContaining(part),
+    ]);
+  });
+
+  test("a watch has the plain type of JSON, and warnings", async () => {
+    const { headers, body } = await get(`${CORE}/endpoints?watch=True`);
+    await body!.cancel();
+    expect([headers.get("content-type"), headers.get("warning")]).toEqual([types.json, expect.stringContaining("deprecated")]);
+  });
+
+  test("metrics count deprecated APIs, applies and dry runs", async () => {
+    const body = { apiVersion: "v1", kind: "Endpoints", metadata: { name: "a" } };
+    await call("PATCH", `${CORE}/endpoints/a?fieldManager=a&dryRun=All`, body, types.apply);
+    const text = await (await get("/metrics")).text();
+    expect(text).toContain(
+      'apiserver_requested_deprecated_apis{group="",removed_release="",resource="endpoints",subresource="",version="v1"} 1',
+    );
+    expect(text).toMatch(/^apiserver_request_total\{(?=.*dry_run="All")(?=.*resource="endpoints").*verb="APPLY"/m);
+  });
+}
+
+/** @param endpoint a server without the admission plugin ServiceAccount, once the tests run */
+export function apiContract(endpoint: () => Endpoint): void {
+  const client = clientOf(endpoint);
+  describe("field management across versions", () => fieldManagement(client));
+  describe("CEL", () => rules(client));
+  describe("decoding", () => decoding(client));
+  describe("responses", () => responses(client));
+}
