@@ -183,7 +183,7 @@ const common = {
 
 /** Rules that have lost the type of their kind. */
 export type AnyRules = Omit<Rules<KubeObject>, "storedAs" | "immutable" | "generation"> &
-  Partial<Pick<Kind, "storedAs" | "definition" | "immutable" | "generation">>;
+  Partial<Pick<Kind, "storedAs" | "definition" | "inVersion" | "immutable" | "generation">>;
 
 /** Media types of patches: strategies of merging are told in proto/, and definitions have none. */
 export const patchTypesOf = ({ schema }: Pick<Kind, "schema">): readonly string[] =>
