@@ -5,7 +5,7 @@ import type { MessageSchema } from "../schema.ts";
 type Json = Record<string, unknown>;
 
 /** The ends of their paths, without list indexes and map keys. */
-const SIGNIFICANT = new RegExp(
+const significant = new RegExp(
   `\\.(${[
     "ephemeralContainers.(ports|resizePolicy|restartPolicyRules|resources.claims)",
     "spec.resources.claims",
@@ -41,7 +41,7 @@ export function withEmptyFields<T>(schema: MessageSchema, object: T, sent: unkno
     if (!field || !isComposite(given)) return value;
     const at = `${path}.${name}`;
     const isCollection = field.list || field.map;
-    if (isCollection && Object.keys(given).length === 0) return SIGNIFICANT.test(at) ? given : value;
+    if (isCollection && Object.keys(given).length === 0) return significant.test(at) ? given : value;
     const inner = field.message?.json.startsWith("SCHEMA_OR") ? schema : field.message;
     if (inner?.json !== "OBJECT" || !isComposite(value)) return value;
     if (!isCollection) return withEmptyFields(inner, value, given, at);
