@@ -52,7 +52,7 @@ export default command({
     }
     for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => end(undefined));
     const waiting = setTimeout(() => log.warn("Waiting for the etcd cluster to elect a leader", { name: options.name }), PATIENCE);
-    if (await Promise.race([store.takesPart, ended.then(() => false)])) {
+    if (await Promise.race([store.joined, ended.then(() => false)])) {
       const secure = clients.some((u) => u.secure) ? {} : { insecure: true };
       log.info("Ready to serve client requests", { name: options.name, urls: store.urls.join(","), ...secure });
       (await import("../platform/linux/systemd.ts")).notify("READY=1");

@@ -1,4 +1,4 @@
-// A member of several whose disk fills up or breaks.
+// Tests a cluster in which one member's disk fills up or fails.
 import { expect, test } from "bun:test";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,7 +13,7 @@ const put = (client: StoreClient, key: string, value: Uint8Array) => client.txn(
 const count = async (client: StoreClient) => (await client.range(Uint8Array.of(0), { end: Uint8Array.of(0), countOnly: true })).count;
 
 test.skipIf(lacks("root", "mount"))(
-  "a leader whose disk is full hands over, has the alarm raised everywhere, loses nothing, and follows again when there is room",
+  "a leader with a full disk steps down, raises NOSPACE everywhere, loses nothing, and recovers when space is freed",
   async () => {
     const run = (...argv: string[]) => expect(Bun.spawnSync(argv).exitCode).toBe(0);
     const members = new Members({ segmentBytes: 256 * 1024 });
@@ -30,7 +30,7 @@ test.skipIf(lacks("root", "mount"))(
       if (leader !== a) await leader.member.consensus.transfer(members.id("a"));
       await until("a leads", () => a.member.consensus.isLeader);
       let written = 0;
-      // What it can't write, others may have: the outcome of those writes is unknown.
+      // Other members may have the entries that it can't write, so their outcome is unknown.
       await until("the disk is full", async () => {
         const done = put(members.get("b").client(), `k${written++}`, new Uint8Array(30_000));
         await Promise.race([done.catch(() => {}), until("it says so", () => a.member.failure, 10_000)]);
@@ -52,7 +52,7 @@ test.skipIf(lacks("root", "mount"))(
       // Deleting is allowed, and needs only a majority.
       const b = members.get("b");
       expect((await b.client().txn([], [{ type: "delete", key: bytes("k0") }])).succeeded).toBe(true);
-      // Disarmed too early, it comes back.
+      // An alarm that is disarmed too early is raised again.
       await b.member.alarm(false, alarm);
       await until("it is raised again", () => b.member.alarms.length > 0);
       rmSync(filler);
@@ -71,8 +71,8 @@ test.skipIf(lacks("root", "mount"))(
   60_000,
 );
 
-test("a disk that broke is told to whoever asks only later, if there are others that serve meanwhile", async () => {
-  const told = async (names: string[]) => {
+test("in a multi-member cluster, a disk failure is also reported to a handler that is set later", async () => {
+  const reported = async (names: string[]) => {
     await using members = await Members.start(names);
     const { member } = members.get("a");
     member.failed(new WalError("it broke", true, undefined));
@@ -82,6 +82,6 @@ test("a disk that broke is told to whoever asks only later, if there are others 
     };
     return error?.message;
   };
-  expect(await told(["a", "b"])).toBe("it broke");
-  expect(await told(["a"])).toBeUndefined();
+  expect(await reported(["a", "b"])).toBe("it broke");
+  expect(await reported(["a"])).toBeUndefined();
 }, 30_000);

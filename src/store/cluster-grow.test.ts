@@ -1,4 +1,4 @@
-// A store that began alone, and grows and shrinks.
+// Grows and shrinks a cluster that started with one member.
 import { expect, test } from "bun:test";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -11,7 +11,7 @@ const put = (client: StoreClient, key: string) => client.txn([], [{ type: "put",
 const keys = async (client: StoreClient) =>
   (await client.range(Uint8Array.of(0), { end: Uint8Array.of(0) })).kvs.map((kv) => new TextDecoder().decode(kv.key));
 
-test("one member becomes three, which keep what it had, and one again, which needs nobody", async () => {
+test("a cluster grows from one member to three and back, and keeps its data", async () => {
   await using members = await Members.start(["a"]);
   const a = members.get("a");
   const expected: string[] = [];
@@ -41,21 +41,21 @@ test("one member becomes three, which keep what it had, and one again, which nee
     members.stores.delete(name);
     await write("a", `without-${name}`);
   }
-  await until("alone", () => members.get("a").member.consensus.alone);
+  await until("alone", () => members.get("a").member.consensus.isSingleMember);
   await members.stop("a");
   const again = await members.start("a");
   expect((await keys(again.client())).sort()).toEqual(expected.sort());
   await put(again.client(), "last");
 }, 60_000);
 
-test("a snapshot that came and was not installed before the process died is no obstacle", async () => {
+test("a member starts after a crash between receiving and installing a snapshot", async () => {
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 10 });
   const b = members.get("b");
   for (let i = 0; i < 30; i++) await put(b.client(), `k${i}`);
   await b.member.snapshot();
   const { path } = b.member.snapshots.newest!;
   await members.stop("c");
-  // As a crash would leave it between the two: the leader's snapshot in place, the log still the old one; and one half received.
+  // Simulate the crash: the leader's snapshot is in place, the log is the old one, and another snapshot is half received.
   const dir = join(members.dataDir("c"), "snap");
   await Bun.write(join(dir, path.slice(path.lastIndexOf("/") + 1)), Bun.file(path));
   await Bun.write(join(dir, "received.snap.tmp.part.snap.tmp"), new Uint8Array(100));

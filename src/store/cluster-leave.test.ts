@@ -1,4 +1,4 @@
-// Members that are removed, and when they go.
+// Tests when removed members stop.
 import { expect, test } from "bun:test";
 import { until } from "../testing/until.ts";
 import type { Store } from "./mod.ts";
@@ -9,7 +9,7 @@ import { Members } from "./testing/members.ts";
 const bytes = (s: string) => new TextEncoder().encode(s);
 const put = (store: Store, key: string) => store.client().txn([], [{ type: "put", key: bytes(key), value: bytes(key) }]);
 
-/** Member a leads, without an election, and the others have all that it has. */
+/** Starts a cluster that member a leads without an election, and waits until the others have caught up. */
 async function ledByA(names: readonly string[], electionTimeout: number): Promise<Members> {
   const members = await Members.start(["a"], { electionTimeout });
   const a = members.get("a");
@@ -24,7 +24,7 @@ async function ledByA(names: readonly string[], electionTimeout: number): Promis
 
 const removeA = (members: Members) => members.get("a").member.changeMembership({ kind: "remove", id: members.id("a"), peerUrls: [] });
 
-/** What of a member says that a change of members is committed does not arrive, nor anything after it. */
+/** Drops a member's messages, starting with the first that commits a conf change. */
 function silence({ member: { transport } }: Store): () => void {
   const send = transport.send.bind(transport);
   let change = Number.POSITIVE_INFINITY;
@@ -40,8 +40,8 @@ function silence({ member: { transport } }: Store): () => void {
   };
 }
 
-test("a leader that removes itself hands over to another, and goes when that one can do without it", async () => {
-  // Longer than the test waits for anything: who leads afterwards has been told to.
+test("a leader that removes itself transfers leadership, and stops once it is no longer needed", async () => {
+  // The election timeout exceeds the test's, so a new leader can only come from a transfer.
   await using members = await ledByA(["b", "c"], 50_000);
   const [a, b, c] = ["a", "b", "c"].map((name) => members.get(name)) as [Store, Store, Store];
   await removeA(members);
@@ -52,7 +52,7 @@ test("a leader that removes itself hands over to another, and goes when that one
 }, 60_000);
 
 test.each([false, true])(
-  "a leader that removed itself stays while the other one does not know and cannot lead, or is started again for it: %p",
+  "a removed leader stays until the remaining member knows of the removal (restart: %p)",
   async (again) => {
     await using members = await ledByA(["b"], 1000);
     const [a, b] = [members.get("a"), members.get("b")];
@@ -70,7 +70,7 @@ test.each([false, true])(
       await until("it has gone", () => !a.member.running);
     }
     members.stores.delete("a");
-    await until("the other is alone", () => b.member.consensus.isLeader && b.member.consensus.alone);
+    await until("the other is alone", () => b.member.consensus.isLeader && b.member.consensus.isSingleMember);
     await put(b, "after");
   },
   60_000,

@@ -1,5 +1,4 @@
-// A member whose data directory was lost, or is an older copy, has given its
-// word for entries that it does not have: it must not count for a majority again.
+// A member with a lost or outdated data directory lacks entries that it acknowledged, and must not count toward a quorum.
 import { expect, test } from "bun:test";
 import { cpSync, rmSync } from "node:fs";
 import { until } from "../testing/until.ts";
@@ -18,7 +17,7 @@ const losses: Record<string, (dir: string, copy: string) => void> = {
 };
 
 for (const [what, lose] of Object.entries(losses)) {
-  test(`a member whose data directory ${what} says so, and takes part no more until it is added anew`, async () => {
+  test(`a member whose data directory ${what} reports it, and stays out until it is added again`, async () => {
     await using members = await Members.start(["a", "b", "c"]);
     const leader = await members.leader();
     const [name] = [...members.stores].find(([, store]) => store !== leader)!;
@@ -36,15 +35,15 @@ for (const [what, lose] of Object.entries(losses)) {
 
     lose(members.dataDir(name), copy);
     const lost = await members.start(name, { initialClusterState: "existing" });
-    const told = await new Promise<Error>((resolve) => {
+    const reported = await new Promise<Error>((resolve) => {
       lost.member.onBroken = resolve;
     });
-    expect(told.message).toMatch(
+    expect(reported.message).toMatch(
       /^tocommit\(\d+\) is out of range \[lastIndex\(\d+\)\]: this member acknowledged entries that are no longer in its log/,
     );
-    expect(lost.member.failure).toBe(told.message);
+    expect(lost.member.failure).toBe(reported.message);
     const term = lost.member.consensus.term;
-    // It hears of nothing more, and so gives no vote.
+    // It ignores all messages, and so does not vote.
     await put(leader, "meanwhile");
     expect(lost.member.consensus.term).toBe(term);
     await members.stop(name);
@@ -52,8 +51,8 @@ for (const [what, lose] of Object.entries(losses)) {
     await leader.member.changeMembership({ kind: "remove", id, peerUrls: [] });
     rmSync(members.dataDir(name), { recursive: true });
     await leader.member.changeMembership({ kind: "add", id: 0n, peerUrls: [members.peerUrl(name)] });
-    const anew = await members.start(name, { initialClusterState: "existing" });
-    await until("it has it all", () => anew.member.state.index === leader.member.state.index);
-    expect((await anew.client().range(bytes("after"))).kvs.length).toBe(1);
+    const rejoined = await members.start(name, { initialClusterState: "existing" });
+    await until("it has it all", () => rejoined.member.state.index === leader.member.state.index);
+    expect((await rejoined.client().range(bytes("after"))).kvs.length).toBe(1);
   }, 60_000);
 }

@@ -1,12 +1,12 @@
-// Members that stop: the leader lets another lead first, unless there is none.
+// Tests leadership transfer at shutdown.
 import { expect, test } from "bun:test";
 import { until } from "../testing/until.ts";
 import { Members } from "./testing/members.ts";
 
-/** Milliseconds; a leader that waits in vain for another waits for twice as long. */
+/** In milliseconds. A leadership transfer times out after twice this. */
 const ELECTION = 2000;
 
-test("a leader that stops has handed over when it has stopped", async () => {
+test("a leader transfers leadership before it stops", async () => {
   await using members = await Members.start(["a", "b", "c"], { electionTimeout: ELECTION });
   const leader = await members.leader();
   const name = [...members.stores].find(([, s]) => s === leader)![0];
@@ -22,13 +22,13 @@ test("members that stop together do not wait for one another to lead", async () 
   expect(performance.now() - start).toBeLessThan(2 * ELECTION);
 }, 60_000);
 
-test("a leader hands over to the one that goes on, not to the one that has said that it stops", async () => {
+test("a leader does not transfer leadership to a member that announced its shutdown", async () => {
   await using members = await Members.start(["a", "b", "c"], { electionTimeout: ELECTION });
   const leader = await members.leader();
   const [first, second] = [...members.stores.values()].filter((s) => s !== leader);
   for (const stays of [first!, second!]) {
     const stops = stays === first ? second! : first!;
-    // It has said so, and is still there.
+    // The member has announced its shutdown, but is still running.
     leader.member.stoppingAt(stops.member.identity.memberId);
     await leader.member.consensus.handOver();
     expect(stays.member.consensus.isLeader).toBe(true);

@@ -62,7 +62,7 @@ test("a write through any member is read from any other, and survives the leader
   for (const store of members.stores.values()) expect(await get(store.client(), "without")).toBe(gone);
 }, 30_000);
 
-test("clients are told who the members are, who leads, how fast the others answer, and who does not", async () => {
+test("clients get the members, the leader, and each member's latency or error", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   const leader = await members.leader();
   const over = new EtcdClient({ endpoints: [leader.address!] });
@@ -70,7 +70,7 @@ test("clients are told who the members are, who leads, how fast the others answe
   const gone = ["a", "b", "c"].find((name) => name !== leads)!;
   const seen = async (client: StoreClient) => (await client.members!()).sort((a, b) => a.name.localeCompare(b.name));
   const answers = ({ latency, problem }: StoreMember) => latency !== undefined && problem === undefined;
-  // Followers don't speak to each other, and still know how the other one is.
+  // Followers exchange no Raft messages, but still report each other's status.
   const follower = (await members.follower()).client();
   for (const client of [leader.client(), follower, over]) {
     await until("all have answered", async () =>
@@ -86,7 +86,7 @@ test("clients are told who the members are, who leads, how fast the others answe
   await over.close();
 });
 
-test("without a majority nothing is acknowledged, reads of the own state go on, and a watch goes on where it was", async () => {
+test("without a quorum no write is acknowledged, while serializable reads and watches continue", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   const follower = await members.follower();
   const seen = new Collector();
@@ -105,7 +105,7 @@ test("without a majority nothing is acknowledged, reads of the own state go on, 
   expect(seen.lines()).toEqual(["put k=1", "put k=2"]);
 }, 30_000);
 
-test("a member joins as a learner that answers nothing but its own state, is promoted, renamed, and removed", async () => {
+test("a learner only serves serializable reads, and can be promoted, updated and removed", async () => {
   await using members = await Members.start(["a", "b", "c"], { snapshotCount: 50 });
   const leader = await members.leader();
   for (let i = 0; i < 200; i++) await put(leader.client(), `k${i % 20}`, String(i));
@@ -154,7 +154,7 @@ test("a member joins as a learner that answers nothing but its own state, is pro
   members.stores.delete("d");
 }, 30_000);
 
-test("members talk over TLS, and take nobody without a certificate of theirs", async () => {
+test("peers use TLS and require a client certificate", async () => {
   const pki = testPki();
   const { cert, key } = pki.issue("peer");
   const peer = { listen: [], tls: { cert, key, clientCa: pki.ca, requireClientCert: true }, clientTls: { cert, key, ca: pki.ca } };
@@ -166,7 +166,7 @@ test("members talk over TLS, and take nobody without a certificate of theirs", a
   expect((await failure(createClient(Peer, channel).describe({}, { timeout: 5000 }))).message).toMatch(/./);
 }, 30_000);
 
-test("a member of another cluster, or with another id, is not listened to; nor can a member begin anew", async () => {
+test("a wrong cluster or member ID is rejected, and a member cannot bootstrap twice", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   await members.leader();
   const [a, b] = [members.get("a").member.identity, members.get("b").member.identity];
@@ -183,13 +183,13 @@ test("a member of another cluster, or with another id, is not listened to; nor c
   members.stores.delete("b");
 }, 30_000);
 
-test("a member with other data than the rest is found out: by an alarm that all show, and when it starts", async () => {
+test("a corrupt member raises a cluster-wide alarm, and fails the initial check", async () => {
   await using members = await Members.start(["a", "b", "c"], { corruptCheckTime: 50 });
   const leader = await members.leader();
   await put(leader.client(), "k", "1");
   const [name, broken] = [...members.stores].find(([, s]) => s !== leader)!;
   await until("it has it", () => broken.member.state.mvcc.revision === 2);
-  // As if its disk had lied.
+  // Simulate silent corruption.
   const id = broken.member.identity.memberId;
   broken.member.state.mvcc.write(() => broken.member.state.mvcc.put(bytes("k"), bytes("?"), 0n));
   await put(leader.client(), "k", "2");
@@ -213,7 +213,7 @@ test("the cluster agrees on its version, and every member says it", async () => 
   }
 }, 30_000);
 
-test("whoever wants a leader is refused without one, and its watch ends", async () => {
+test("require-leader requests fail without a leader, and such watches end", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   const follower = await members.follower();
   const { hostname, port } = new URL(follower.address!);
@@ -238,7 +238,7 @@ test("whoever wants a leader is refused without one, and its watch ends", async 
   expect((await failure(kv.put({ key: bytes("k") }, { timeout: 20_000 }))).message).toMatch(/^etcdserver: request timed out/);
 }, 40_000);
 
-test("leadership moves to whom it is asked to, and only the leader moves it", async () => {
+test("MoveLeader transfers leadership, and only works on the leader", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   const leader = await members.leader();
   const follower = await members.follower();
@@ -292,7 +292,7 @@ test("a member that was away for long gets a snapshot, and its watches miss noth
   expect(new Set(seen.seen.map((e) => e.kv.modRevision)).size).toBe(90);
 }, 40_000);
 
-test("one member goes on alone with what it has, if it is told to", async () => {
+test("--force-new-cluster continues with one member's data", async () => {
   await using members = await Members.start(["a", "b", "c"]);
   await members.leader();
   await put(members.get("a").client(), "k", "kept");

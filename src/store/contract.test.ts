@@ -9,10 +9,10 @@ import { storeContract } from "../testing/store-contract.ts";
 import { MemoryStore } from "./memory.ts";
 import { Store } from "./mod.ts";
 
-const folder = () => mkdtempSync(join(tmpdir(), "kubun-store-"));
+const tempDirectory = () => mkdtempSync(join(tmpdir(), "kubun-store-"));
 
 storeContract("the store in the same process", async () => {
-  const dir = folder();
+  const dir = tempDirectory();
   const store = new Store({ dataDir: dir });
   await store.start();
   const client = store.client();
@@ -39,7 +39,7 @@ storeContract("the store in memory", async () => {
 });
 
 storeContract("the store over gRPC on a unix socket", async () => {
-  const dir = folder();
+  const dir = tempDirectory();
   const store = new Store({ dataDir: join(dir, "data"), listen: [{ unix: join(dir, "etcd.sock") }] });
   await store.start();
   const client = new EtcdClient({ endpoints: [store.address!] });
@@ -53,7 +53,7 @@ storeContract("the store over gRPC on a unix socket", async () => {
   };
 });
 
-describe.skipIf(lacks("etcd"))("beside etcd", () => {
+describe.skipIf(lacks("etcd"))("compared with etcd", () => {
   storeContract("a real etcd over gRPC", async () => {
     const etcd = await startEtcd();
     const client = new EtcdClient({ endpoints: [etcd.endpoint] });

@@ -1,5 +1,4 @@
-// The store's client for systems in the same process: no encoding, no copies.
-// What it hands out is what the store keeps, and nobody may change it.
+// The store's in-process client. It neither encodes nor copies, so callers must not modify what it returns.
 import {
   type Compare,
   type Op,
@@ -17,12 +16,12 @@ import {
 } from "../client/etcd.ts";
 import { logger } from "../platform/log.ts";
 import type { Watches } from "./member/watches.ts";
-import type { Alarm, AnswerOf, Command } from "./model/command.ts";
+import type { Alarm, Command, ResultOf } from "./model/command.ts";
 import { VERSION } from "./model/version.ts";
 import { checkRange, checkTxn } from "./mvcc/check.ts";
 import { type Refusal, Refused } from "./mvcc/errors.ts";
 import { isReadOnly } from "./mvcc/txn.ts";
-import type { Event, TxnAnswer } from "./mvcc/types.ts";
+import type { Event, MvccTxnResult } from "./mvcc/types.ts";
 import type { StateMachine } from "./state/machine.ts";
 
 const reasons: Partial<Record<Refusal, StoreError["reason"]>> = {
@@ -48,10 +47,10 @@ export function storeError(error: unknown): unknown {
   return new StoreError(reasons[error.refusal] ?? "invalid", error.message, { cause: error });
 }
 
-/** How long a watch without events waits before it tells progress. */
+/** The interval of progress notifications on an idle watch, in milliseconds. */
 const PROGRESS_INTERVAL = 60_000;
 
-/** What the client asks of a member. */
+/** The part of a member that the client uses. */
 export interface DirectHost {
   readonly running: boolean;
   readonly state: StateMachine;
@@ -60,10 +59,10 @@ export interface DirectHost {
   readonly keeper: { renew(id: bigint): Promise<number> };
   readonly alarms: readonly Alarm[];
   readonly failure: string | undefined;
-  /** Absent for a store that has none. */
+  /** Absent for an in-memory store. */
   members?(): Promise<StoreMember[]>;
-  propose<C extends Command>(command: C): Promise<AnswerOf<C>>;
-  grantLease(ttl: number, id: bigint): Promise<AnswerOf<Command & { type: "leaseGrant" }>>;
+  propose<C extends Command>(command: C): Promise<ResultOf<C>>;
+  grantLease(ttl: number, id: bigint): Promise<ResultOf<Command & { type: "leaseGrant" }>>;
   compact(revision: number, physical?: boolean): Promise<unknown>;
 }
 
@@ -155,7 +154,7 @@ export class DirectClient implements StoreClient {
   }
 }
 
-function resultOf(answer: TxnAnswer): TxnResult {
+function resultOf(answer: MvccTxnResult): TxnResult {
   return answer as { revision: number; succeeded: boolean; results: OpResult[] };
 }
 
@@ -166,24 +165,24 @@ class DirectWatch implements Watch {
   readonly #key: Uint8Array;
   readonly #options: WatchOptions;
   readonly #handler: WatchHandler;
-  readonly #gone: () => void;
+  readonly #onEnd: () => void;
   #watcher: ReturnType<Watches["add"]> | undefined;
   #timer: ReturnType<typeof setInterval> | undefined;
-  #asked = false;
-  #quiet = true;
+  #progressRequested = false;
+  #isIdle = true;
   #ended = false;
 
-  constructor(member: DirectHost, key: Uint8Array, options: WatchOptions, handler: WatchHandler, gone: () => void) {
+  constructor(member: DirectHost, key: Uint8Array, options: WatchOptions, handler: WatchHandler, onEnd: () => void) {
     this.#member = member;
     this.#key = key;
     this.#options = options;
     this.#handler = handler;
-    this.#gone = gone;
+    this.#onEnd = onEnd;
   }
 
   start(refused: Error | undefined): void {
     const startRevision = this.#options.startRevision || this.#member.state.mvcc.revision + 1;
-    // Not before the caller has what watch() returns.
+    // Handlers must not be called before watch() has returned.
     queueMicrotask(() => {
       if (this.#ended) return;
       if (refused) return this.#end({ error: refused });
@@ -193,10 +192,10 @@ class DirectWatch implements Watch {
         { key: this.#key, end: this.#options.end, startRevision },
         {
           events: (events, revision) => {
-            this.#quiet = false;
+            this.#isIdle = false;
             const given = this.#options.prevKv ? [...events] : events.map(withoutPrevious);
             this.#call(() => this.#handler.events(given, revision));
-            this.#tellProgress();
+            this.#notifyProgress();
           },
           compacted: (compacted) => this.#end({ compacted, error: new StoreError("compacted", new Refused("compacted").message) }),
           closed: (error) => this.#end({ error: storeError(error) as Error }),
@@ -204,8 +203,8 @@ class DirectWatch implements Watch {
       );
       if (this.#options.progressNotify) {
         this.#timer = setInterval(() => {
-          if (this.#quiet) this.requestProgress();
-          this.#quiet = true;
+          if (this.#isIdle) this.requestProgress();
+          this.#isIdle = true;
         }, PROGRESS_INTERVAL);
         this.#timer.unref();
       }
@@ -215,22 +214,22 @@ class DirectWatch implements Watch {
   readonly progressAtOnce = true;
 
   requestProgress(): void {
-    this.#asked = true;
-    queueMicrotask(() => this.#tellProgress());
+    this.#progressRequested = true;
+    queueMicrotask(() => this.#notifyProgress());
   }
 
   cancel(): void {
     this.#end(undefined);
   }
 
-  /** A watcher that is behind tells it once it has caught up. */
-  #tellProgress(): void {
-    if (this.#ended || !this.#asked) return;
+  /** An unsynced watcher reports progress once it has caught up. */
+  #notifyProgress(): void {
+    if (this.#ended || !this.#progressRequested) return;
     if (!this.#watcher || !this.#member.watches.isCurrent(this.#watcher)) {
-      setImmediate(() => this.#tellProgress());
+      setImmediate(() => this.#notifyProgress());
       return;
     }
-    this.#asked = false;
+    this.#progressRequested = false;
     this.#call(() => this.#handler.progress?.(this.#member.state.mvcc.revision));
   }
 
@@ -239,11 +238,11 @@ class DirectWatch implements Watch {
     this.#ended = true;
     clearInterval(this.#timer);
     if (this.#watcher) this.#member.watches.remove(this.#watcher);
-    this.#gone();
+    this.#onEnd();
     if (reason) this.#call(() => this.#handler.closed(reason));
   }
 
-  /** A handler that throws loses its watch, and nobody else's. */
+  /** A handler that throws only cancels its own watch. */
   #call(run: () => void): void {
     try {
       run();

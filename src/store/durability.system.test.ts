@@ -1,4 +1,4 @@
-// What a store holds after a process died, a disk filled up, or a file was damaged.
+// Tests recovery from crashes, full disks and damaged files.
 import { afterEach, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const undo of cleanup.splice(0).reverse()) await undo();
 });
 
-function folder(): string {
+function tempDirectory(): string {
   const dir = mkdtempSync(join(tmpdir(), "kubun-durability-"));
   cleanup.push(() => rmSync(dir, { recursive: true, force: true }));
   return dir;
@@ -56,8 +56,8 @@ for (let w = 0; w < 16; w++) (async () => {
 })();
 `;
 
-test("whatever was acknowledged before a kill -9 is there afterwards, time after time", async () => {
-  const dir = folder();
+test("acknowledged writes survive repeated kill -9", async () => {
+  const dir = tempDirectory();
   const acknowledged: string[] = [];
   for (let round = 0; round < 6; round++) {
     const child = Bun.spawn([process.execPath, "-e", WRITER, join(import.meta.dir, "mod.ts"), dir, String(round)], { stderr: "pipe" });
@@ -83,8 +83,8 @@ test("whatever was acknowledged before a kill -9 is there afterwards, time after
   expect(readdirSync(join(dir, "snap"))).toHaveLength(1);
 }, 120_000);
 
-test("a second store does not get the directory of the first, and gets it after it", async () => {
-  const dir = folder();
+test("a data directory is locked while a store uses it", async () => {
+  const dir = tempDirectory();
   const { store } = await open(dir);
   const second = new Store({ dataDir: dir });
   expect((await refusal(second.start())).message).toBe(`data directory ${dir} is in use by process ${process.pid}`);
@@ -93,7 +93,7 @@ test("a second store does not get the directory of the first, and gets it after 
 });
 
 test("keys, leases, history and watches from the past survive a restart, from the log and from a snapshot", async () => {
-  const dir = folder();
+  const dir = tempDirectory();
   let { store, client } = await open(dir);
   const { id } = await client.leaseGrant(100);
   const first = (await put(client, "a", "1")).revision;
@@ -119,8 +119,8 @@ test("keys, leases, history and watches from the past survive a restart, from th
   expect((await everything(client)).kvs.map((kv) => text(kv.key))).toEqual(["a"]);
 });
 
-test("a snapshot lets the log before it go, and writes made meanwhile are not lost", async () => {
-  const dir = folder();
+test("a snapshot releases the log before it, and concurrent writes are kept", async () => {
+  const dir = tempDirectory();
   const { store, client } = await open(dir, { segmentBytes: 32_768, snapshotCount: 100_000 });
   const value = new Uint8Array(1000).fill(7);
   for (let i = 0; i < 2000; i += 100) await Promise.all(Array.from({ length: 100 }, (_, j) => put(client, `k${i + j}`, value)));
@@ -138,7 +138,7 @@ test("a snapshot lets the log before it go, and writes made meanwhile are not lo
 });
 
 test("a damaged snapshot is refused, naming file and offset", async () => {
-  const dir = folder();
+  const dir = tempDirectory();
   const { store, client } = await open(dir);
   await put(client, "a", "1");
   await store.member.snapshot();
@@ -159,14 +159,14 @@ test("a damaged snapshot is refused, naming file and offset", async () => {
   await open(dir);
 });
 
-test("the files of an etcd are not taken for our own", async () => {
-  const dir = folder();
+test("upstream etcd's data directory is rejected", async () => {
+  const dir = tempDirectory();
   mkdirSync(join(dir, "member"));
   expect((await refusal(new Store({ dataDir: dir }).start())).message).toContain("is the data directory of upstream etcd");
 });
 
 test("a store as large as its quota raises NOSPACE, and takes puts again after compaction, defragmentation and disarming", async () => {
-  const { store, client } = await open(folder(), { quotaBackendBytes: 100_000 });
+  const { store, client } = await open(tempDirectory(), { quotaBackendBytes: 100_000 });
   const value = new Uint8Array(10_000);
   let error: StoreError | undefined;
   for (let i = 0; i < 20 && !error; i++) error = await refusal(put(client, "a", value));
@@ -178,7 +178,7 @@ test("a store as large as its quota raises NOSPACE, and takes puts again after c
   expect((await refusal(put(client, "a", "small"))).reason).toBe("no-space");
   const nospace = { memberId: store.member.identity.memberId, kind: "nospace" } as const;
   await store.member.alarm(false, nospace);
-  // What is freed and not given back still counts, as in etcd.
+  // As in etcd, freed space counts until defragmentation.
   expect((await refusal(put(client, "a", value))).reason).toBe("no-space");
   await store.member.defragment();
   await store.member.alarm(false, nospace);
@@ -187,14 +187,12 @@ test("a store as large as its quota raises NOSPACE, and takes puts again after c
 });
 
 test("a request larger than the limit is refused", async () => {
-  const { client } = await open(folder());
+  const { client } = await open(tempDirectory());
   expect((await refusal(put(client, "a", new Uint8Array(1.5 * 1024 * 1024)))).message).toBe("etcdserver: request is too large");
 });
 
-/** Why no small file system can be mounted here. */
-
 test.skipIf(lacks("root", "mount"))("a full disk stops the writes, says so, and loses nothing", async () => {
-  const dir = folder();
+  const dir = tempDirectory();
   const run = (...argv: string[]) => expect(Bun.spawnSync(argv).exitCode).toBe(0);
   run("mount", "-t", "tmpfs", "-o", "size=2m", "tmpfs", dir);
   cleanup.push(() => run("umount", dir));

@@ -1,16 +1,14 @@
-// A store without a disk and other members, for clusters that end with their
-// process. It has the same state as any member; only what drives it is missing.
+// An in-memory store for clusters that end with their process. It uses the same state machine, without Raft or a WAL.
 import type { StoreClient } from "../client/etcd.ts";
 import { DirectClient, type DirectHost } from "./direct.ts";
 import { backgroundTime, LeaseClock, type LeaseTime } from "./lease/clock.ts";
 import { freeLeaseId } from "./lease/id.ts";
 import { Watches } from "./member/watches.ts";
-import type { Alarm, AnswerOf, Command } from "./model/command.ts";
+import type { Alarm, Command, ResultOf } from "./model/command.ts";
 import { Refused } from "./mvcc/errors.ts";
 import { StateMachine } from "./state/machine.ts";
 
-/** Revisions that are read for a watcher that is behind before other work has its turn. */
-const SLICE = 512;
+const REVISIONS_PER_YIELD = 512;
 
 class MemoryHost implements DirectHost {
   readonly state: StateMachine;
@@ -26,7 +24,7 @@ class MemoryHost implements DirectHost {
 
   constructor(time: LeaseTime, state: StateMachine) {
     this.state = state;
-    this.watches = new Watches(state.mvcc, SLICE);
+    this.watches = new Watches(state.mvcc, REVISIONS_PER_YIELD);
     this.#time = time;
     this.#leases = new LeaseClock(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }), time);
     this.#leases.start();
@@ -37,7 +35,7 @@ class MemoryHost implements DirectHost {
   }
 
   /** Rejects with Refused. */
-  async propose<C extends Command>(command: C): Promise<AnswerOf<C>> {
+  async propose<C extends Command>(command: C): Promise<ResultOf<C>> {
     if (!this.#running) throw new Refused("unavailable");
     const answer = this.state.apply(this.state.index + 1, 1, command, this.#time.elapsed());
     this.#leases.wake();
@@ -45,7 +43,7 @@ class MemoryHost implements DirectHost {
     return answer;
   }
 
-  grantLease(ttl: number, id: bigint): Promise<AnswerOf<Command & { type: "leaseGrant" }>> {
+  grantLease(ttl: number, id: bigint): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
     return this.propose({ type: "leaseGrant", id: id || freeLeaseId(this.state.lessor), ttl: Math.ceil(ttl) });
   }
 
@@ -61,7 +59,7 @@ class MemoryHost implements DirectHost {
     this.watches.close(new Refused("unavailable"));
   }
 
-  /** Watchers hear of a write after whoever made it, as they do of one that went through a log. */
+  /** Notifies watchers after the writer, in the same order as a real member. */
   #publish(): void {
     if (this.#publishing) return;
     this.#publishing = true;
@@ -76,7 +74,7 @@ class MemoryHost implements DirectHost {
 export class MemoryStore extends DirectClient {
   readonly #host: MemoryHost;
 
-  /** @param time what leases expire by */
+  /** @param time the clock for lease expiry */
   constructor(time: LeaseTime = backgroundTime, state: StateMachine = new StateMachine()) {
     const host = new MemoryHost(time, state);
     super(host);

@@ -1,4 +1,8 @@
-// The store: etcd's data model and API, in this process or behind gRPC.
+// An implementation of etcd, usable in-process (direct.ts) or over gRPC (server/).
+//
+// Start at member/member.ts. A write is proposed there, ordered by raft/ (which consensus/ drives), made durable in
+// wal/, and applied by state/machine.ts to mvcc/, lease/ and auth/. peer/ connects members, and backup/ reads and
+// writes upstream's snapshots.
 import { withDefaults } from "../api/options/settings.ts";
 import type { StoreClient } from "../client/etcd.ts";
 import type { Component } from "../platform/component.ts";
@@ -6,20 +10,20 @@ import type { KeyPair } from "../platform/crypto/certificate.ts";
 import type { Address } from "../rpc/model/types.ts";
 import type { RpcListener, RpcServer } from "../rpc/server.ts";
 import { DirectClient } from "./direct.ts";
+import { AutoMaintenance } from "./member/auto-maintenance.ts";
 import { type AutoCompaction, startAutoCompaction } from "./member/autocompact.ts";
 import { Member } from "./member/member.ts";
 import type { MemberOptions } from "./member/options.ts";
 import { publish } from "./member/publish.ts";
 import { type StoreSettings, storeOptions } from "./member/settings.ts";
-import { Upkeep } from "./member/upkeep.ts";
 import type { EtcdServerOptions } from "./server/server.ts";
 
 export interface StoreOptions extends MemberOptions, Omit<Partial<EtcdServerOptions>, keyof StoreSettings> {
   /** Where to serve the etcd API; nowhere by default. */
   listen?: readonly Address[];
-  /** Compacts by itself; by default only when asked to. */
+  /** Off by default. */
   autoCompaction?: AutoCompaction;
-  /** Nobody looks after it: it compacts before its quota is reached, and ends the alarm NOSPACE when it has room again. */
+  /** Compact before the quota is reached, and clear the NOSPACE alarm once there is space. */
   unattended?: boolean;
 }
 
@@ -39,11 +43,11 @@ export class Store implements Component {
   readonly name = "etcd";
   readonly member: Member;
   readonly #options: StoreOptions & StoreSettings;
-  /** Of the server on the client port, for metrics. */
+  /** The client server's methods, for metrics. */
   methods: RpcServer["methods"] = new Map();
   #listeners: RpcListener[] = [];
   #urls: string[] = [];
-  #upkeep: Upkeep | undefined;
+  #maintenance: AutoMaintenance | undefined;
   #stopCompaction: (() => void) | undefined;
   #stopChecks: (() => void) | undefined;
   #started = false;
@@ -76,8 +80,8 @@ export class Store implements Component {
     }
     const { autoCompaction } = this.#options;
     if (autoCompaction) this.#stopCompaction = startAutoCompaction(this.member, autoCompaction);
-    if (this.#options.unattended) this.#upkeep = new Upkeep(this.member);
-    await this.#upkeep?.start();
+    if (this.#options.unattended) this.#maintenance = new AutoMaintenance(this.member);
+    await this.#maintenance?.start();
     this.#started = true;
   }
 
@@ -110,8 +114,8 @@ export class Store implements Component {
     this.#published = publish(this.member, name, advertiseClientUrls?.length ? advertiseClientUrls : this.#urls);
   }
 
-  /** Resolves with true once it takes part in its cluster, which takes a leader, and with false if it stops before. */
-  get takesPart(): Promise<boolean> {
+  /** Resolves with true once the member is published, which needs a leader, or with false if it stops first. */
+  get joined(): Promise<boolean> {
     return this.#published;
   }
 
@@ -138,16 +142,16 @@ export class Store implements Component {
     await Promise.all([this.member.transport.useCertificate(pair), ...this.#listeners.map((l) => l.useCertificate(pair))]);
   }
 
-  /** The client for systems in this process; no bytes are copied. */
+  /** Returns an in-process client, which copies no bytes. */
   client(): StoreClient {
     return new DirectClient(this.member);
   }
 
   async stop(): Promise<void> {
-    // While clients end their calls, the other members hear of it.
+    // Notify the peers while client calls drain.
     this.member.announceStop();
     this.#stopCompaction?.();
-    this.#upkeep?.stop();
+    this.#maintenance?.stop();
     this.#stopChecks?.();
     await Promise.all(this.#listeners.splice(0).map((l) => l.close(100)));
     await this.member.stop();

@@ -286,7 +286,7 @@ describe("with several members", () => {
   async function damagedReplicas(): Promise<DataDir> {
     const dir = new DataDir(temporary());
     await using members = await Members.start(["a", "b", "c"], { unsafeNoFsync: true });
-    for (const store of members.stores.values()) await store.takesPart;
+    for (const store of members.stores.values()) await store.joined;
     await put(members.stores.get("a")!.client(), "/registry/a", "DAMAGED");
     for (const store of members.stores.values()) await put(store.client(), "/registry/b", "1");
     for (const [i, name] of ["a", "b", "c"].entries()) {

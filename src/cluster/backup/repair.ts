@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { empty, keepOriginal, rebuild } from "../../store/repair/rebuild.ts";
+import { clearDataDir, keepOriginal, rebuild } from "../../store/repair/rebuild.ts";
 import { describeLosses } from "../../store/repair/report.ts";
 import { isIntact, mostRecent, type Salvaged, salvage } from "../../store/repair/salvage.ts";
 import { planeDir } from "../control-plane/several.ts";
@@ -75,7 +75,7 @@ async function repairReplicas(dir: DataDir, paths: readonly string[]): Promise<R
   const copies = paths.map((path) => keepOriginal(path));
   const { keys } = await rebuild(paths[0]!, best);
   markGrowing(dir, planeDir(0));
-  for (const path of paths.slice(1)) empty(path);
+  for (const path of paths.slice(1)) clearDataDir(path);
   return { keys, losses, copies };
 }
 

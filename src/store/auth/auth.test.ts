@@ -5,7 +5,7 @@ import type { Command } from "../model/command.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { SnapshotLoader, snapshotOf } from "../snapshot/content.ts";
 import { StateMachine } from "../state/machine.ts";
-import { type Access, type AuthChange, type Author, anonymous } from "./types.ts";
+import { type Access, type AuthChange, type AuthInfo, anonymous } from "./types.ts";
 
 const bytes = (s: string) => new TextEncoder().encode(s);
 
@@ -15,11 +15,11 @@ class Bench {
   #index = 0;
 
   run<C extends Command>(command: C): { token?: string; revision?: number } {
-    // What the log keeps is what is applied.
+    // Round-trip the command through the log's encoding.
     return this.state.apply(++this.#index, 1, decodeCommand(encodeCommand(command)), this.now) as { token?: string };
   }
 
-  change(change: AuthChange, by?: Author) {
+  change(change: AuthChange, by?: AuthInfo) {
     return this.run({ type: "auth", change, by });
   }
 
@@ -33,7 +33,7 @@ class Bench {
     }
   }
 
-  refusedChange(change: AuthChange, by?: Author) {
+  refusedChange(change: AuthChange, by?: AuthInfo) {
     return this.refused({ type: "auth", change, by });
   }
 
@@ -47,7 +47,7 @@ class Bench {
     for (const [access, key, end] of permissions) this.change({ do: "roleGrant", role: name, permission: { access, key, end } });
   }
 
-  as(user: string): Author {
+  as(user: string): AuthInfo {
     return { user, revision: this.state.auth.revision };
   }
 }
@@ -65,7 +65,7 @@ const remove = (key: string, end?: string, prevKv = false) => ({
   end: end === undefined ? undefined : bytes(end),
   prevKv,
 });
-const txn = (success: Extract<Command, { type: "txn" }>["success"], by?: Author) => ({
+const txn = (success: Extract<Command, { type: "txn" }>["success"], by?: AuthInfo) => ({
   type: "txn" as const,
   compare: [],
   success,
@@ -98,7 +98,7 @@ test("auth is only enabled with a user root that has the role root", () => {
   expect([b.state.auth.enabled, b.state.auth.revision]).toEqual([false, revision + 1]);
 });
 
-test("users and roles are refused in etcd's words, and each change is a revision", () => {
+test("invalid user and role changes fail with etcd's errors, and each change increments the revision", () => {
   const b = new Bench();
   b.role("r");
   b.user("alice", "r");
@@ -126,7 +126,7 @@ test("users and roles are refused in etcd's words, and each change is a revision
   expect(b.state.auth.user("alice")!.roles).toEqual([]);
 });
 
-test("what a command touches needs its permission, in compares and in both branches of nested transactions", () => {
+test("a command needs permission for every key in its compares and in both branches of nested transactions", () => {
   const b = withUsers();
   const alice = b.as("alice");
   const nested = (op: Extract<Command, { type: "txn" }>["success"][number]) => [
@@ -159,7 +159,7 @@ test("what a command touches needs its permission, in compares and in both branc
     [txn([put("c")], { user: "alice", revision: alice.revision - 1 }), "auth-old-revision"],
     [txn([put("c")], b.as("nobody")), "permission-denied"],
     [txn([put("a")], b.as("root")), undefined],
-    // The store's own.
+    // Internal commands have no author.
     [txn([put("a")]), undefined],
     [{ type: "auth", change: { do: "roleAdd", role: "s" }, by: alice }, "permission-denied"],
     [{ type: "auth", change: { do: "disable" }, by: anonymous }, "user-empty"],
@@ -169,7 +169,7 @@ test("what a command touches needs its permission, in compares and in both branc
   }
 });
 
-test("a lease is its keys', to end and to hang more on", () => {
+test("revoking a lease or attaching keys to it needs permission for its keys", () => {
   const b = withUsers();
   b.run({ type: "leaseGrant", id: 7n, ttl: 60 });
   expect(b.refused(txn([put("c", { lease: 7n })], b.as("alice")))).toBeUndefined();
@@ -179,7 +179,7 @@ test("a lease is its keys', to end and to hang more on", () => {
   expect(b.refused({ type: "leaseRevoke", id: 7n, by: b.as("root") })).toBeUndefined();
 });
 
-test("a change of a role holds at once, also for what was proposed before", () => {
+test("a role change also applies to commands that were proposed before it", () => {
   const b = withUsers();
   const before = b.as("alice");
   b.change({ do: "roleRevoke", role: "r", key: "b", end: "d" }, b.as("root"));
@@ -189,7 +189,7 @@ test("a change of a role holds at once, also for what was proposed before", () =
   expect(b.refused(txn([range("a")], b.as("alice")))).toBe("permission-denied");
 });
 
-test("tokens end with their time, their user's password, their user and with auth", () => {
+test("tokens are invalidated by expiry, a password change, user deletion and disabling auth", () => {
   const b = withUsers();
   const { tokens } = b.state.auth;
   tokens.ttl = 1000;
@@ -208,7 +208,7 @@ test("tokens end with their time, their user's password, their user and with aut
   expect(tokens.use(second, 0)).toBeUndefined();
   b.change({ do: "disable" }, b.as("root"));
   expect(tokens.size).toBe(0);
-  // What nobody asks for any more goes with the next that is given.
+  // Expired tokens are removed when the next one is assigned.
   b.change({ do: "enable" });
   b.now = 0;
   give("root");
@@ -224,7 +224,7 @@ test("users without a password get no token", () => {
   expect(b.refusedChange({ do: "authenticate", user: "none", token: "t" })).toBe("auth-failed");
 });
 
-test("a snapshot has all of it", () => {
+test("a snapshot restores users, roles and the revision", () => {
   const b = withUsers();
   const { id, chunks } = snapshotOf(b.state);
   const restored = withUsers();

@@ -1,20 +1,19 @@
-// Users, roles and permissions: a part of the state machine, so the same on
-// every member. What may be done is decided from it alone.
+// The auth store: users, roles and permissions. It is part of the state machine, and so identical on every member.
 import { Refused } from "../mvcc/errors.ts";
 import type { Span } from "../mvcc/key.ts";
 import { KeyRanges, spanOfPermission } from "./ranges.ts";
 import { SimpleTokens } from "./tokens.ts";
-import { type AuthChange, type AuthDump, type Author, type Permission, ROOT, type Role, type User } from "./types.ts";
+import { type AuthChange, type AuthDump, type AuthInfo, type Permission, ROOT, type Role, type User } from "./types.ts";
 
-/** What a user may do, put together from the permissions of all its roles. */
-interface Allowed {
+/** The merged permissions of all of a user's roles. */
+interface UserPermissions {
   root: boolean;
   read: KeyRanges;
   write: KeyRanges;
 }
 
-/** What a change answers: the token that was given, if that is what it did. */
-export type AuthAnswer = { token?: string };
+/** Has a token if the change was an authentication. */
+export type AuthResult = { token?: string };
 
 /** Go orders strings by their bytes. */
 const byBytes = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b));
@@ -23,17 +22,16 @@ export class Auth {
   readonly tokens = new SimpleTokens();
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
-  /** By user; forgotten with every change. */
-  readonly #allowed = new Map<string, Allowed>();
+  /** Indexed by user name. Every change clears it. */
+  readonly #permissionCache = new Map<string, UserPermissions>();
   #revision = 1;
   #enabled = false;
 
-  /** Whether anything is checked at all. */
   get enabled(): boolean {
     return this.#enabled;
   }
 
-  /** One more with each change of users and roles; the first is 1. */
+  /** Starts at 1, and is incremented by each change of users or roles. */
   get revision(): number {
     return this.#revision;
   }
@@ -56,20 +54,20 @@ export class Auth {
   }
 
   /** @throws Refused "user-empty", "auth-old-revision" or "permission-denied" */
-  permit(by: Author, access: "read" | "write", span: Span): void {
+  permit(by: AuthInfo, access: "read" | "write", span: Span): void {
     if (by.revision === 0) throw new Refused("user-empty");
     if (by.revision < this.#revision) throw new Refused("auth-old-revision");
-    const allowed = this.#allowedTo(by.user);
+    const allowed = this.#permissionsOf(by.user);
     if (!allowed.root && !allowed[access].covers(span)) throw new Refused("permission-denied");
   }
 
-  /** Whoever it is, they have to have said so. */
-  requireUser(by: Author): void {
+  /** Rejects anonymous callers. */
+  requireUser(by: AuthInfo): void {
     if (by.revision === 0) throw new Refused("user-empty");
   }
 
   /** @throws Refused "user-empty", "user-not-found" or "permission-denied" */
-  requireRoot(by: Author): void {
+  requireRoot(by: AuthInfo): void {
     if (by.user === "") throw new Refused("user-empty");
     if (!this.#users.has(by.user)) throw new Refused("user-not-found");
     if (!this.isRoot(by.user)) throw new Refused("permission-denied");
@@ -84,15 +82,15 @@ export class Auth {
   }
 
   /**
-   * @param index that of the log's entry, which ends a token
-   * @param now milliseconds, to date tokens
-   * @throws Refused, and then nothing changed
+   * @param index the log entry's index, which is the suffix of a simple token
+   * @param now in milliseconds
+   * @throws Refused, without changing anything
    */
-  apply(change: AuthChange, index: number, now: number): AuthAnswer {
+  apply(change: AuthChange, index: number, now: number): AuthResult {
     if (change.do === "authenticate") return { token: this.#authenticate(change.user, change.token, index, now) };
     if (this.#change(change)) {
       this.#revision++;
-      this.#allowed.clear();
+      this.#permissionCache.clear();
     }
     return {};
   }
@@ -101,11 +99,11 @@ export class Auth {
     return { enabled: this.#enabled, revision: this.#revision, users: this.users(), roles: this.roles() };
   }
 
-  /** Takes the place of all there is; no token is sure to be its user's any more. */
+  /** Replaces all users and roles, and invalidates all tokens. */
   restore(dump: AuthDump): void {
     this.#users.clear();
     this.#roles.clear();
-    this.#allowed.clear();
+    this.#permissionCache.clear();
     this.tokens.clear();
     for (const user of dump.users) this.#users.set(user.name, { ...user, roles: [...user.roles] });
     for (const role of dump.roles) this.#roles.set(role.name, { ...role, permissions: role.permissions.map((p) => ({ ...p })) });
@@ -121,7 +119,7 @@ export class Auth {
   }
 
   /**
-   * The user that a password would be checked of.
+   * Returns the user if it can authenticate with a password.
    *
    * @throws Refused "auth-not-enabled", "auth-failed" or "no-password-user"
    */
@@ -133,7 +131,7 @@ export class Auth {
     return user;
   }
 
-  /** Whether that makes a new revision. */
+  /** Returns whether the revision must be incremented. */
   #change(change: Exclude<AuthChange, { do: "authenticate" }>): boolean {
     switch (change.do) {
       case "enable":
@@ -164,7 +162,7 @@ export class Auth {
       }
       case "userGrant": {
         const user = this.#userOf(change.user);
-        // root can be granted without having been made: it is no set of permissions.
+        // The root role is built in, so it can be granted without being created.
         if (change.role !== ROOT) this.#roleOf(change.role);
         if (user.roles.includes(change.role)) return false;
         this.#users.set(user.name, { ...user, roles: [...user.roles, change.role].sort(byBytes) });
@@ -203,7 +201,7 @@ export class Auth {
     }
   }
 
-  /** Makes no revision of its own, as with etcd. */
+  /** As in etcd, this does not increment the revision. */
   #enable(): false {
     if (this.#enabled) return false;
     if (!this.#users.has(ROOT)) throw new Refused("root-user-not-found");
@@ -233,16 +231,16 @@ export class Auth {
     return role;
   }
 
-  #allowedTo(name: string): Allowed {
-    const known = this.#allowed.get(name);
+  #permissionsOf(name: string): UserPermissions {
+    const known = this.#permissionCache.get(name);
     if (known) return known;
     const user = this.#users.get(name);
     if (!user) throw new Refused("permission-denied");
     const permissions = user.roles.flatMap((role) => this.#roles.get(role)?.permissions ?? []);
     const ranges = (access: "read" | "write") =>
       new KeyRanges(permissions.filter((p) => p.access === access || p.access === "readwrite").map(spanOfPermission));
-    const made = { root: user.roles.includes(ROOT), read: ranges("read"), write: ranges("write") };
-    this.#allowed.set(name, made);
-    return made;
+    const merged = { root: user.roles.includes(ROOT), read: ranges("read"), write: ranges("write") };
+    this.#permissionCache.set(name, merged);
+    return merged;
   }
 }

@@ -1,21 +1,20 @@
-// Tokens that say by themselves who holds them, as of which auth revision, and until when.
+// JWT auth tokens. They carry the user name, the auth revision and the expiry.
 import { createPrivateKey, createPublicKey, type KeyObject } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { jwtVerify, SignJWT } from "jose";
 import { Refused } from "../mvcc/errors.ts";
 import type { JwtOptions } from "./options.ts";
-import type { Author } from "./types.ts";
+import type { AuthInfo } from "./types.ts";
 
-/** Tokens whose signature has been verified, at most. */
-const MOST_KNOWN = 4096;
+const MAX_CACHED_TOKENS = 4096;
 
 export class JwtTokens {
   readonly #method: string;
   readonly #ttl: number;
   readonly #verifying: KeyObject | Uint8Array;
   readonly #signing: KeyObject | Uint8Array | undefined;
-  /** Oldest first. */
-  readonly #known = new Map<string, { author: Author; expiry: number }>();
+  /** Verified tokens, oldest first. */
+  readonly #cache = new Map<string, { author: AuthInfo; expiry: number }>();
 
   private constructor(options: JwtOptions, verifying: KeyObject | Uint8Array, signing: KeyObject | Uint8Array | undefined) {
     this.#method = options.method;
@@ -24,7 +23,7 @@ export class JwtTokens {
     this.#signing = signing;
   }
 
-  /** Reads the keys. Throws what is wrong with them. */
+  /** Reads the keys, and throws if they are invalid. */
   static async open(options: JwtOptions): Promise<JwtTokens> {
     const read = (path: string | undefined) => (path ? readFile(path) : undefined);
     const [publicKey, privateKey] = [await read(options.publicKey), await read(options.privateKey)];
@@ -37,13 +36,13 @@ export class JwtTokens {
       if (own && given && !given.equals(own)) throw new Error("auth: public and private keys don't match");
       tokens = new JwtTokens(options, (given ?? own)!, signing);
     }
-    // A key of another kind than the method's would only show with the first client.
+    // Check now that the key matches the signing method, instead of failing the first client.
     if (tokens.#signing) await tokens.#verify(await tokens.sign({ user: "", revision: 0 }));
     return tokens;
   }
 
   /** @throws Refused "no-signing-key" */
-  async sign({ user, revision }: Author): Promise<string> {
+  async sign({ user, revision }: AuthInfo): Promise<string> {
     if (!this.#signing) throw new Refused("no-signing-key");
     return new SignJWT({ username: user, revision })
       .setProtectedHeader({ alg: this.#method, typ: "JWT" })
@@ -51,21 +50,21 @@ export class JwtTokens {
       .sign(this.#signing);
   }
 
-  /** Undefined for a token that isn't one, or not any more. */
-  find(token: string): Author | undefined | Promise<Author | undefined> {
-    const known = this.#known.get(token);
+  /** Returns undefined for an invalid or expired token. */
+  find(token: string): AuthInfo | undefined | Promise<AuthInfo | undefined> {
+    const known = this.#cache.get(token);
     if (known && known.expiry > Date.now()) return known.author;
-    if (known) this.#known.delete(token);
+    if (known) this.#cache.delete(token);
     return this.#verify(token).catch(() => undefined);
   }
 
-  async #verify(token: string): Promise<Author | undefined> {
+  async #verify(token: string): Promise<AuthInfo | undefined> {
     const { payload } = await jwtVerify(token, this.#verifying, { algorithms: [this.#method] });
     const { username, revision, exp } = payload;
     if (typeof username !== "string" || typeof revision !== "number") return undefined;
     const author = { user: username, revision };
-    if (this.#known.size >= MOST_KNOWN) this.#known.delete(this.#known.keys().next().value!);
-    this.#known.set(token, { author, expiry: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000 });
+    if (this.#cache.size >= MAX_CACHED_TOKENS) this.#cache.delete(this.#cache.keys().next().value!);
+    this.#cache.set(token, { author, expiry: exp === undefined ? Number.POSITIVE_INFINITY : exp * 1000 });
     return author;
   }
 }

@@ -3,7 +3,7 @@
 export interface JwtOptions {
   /** The JWS algorithm. */
   method: string;
-  /** Files: PEM, or the secret itself for HMAC, whose key is the private one. */
+  /** Paths of PEM files. For HMAC, the private key file contains the secret. */
   publicKey?: string;
   privateKey?: string;
   /** Milliseconds. */
@@ -16,7 +16,7 @@ const METHODS = /^(RS|PS|ES|HS)(256|384|512)$|^EdDSA$/;
 const DEFAULT_TTL = 300_000;
 const units: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
-/** Throws an Error in etcd's words. */
+/** Throws with etcd's error messages. */
 export function parseTokenOptions(text: string): TokenOptions {
   const invalid = new Error("auth: invalid auth options");
   const [kind, ...pairs] = text.split(",");

@@ -1,4 +1,4 @@
-// The merged ranges against trying every key of a small alphabet.
+// Checks the merged ranges against brute force over a small alphabet.
 import { expect, test } from "bun:test";
 import { seed } from "../../testing/seed.ts";
 import { inSpan, type Span } from "../mvcc/key.ts";
@@ -6,7 +6,7 @@ import { KeyRanges, spanOfPermission } from "./ranges.ts";
 
 const span = (start: string, end?: string): Span => ({ start, end });
 
-test("ranges that overlap or touch are one", () => {
+test("overlapping and adjacent ranges are merged", () => {
   const ranges = new KeyRanges([span("a", "c"), span("b", "d"), span("d", "f"), span("x")]);
   expect(ranges.size).toBe(2);
   expect(ranges.covers(span("a", "f"))).toBe(true);
@@ -17,20 +17,20 @@ test("ranges that overlap or touch are one", () => {
   expect(new KeyRanges([]).covers(span("a", "b"))).toBe(false);
 });
 
-test("a permission is about one key, a range, or all from its key on", () => {
+test("a permission covers one key, a range, or all keys from a start", () => {
   expect(spanOfPermission({ access: "read", key: "a", end: "" })).toEqual(span("a", "a\0"));
   expect(spanOfPermission({ access: "read", key: "a", end: "b" })).toEqual(span("a", "b"));
   expect(spanOfPermission({ access: "read", key: "a", end: "\0" })).toEqual(span("a"));
   expect(new KeyRanges([spanOfPermission({ access: "read", key: "a", end: "" })]).covers(span("a", "a\0"))).toBe(true);
 });
 
-test("they cover exactly what every one of its keys is allowed by itself", () => {
+test("a range is covered exactly if each of its keys is", () => {
   let state = seed >>> 0;
   const below = (n: number) => {
     state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
     return Math.floor((state / 2 ** 32) * n);
   };
-  // Every key that an end of a range may lie between, up to two letters with all their neighbours.
+  // All keys of up to two letters, and their neighbours.
   const letters = ["\0", "a", "b", "c"];
   const keys = [
     "",
@@ -47,13 +47,13 @@ test("they cover exactly what every one of its keys is allowed by itself", () =>
     const spans = Array.from({ length: below(6) }, random);
     const ranges = new KeyRanges(spans);
     for (let i = 0; i < 10; i++) {
-      const asked = random();
-      // Keys between two of `keys` are allowed as the lower one is, for all ends are among them or one "\0" longer.
-      const inside = keys.flatMap((k) => [k, `${k}\0`]).filter((k) => inSpan(k, asked));
-      const endless = asked.end !== undefined || spans.some((s) => s.end === undefined);
-      const empty = asked.end !== undefined && asked.start >= asked.end;
-      const allowed = empty ? spans.some((s) => inSpan(asked.start, s)) : endless && inside.every((k) => spans.some((s) => inSpan(k, s)));
-      expect({ spans, asked, covers: ranges.covers(asked) }).toEqual({ spans, asked, covers: allowed });
+      const queried = random();
+      // These keys suffice, because every range ends at one of `keys` or at its successor.
+      const inside = keys.flatMap((k) => [k, `${k}\0`]).filter((k) => inSpan(k, queried));
+      const endless = queried.end !== undefined || spans.some((s) => s.end === undefined);
+      const empty = queried.end !== undefined && queried.start >= queried.end;
+      const allowed = empty ? spans.some((s) => inSpan(queried.start, s)) : endless && inside.every((k) => spans.some((s) => inSpan(k, s)));
+      expect({ spans, queried, covers: ranges.covers(queried) }).toEqual({ spans, queried, covers: allowed });
     }
   }
 });

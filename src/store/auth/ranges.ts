@@ -1,5 +1,4 @@
-// A set of keys as ranges that neither overlap nor touch, so that whether it
-// holds a range is one binary search, however many permissions it was made of.
+// A set of keys, stored as merged ranges so that a permission check is one binary search.
 import type { Span } from "../mvcc/key.ts";
 import type { Permission } from "./types.ts";
 

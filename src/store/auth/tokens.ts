@@ -1,7 +1,6 @@
-// Simple tokens: who holds which, and until when. Every member learns of them
-// from the log; each lets them expire by its own clock, anew with each use.
+// etcd's simple tokens. Every member learns them from the log, and expires them by its own clock.
 
-interface Held {
+interface TokenEntry {
   user: string;
   /** Milliseconds. */
   expiry: number;
@@ -10,43 +9,42 @@ interface Held {
 export class SimpleTokens {
   /** Milliseconds that an unused token lasts; etcd's --auth-token-ttl. */
   ttl = 300_000;
-  /** In the order of expiry, for the TTL is the same for all. */
-  readonly #held = new Map<string, Held>();
+  /** Ordered by expiry, because all tokens have the same TTL. */
+  readonly #tokens = new Map<string, TokenEntry>();
 
   get size(): number {
-    return this.#held.size;
+    return this.#tokens.size;
   }
 
   /** @param now milliseconds */
   assign(token: string, user: string, now: number): void {
     this.#sweep(now);
-    this.#held.set(token, { user, expiry: now + this.ttl });
+    this.#tokens.set(token, { user, expiry: now + this.ttl });
   }
 
-  /** Whose token it is, which starts its time again; undefined for one that is not known (any more). */
+  /** Returns the token's user and resets its TTL, or undefined if it is unknown or expired. */
   use(token: string, now: number): string | undefined {
-    const held = this.#held.get(token);
-    if (!held) return undefined;
-    this.#held.delete(token);
-    if (held.expiry <= now) return undefined;
-    held.expiry = now + this.ttl;
-    this.#held.set(token, held);
-    return held.user;
+    const entry = this.#tokens.get(token);
+    if (!entry) return undefined;
+    this.#tokens.delete(token);
+    if (entry.expiry <= now) return undefined;
+    entry.expiry = now + this.ttl;
+    this.#tokens.set(token, entry);
+    return entry.user;
   }
 
-  /** Takes a user's tokens away. */
   revoke(user: string): void {
-    for (const [token, held] of this.#held) if (held.user === user) this.#held.delete(token);
+    for (const [token, entry] of this.#tokens) if (entry.user === user) this.#tokens.delete(token);
   }
 
   clear(): void {
-    this.#held.clear();
+    this.#tokens.clear();
   }
 
   #sweep(now: number): void {
-    for (const [token, held] of this.#held) {
-      if (held.expiry > now) return;
-      this.#held.delete(token);
+    for (const [token, entry] of this.#tokens) {
+      if (entry.expiry > now) return;
+      this.#tokens.delete(token);
     }
   }
 }

@@ -1,14 +1,14 @@
-// Who may do what, as etcd's authpb has it. Keys are strings with one code unit a byte (mvcc/key.ts).
+// The types of etcd's authpb. Keys are strings with one code unit per byte (mvcc/key.ts).
 
-/** On whose behalf a command is proposed: a user, and the auth revision that this was found out at. */
-export interface Author {
-  /** Empty: nobody said who they are. */
+/** The user on whose behalf a command is proposed, and the auth revision at which it was authenticated. */
+export interface AuthInfo {
+  /** Empty for an anonymous caller. */
   readonly user: string;
   /** 0 without a user. */
   readonly revision: number;
 }
 
-export const anonymous: Author = { user: "", revision: 0 };
+export const anonymous: AuthInfo = { user: "", revision: 0 };
 
 export type Access = "read" | "write" | "readwrite";
 
@@ -37,7 +37,6 @@ export interface Role {
 /** The user and the role that may do everything. */
 export const ROOT = "root";
 
-/** What a command changes of users, roles and tokens. */
 export type AuthChange =
   | { do: "enable" }
   | { do: "disable" }
@@ -53,7 +52,7 @@ export type AuthChange =
   | { do: "roleGrant"; role: string; permission: Permission }
   | { do: "roleRevoke"; role: string; key: string; end: string };
 
-/** All of it, for a snapshot. Tokens are not part: whoever holds an unknown one authenticates again. */
+/** The auth state in a snapshot. Tokens are left out, because clients authenticate again when theirs is rejected. */
 export interface AuthDump {
   enabled: boolean;
   revision: number;

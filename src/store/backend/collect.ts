@@ -1,5 +1,4 @@
-// Gathers the versions that a backup has: references, not copies, so that
-// writes and compactions go on while it is sent.
+// Collects the key versions for a backup. They are immutable, so writes and compactions can continue while it is sent.
 import type { EventLog } from "../mvcc/log.ts";
 import type { Mvcc } from "../mvcc/mvcc.ts";
 import type { Version } from "../mvcc/types.ts";
@@ -9,15 +8,14 @@ const SLICE = 2048;
 const byRevision = (a: Version, b: Version) => a.modRevision - b.modRevision || a.sub - b.sub;
 
 /**
- * What the store holds as of now, in order of the revisions: the pairs as of
- * the compacted revision, and every change since. Yields between slices of the
- * work, during which writes may be applied, but nothing may be pruned.
+ * Returns the pairs as of the compacted revision and every change since, in revision order. It yields regularly. Writes
+ * may be applied in between, but nothing may be pruned.
  */
 export function* collectVersions(mvcc: Mvcc): Generator<void, Version[]> {
   const { revision, compactRevision, log } = mvcc;
   const kept: Version[] = [];
   if (compactRevision > 0) yield* pairsAt(mvcc, compactRevision, (v) => kept.push(v));
-  // As etcd since 3.5.19: what the compacted revision itself deleted can still be watched from there.
+  // As in etcd since 3.5.19, deletions at the compacted revision can still be watched.
   log.visit(compactRevision, ({ kv }) => {
     if (kv.version === 0) kept.push(kv);
   });
@@ -26,7 +24,7 @@ export function* collectVersions(mvcc: Mvcc): Generator<void, Version[]> {
   return versions;
 }
 
-/** The versions that held at a revision, in order of their keys. Yields as collectVersions() does. */
+/** Visits the pairs as of a revision in key order. Yields as collectVersions() does. */
 export function* pairsAt({ keys }: Mvcc, revision: number, visit: (v: Version) => void): Generator<void, void> {
   for (let start: string | undefined = ""; start !== undefined; ) {
     let next: string | undefined;
@@ -45,7 +43,7 @@ export function* pairsAt({ keys }: Mvcc, revision: number, visit: (v: Version) =
   }
 }
 
-/** What revisions from one to another changed. */
+/** Visits the changes in a range of revisions. */
 export function* changes(log: EventLog, from: number, to: number, visit: (v: Version) => void): Generator<void, void> {
   for (let r = Math.max(from, log.first); r <= to; r++) {
     log.visit(r, ({ kv }) => visit(kv));
@@ -53,7 +51,7 @@ export function* changes(log: EventLog, from: number, to: number, visit: (v: Ver
   }
 }
 
-/** Sorts by revision: merges runs that were sorted slice by slice. Changes the array that it is given. */
+/** A merge sort by revision that yields regularly. It modifies `items`. */
 export function* sortInSlices(items: Version[]): Generator<void, Version[]> {
   let from = items;
   for (let i = 0; i < from.length; i += SLICE) {

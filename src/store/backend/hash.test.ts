@@ -17,10 +17,10 @@ const dir = mkdtempSync(join(tmpdir(), "kubun-hash-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 const bytes = (s: string) => new TextEncoder().encode(s);
-let folders = 0;
+let directoryCount = 0;
 
 async function serve() {
-  const store = new Store({ dataDir: join(dir, String(folders++)), listen: [{ host: "127.0.0.1", port: 0 }] });
+  const store = new Store({ dataDir: join(dir, String(directoryCount++)), listen: [{ host: "127.0.0.1", port: 0 }] });
   await store.start();
   return Object.assign(store, { [Symbol.asyncDispose]: () => store.stop() });
 }
@@ -43,8 +43,8 @@ const opOf = (o: { put?: number; size?: number; delete?: number; all?: true }): 
   return { type: "delete", key: Uint8Array.of(0), end: Uint8Array.of(0) };
 };
 
-describe.skipIf(lacks("etcd"))("beside Debian's etcd", () => {
-  test("HashKV is the same at every revision, after compactions at any", async () => {
+describe.skipIf(lacks("etcd"))("compared with Debian's etcd", () => {
+  test("HashKV matches at every revision, after any compaction", async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(op, { minLength: 8, maxLength: 30 }), fc.double({ min: 0, max: 1, noNaN: true }), async (ops, share) => {
         await using etcd = await startEtcd();
@@ -79,24 +79,24 @@ describe.skipIf(lacks("etcd"))("beside Debian's etcd", () => {
   }, 60_000);
 });
 
-test("Hash is of the data, and not of how far the log is", async () => {
+test("Hash depends on the data, not on the log index", async () => {
   await using store = await serve();
   using api = maintenance(store.address!);
   const client = store.client();
   await client.txn([], [{ type: "put", key: bytes("a"), value: bytes("1") }]);
   const { hash } = await api.hash({});
-  // An entry that is refused moves the log alone.
+  // A rejected entry only advances the log.
   await client.compact(999).catch(() => {});
   expect((await api.hash({})).hash).toBe(hash);
   await client.txn([], [{ type: "put", key: bytes("a"), value: bytes("1") }]);
   expect((await api.hash({})).hash).not.toBe(hash);
 }, 30_000);
 
-test("defragmentation frees the disk of what was compacted away", async () => {
+test("defragmentation frees the disk space of compacted history", async () => {
   await using store = await serve();
   using api = maintenance(store.address!);
   const client = store.client();
-  const data = join(dir, String(folders - 1));
+  const data = join(dir, String(directoryCount - 1));
   const used = () =>
     ["wal", "snap"]
       .flatMap((d) => readdirSync(join(data, d)).map((f) => statSync(join(data, d, f)).blocks * 512))
@@ -110,12 +110,12 @@ test("defragmentation frees the disk of what was compacted away", async () => {
   expect(Number(after.dbSizeInUse)).toBeLessThan(2_000_000);
   expect(used()).toBeGreaterThan(50_000_000);
   await api.defragment({});
-  // The pair, the segment that the log is in, and the one that waits to be the next.
+  // This allows for the pair, the current WAL segment and the preallocated one.
   expect(used()).toBeLessThan(36_000_000);
   expect((await client.range(bytes("k"))).kvs[0]!.value.length).toBe(1_250_000);
 }, 30_000);
 
-test("a downgrade is checked, agreed on, told, kept over a restart, and called off", async () => {
+test("a downgrade is validated, enabled, reported, persisted and canceled", async () => {
   await using store = await serve();
   using api = maintenance(store.address!);
   const refused = (action: Action, version: string) =>
@@ -136,12 +136,12 @@ test("a downgrade is checked, agreed on, told, kept over a restart, and called o
   expect([storageVersion, downgradeInfo]).toMatchObject(["3.5.0", { enabled: true, targetVersion: "3.5.0" }]);
 
   await store.stop();
-  const again = new Store({ dataDir: join(dir, String(folders - 1)) });
+  const again = new Store({ dataDir: join(dir, String(directoryCount - 1)) });
   await again.start();
   expect(again.member.state.clusterVersion).toBe("3.5.0");
   await again.member.snapshot();
   await again.stop();
-  const restored = new Store({ dataDir: join(dir, String(folders - 1)), listen: [{ host: "127.0.0.1", port: 0 }] });
+  const restored = new Store({ dataDir: join(dir, String(directoryCount - 1)), listen: [{ host: "127.0.0.1", port: 0 }] });
   await restored.start();
   using second = maintenance(restored.address!);
   expect((await second.status({})).downgradeInfo).toMatchObject({ enabled: true, targetVersion: "3.5.0" });

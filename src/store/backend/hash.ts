@@ -11,18 +11,17 @@ export interface HashKv {
   hash: number;
   /** 0 before the first compaction. */
   compactRevision: number;
-  /** Up to where it was taken. */
+  /** The last revision that was hashed. */
   revision: number;
 }
 
-/** Bytes hashed before other work has its turn. */
-const SLICE = 1024 * 1024;
+const BYTES_PER_YIELD = 1024 * 1024;
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
 class Hasher {
   value: number;
-  /** Since the last turn of other work. */
+  /** Bytes hashed since the last yield. */
   #bytes = 0;
   #scratch = new Uint8Array(4096);
 
@@ -37,18 +36,16 @@ class Hasher {
     this.#bytes += size;
   }
 
-  /** Whether other work should have its turn. */
-  get due(): boolean {
-    if (this.#bytes < SLICE) return false;
+  get shouldYield(): boolean {
+    if (this.#bytes < BYTES_PER_YIELD) return false;
     this.#bytes = 0;
     return true;
   }
 }
 
 /**
- * Maintenance.HashKV: over the revisions and pairs up to a revision (0 is now),
- * the same for members that have compacted at the same one. Yields between
- * slices; meanwhile writes may be applied, but nothing may be pruned.
+ * Implements Maintenance.HashKV up to a revision (0 means the current one). Members with the same compact revision get
+ * the same hash. While it yields, writes may be applied, but nothing may be pruned.
  *
  * @throws Refused "compacted" or "future-revision"
  */
@@ -67,7 +64,7 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
     hasher.add(keyValueSize(v), value);
   };
   if (compactRevision > 0) {
-    // Of what is compacted away counts what a compaction at the asked revision would keep; all of it, where that would keep nothing.
+    // As in etcd, a pair from before the compaction counts if it still exists at `revision`. If no key exists there, all count.
     const kept: Version[] = [];
     let any = false;
     yield* pairsAt(mvcc, revision, (version) => {
@@ -77,14 +74,14 @@ export function* hashKv(mvcc: Mvcc, at: number): Generator<void, HashKv> {
     if (!any) yield* pairsAt(mvcc, compactRevision, (version) => kept.push(version));
     for (const version of yield* sortInSlices(kept)) {
       add(version);
-      if (hasher.due) yield;
+      if (hasher.shouldYield) yield;
     }
   }
   for (const _ of changes(log, compactRevision + 1, revision, add)) yield;
   return { hash: hasher.value, compactRevision, revision };
 }
 
-/** What differs between members that hold the same. */
+/** These keys differ between members with the same data. */
 const ignored = new Set(["meta/consistent_index", "meta/term", "meta/storageVersion"]);
 
 /** Maintenance.Hash: over the whole backend. Yields between slices. */
@@ -96,7 +93,7 @@ export function* backendHash(buckets: readonly BucketSource[]): Generator<void, 
       if (name === "meta" && ignored.has(`meta/${keyOf(pairs, i)}`)) continue;
       hasher.add(pairs.keySize(i), (into) => pairs.putKey(i, into, 0));
       hasher.add(pairs.valueSize(i), (into) => pairs.putValue(i, into, 0));
-      if (hasher.due) yield;
+      if (hasher.shouldYield) yield;
     }
   }
   return hasher.value;

@@ -5,7 +5,7 @@ import { noBytes, Version } from "../mvcc/types.ts";
 import { viewOf } from "../wal/format.ts";
 
 type Copy = { copy(this: Uint8Array, into: Uint8Array, at: number, start: number, end: number): number };
-// Unlike set(), it needs no view of a part.
+// Unlike set(), this needs no subarray.
 const { copy } = Buffer.prototype as unknown as Copy;
 
 const SEPARATOR = 0x5f;
@@ -32,7 +32,7 @@ export function putRevision(v: Version, into: Uint8Array, at: number): void {
   if (v.version === 0) into[at + REVISION_BYTES] = TOMBSTONE;
 }
 
-/** The key of a revision that no pair has, such as meta's scheduledCompactRev. */
+/** Encodes a revision by itself, such as the meta bucket's scheduledCompactRev. */
 export function revisionBytes(revision: number): Uint8Array {
   const bytes = new Uint8Array(REVISION_BYTES);
   new DataView(bytes.buffer).setBigUint64(0, BigInt(revision));
@@ -46,7 +46,7 @@ export interface Revision {
   tombstone: boolean;
 }
 
-/** Undefined for what is no revision. */
+/** Returns undefined for invalid input. */
 export function decodeRevision(bytes: Uint8Array): Revision | undefined {
   const tombstone = bytes.length === REVISION_BYTES + 1 && bytes[REVISION_BYTES] === TOMBSTONE;
   if ((bytes.length !== REVISION_BYTES && !tombstone) || bytes[8] !== SEPARATOR) return undefined;
@@ -93,7 +93,7 @@ const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
 /** Bytes of a version's value. */
 export function keyValueSize(v: Version): number {
   const key = lengthSize(v.text.length);
-  // Of a deletion, etcd keeps the key alone.
+  // A tombstone only stores the key.
   if (v.version === 0) return key;
   const numbers = numberSize(v.createRevision) + numberSize(v.modRevision) + numberSize(v.version);
   return key + numbers + lengthSize(v.valueLength) + (v.lease === 0n ? 0 : 1 + leaseSize(v.lease));
@@ -132,7 +132,7 @@ export function putKeyValue(v: Version, into: Uint8Array, at: number): number {
   return putLease(v.lease, into, i + 1);
 }
 
-/** A version as etcd keeps it, its bytes copied. Throws an Error that says what is wrong. */
+/** Decodes an mvccpb.KeyValue, and copies its bytes. Throws if it is invalid. */
 export function decodeKeyValue(revision: Revision, bytes: Uint8Array): Version {
   let key: string | undefined;
   let value = noBytes;

@@ -1,5 +1,5 @@
-/** Runs work that comes in slices, and lets other work have its turn in between. */
-export async function inSlices<T>(work: Generator<void, T>): Promise<T> {
+/** Runs a generator to completion, and returns to the event loop each time it yields. */
+export async function runCooperatively<T>(work: Generator<void, T>): Promise<T> {
   for (;;) {
     const step = work.next();
     if (step.done) return step.value;
@@ -7,8 +7,8 @@ export async function inSlices<T>(work: Generator<void, T>): Promise<T> {
   }
 }
 
-/** Runs it at once. */
-export function atOnce<T>(work: Generator<void, T>): T {
+/** Runs a generator to completion synchronously. */
+export function runSync<T>(work: Generator<void, T>): T {
   for (;;) {
     const step = work.next();
     if (step.done) return step.value;

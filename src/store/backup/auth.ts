@@ -42,9 +42,9 @@ function roleOf(bytes: Uint8Array): Role {
   return { name: text(name), permissions: permissions.sort(byKey) };
 }
 
-/** All of the buckets auth, authUsers and authRoles. */
+/** Reads the buckets auth, authUsers and authRoles. */
 export function readAuth(db: BoltReader): AuthDump {
-  // As a store that never had users, where an old etcd wrote nothing.
+  // These defaults apply if an old etcd wrote nothing.
   const auth: AuthDump = { enabled: false, revision: 1, users: [], roles: [] };
   for (const { key, value } of db.pairs("auth")) {
     if (text(key) === "authEnabled") auth.enabled = value[0] === 1;

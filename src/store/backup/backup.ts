@@ -1,7 +1,7 @@
-// A member's state as an etcd's backend file, taken while it goes on.
+// Exports a running member's state as an etcd backend file.
 
 import { collectVersions } from "../backend/collect.ts";
-import { inSlices } from "../backend/slices.ts";
+import { runCooperatively } from "../backend/slices.ts";
 import type { BoltFile } from "../bolt/writer.ts";
 import { boltFile } from "../bolt/writer.ts";
 import type { Member } from "../member/member.ts";
@@ -9,9 +9,9 @@ import { Refused } from "../mvcc/errors.ts";
 import { bucketsOf, type Content, type MemberRecord } from "./content.ts";
 
 /**
- * All that the member has applied, as of now.
+ * Returns the member's applied state.
  *
- * @param self the member itself, where the state machine does not know its cluster
+ * @param self used if the state machine has no membership
  */
 export async function contentOf(member: Member, self: MemberRecord): Promise<Content> {
   using _hold = await member.holdHistory();
@@ -30,13 +30,13 @@ export async function contentOf(member: Member, self: MemberRecord): Promise<Con
     clusterVersion: state.clusterVersion,
     downgradeTarget: state.downgradeTarget,
   };
-  const versions = await inSlices(collectVersions(state.mvcc));
-  // A follower that installed a leader's snapshot meanwhile has another history now.
+  const versions = await runCooperatively(collectVersions(state.mvcc));
+  // The history was replaced if a leader's snapshot was installed meanwhile.
   if (state.mvcc.log !== log) throw new Refused("unavailable");
   return { ...content, versions };
 }
 
 /** The backend file of a member's state. */
 export async function backupOf(member: Member, self: MemberRecord): Promise<BoltFile> {
-  return await inSlices(boltFile(bucketsOf(await contentOf(member, self))));
+  return await runCooperatively(boltFile(bucketsOf(await contentOf(member, self))));
 }

@@ -1,4 +1,4 @@
-// A snapshot becomes a cluster of three: of ours from a real etcd's, and of real etcds from ours.
+// Restores three-member clusters from snapshots, from upstream etcd to kubun and back.
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -23,7 +23,7 @@ async function etcdctl(...args: string[]): Promise<string> {
   const child = Bun.spawn(["etcdctl", ...args], { env: { ...process.env, ETCDCTL_API: "3" }, stdout: "pipe", stderr: "pipe" });
   const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
   if (code !== 0) throw new Error(`etcdctl ${args.join(" ")}: ${err}`);
-  // What it logs says the cluster's id.
+  // The log contains the cluster ID.
   return out + err;
 }
 
@@ -35,18 +35,18 @@ async function hashes(endpoint: string): Promise<number[]> {
   return found.map((f) => f.HashKV.hash);
 }
 
-/** The hash that all three members of a cluster come to, once they have applied and compacted as much. */
+/** Waits until all three members have the same hash, and returns it. */
 const oneHash = (endpoint: string) =>
   until("one hash of all", async () => {
     const found = await hashes(endpoint);
     return found.length === 3 && new Set(found).size === 1 && found[0];
   });
 
-/** Resolves when a member knows where all of them serve clients. */
+/** Waits until a member knows all client URLs. */
 const published = (store: Store) =>
   until("the client URLs of all", () => store.member.state.membership.members.every((m) => m.clientUrls.length > 0));
 
-/** What its /health, /livez and /readyz say of a member that can't reach the others. */
+/** Checks /health, /livez and /readyz of a member that can't reach the others. */
 async function alone(store: Store) {
   const get = async (path: string) => {
     const response = await fetch(`${store.address}${path}`);
@@ -62,7 +62,7 @@ async function alone(store: Store) {
 }
 
 describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
-  test("of ours starts from a real etcd's snapshot, with the ids that etcd gives it", async () => {
+  test("of kubun starts from upstream etcd's snapshot, with the same IDs as upstream", async () => {
     const file = join(dir, "theirs.db");
     let hash: number;
     let revision = 0;
@@ -81,7 +81,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
       const restored = await restoreSnapshot(file, { ...options, dataDir: members.dataDir(name), skipHashCheck: false });
       const flags = ["--name", name, "--initial-cluster", initialCluster, "--initial-cluster-token", "restored"];
       const theirs = join(dir, `theirs-${name}`);
-      const said = await etcdctl(
+      const output = await etcdctl(
         "snapshot",
         "restore",
         file,
@@ -91,8 +91,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
         "--data-dir",
         theirs,
       );
-      expect(said).toContain(restored.clusterId.toString(16));
-      expect(said).toContain(restored.memberId.toString(16));
+      expect(output).toContain(restored.clusterId.toString(16));
+      expect(output).toContain(restored.memberId.toString(16));
     }
     await Promise.all(names.map((name) => members.start(name)));
     const leader = await members.leader();
@@ -110,8 +110,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     await oneHash(leader.address!);
 
     const leads = await members.leader();
-    const told = parseMetrics(await (await fetch(`${leads.address}/metrics`)).text());
-    const of = (name: string) => [...told.get(name)!.samples.values()];
+    const exported = parseMetrics(await (await fetch(`${leads.address}/metrics`)).text());
+    const of = (name: string) => [...exported.get(name)!.samples.values()];
     expect(of("etcd_network_active_peers")).toEqual([1, 1]);
     expect(of("etcd_network_known_peers")).toEqual([1, 1, 1]);
     for (const name of ["etcd_network_peer_sent_bytes_total", "etcd_network_peer_received_bytes_total"]) {
@@ -127,7 +127,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
     await alone(left);
   }, 90_000);
 
-  test("of real etcds starts from the snapshot of any of ours", async () => {
+  test("of upstream etcd starts from any kubun member's snapshot", async () => {
     const file = join(dir, "ours.db");
     let hash: number;
     let revision: number;
@@ -137,7 +137,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a cluster of three", () => {
       for (let i = 0; i < 30; i++) await leader.client().txn([], put(`k${i % 5}`, `v${i}`));
       await leader.client().compact(12, { physical: true });
       const follower = await members.follower();
-      // Linearizable: the follower has it all then.
+      // After a linearizable read, the follower has all data.
       await published(follower);
       ({ revision } = await follower.client().range(bytes("k0")));
       hash = await oneHash(follower.address!);

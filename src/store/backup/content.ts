@@ -1,4 +1,4 @@
-// What an etcd's backend holds besides the pairs, and its buckets.
+// Builds the buckets of an etcd backend.
 
 import { LeaseSchema } from "../../rpc/gen/etcd/lease_pb.ts";
 import { AlarmMemberSchema, AlarmType } from "../../rpc/gen/etcd/rpc_pb.ts";
@@ -18,7 +18,7 @@ export interface MemberRecord {
   isLearner: boolean;
 }
 
-/** All of a store as of one revision. */
+/** A store's complete state at one revision. */
 export interface Content {
   index: number;
   term: number;
@@ -69,7 +69,7 @@ class VersionPairs implements Pairs {
   }
 }
 
-/** The buckets that an etcd 3.6 has, in the order of their names, as the file keeps them. */
+/** Returns etcd 3.6's buckets, sorted by name. */
 export function bucketsOf(content: Content): BucketSource[] {
   const { auth, members } = content;
   const bucket = (name: string, pairs: (readonly [Uint8Array | string, Uint8Array])[]): BucketSource => ({
@@ -136,13 +136,13 @@ function metaOf({ index, term, compactRevision, members, clusterVersion }: Conte
   ];
 }
 
-/** Since etcd 3.6; one of before takes the field for what it can't read. */
+/** The field was added in etcd 3.6. Older releases reject a file that has it. */
 function hasStorageVersion(version: string): boolean {
   const [major, minor] = version.split(".").map(Number) as [number, number];
   return major > 3 || (major === 3 && minor >= 6);
 }
 
-/** As Go writes it: ids are numbers beyond what JSON.stringify can say. */
+/** Built by hand, because JSON.stringify cannot write 64-bit IDs as numbers. */
 function memberJson({ id, name, peerUrls, clientUrls, isLearner }: MemberRecord): string {
   const attributes = JSON.stringify({ name: name || undefined, clientURLs: clientUrls.length > 0 ? clientUrls : undefined }).slice(1, -1);
   const learner = isLearner ? ',"isLearner":true' : "";

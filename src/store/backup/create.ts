@@ -15,7 +15,7 @@ import { Wal } from "../wal/wal.ts";
 /** Added to the revision of a store that went back in time, so that it exceeds all that clients have seen, and they list again. */
 export const REVISION_BUMP = 1_000_000_000;
 
-/** Seconds that a lease gets whose TTL is not known. */
+/** The TTL in seconds of a lease whose own is unknown. */
 export const UNKNOWN_TTL = 3600;
 
 /** The keys that exist now, in order. */
@@ -47,7 +47,7 @@ export function stateOf(versions: readonly Version[], revision: number, leases: 
   return state;
 }
 
-/** Its random ID keeps members of the cluster that the data came from away. */
+/** The random cluster ID keeps members of the original cluster from connecting. */
 export const clusterOfOne = (name: string, peerUrls: readonly string[] = [DEFAULT_PEER_URL]): NewCluster =>
   newCluster(name, new Map([[name, peerUrls]]), randomUUID());
 
@@ -69,7 +69,7 @@ export function writeEmptyLog(walDir: string, { index, term }: StateMachine, { c
 export async function createStore(dataDir: string, state: StateMachine, cluster: NewCluster): Promise<void> {
   state.membership.restore(cluster.membership);
   // As if the log had begun with an entry for each member.
-  state.pass(cluster.membership.members.length, 1);
+  state.advance(cluster.membership.members.length, 1);
   mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
   const aside = mkdtempSync(`${dataDir}.restoring-`);
   try {

@@ -5,17 +5,17 @@ import { BoltReader } from "../bolt/reader.ts";
 import { readAt } from "../wal/files.ts";
 
 const HASH_BYTES = 32;
-/** bbolt's pages are a multiple of this; what is over is the hash. */
+/** bbolt's page size is a multiple of this, so a remainder must be the hash. */
 const SECTOR = 512;
-const PIECE = 1024 * 1024;
+const CHUNK_BYTES = 1024 * 1024;
 
 export interface SnapshotFile extends Disposable {
   readonly db: BoltReader;
-  /** Throws an Error in etcd's words if the file has no hash, or another than it should have. */
+  /** Throws etcd's error if the hash is missing or wrong. */
   checkHash(): void;
 }
 
-/** @throws CorruptFile, or what the system says of the file */
+/** @throws CorruptFile, or a file system error */
 export function openSnapshot(path: string): SnapshotFile {
   const fd = openSync(path, "r");
   try {
@@ -27,7 +27,7 @@ export function openSnapshot(path: string): SnapshotFile {
       checkHash() {
         if (!hashed) throw new Error(`${path}: snapshot missing hash but --skip-hash-check=false`);
         const hash = createHash("sha256");
-        for (let at = 0; at < source.size; at += PIECE) hash.update(readAt(fd, at, Math.min(PIECE, source.size - at)));
+        for (let at = 0; at < source.size; at += CHUNK_BYTES) hash.update(readAt(fd, at, Math.min(CHUNK_BYTES, source.size - at)));
         const [found, expected] = [hash.digest("hex"), Buffer.from(readAt(fd, source.size, HASH_BYTES)).toString("hex")];
         if (found !== expected) throw new Error(`${path}: expected sha256 ${expected}, got ${found}`);
       },

@@ -1,4 +1,4 @@
-// Reads an etcd's backend into a state machine: the way in.
+// Reads an etcd backend into a state machine.
 import { LeaseSchema } from "../../rpc/gen/etcd/lease_pb.ts";
 import { fromBinary } from "../../rpc/model/protobuf.ts";
 import { decodeKeyValue, decodeRevision } from "../backend/record.ts";
@@ -10,12 +10,11 @@ import { readAuth } from "./auth.ts";
 const text = (b: Uint8Array) => new TextDecoder().decode(b);
 
 /**
- * Fills an empty state machine from a backend. Alarms stay behind: they name
- * members of the cluster that was.
+ * Fills an empty state machine from a backend. Alarms are dropped, because they name members of the old cluster.
  *
- * @param now milliseconds, to date the leases
- * @param bump by how much the revision is raised; all before it then counts as compacted
- * @throws CorruptFile, or an Error that says what is wrong with a pair
+ * @param now the time in milliseconds from which leases run
+ * @param bump is added to the revision. Everything before it then counts as compacted.
+ * @throws CorruptFile, or an Error for an invalid pair
  */
 export function loadBackend(db: BoltReader, state: StateMachine, now: number, bump = 0): void {
   for (const { key, value } of db.pairs("lease")) {
@@ -27,7 +26,7 @@ export function loadBackend(db: BoltReader, state: StateMachine, now: number, bu
   state.auth.restore(readAuth(db));
 }
 
-/** The newest compaction, finished or only begun: an etcd that starts goes on with it. */
+/** Returns the newest compaction, finished or scheduled. etcd resumes a scheduled one at startup. */
 function compactRevisionOf(db: BoltReader): number {
   let newest = 0;
   for (const { key, value } of db.pairs("meta")) {
@@ -60,7 +59,7 @@ function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bu
   if (bump > 0) compacted = Math.max(before, compacted, 1) + bump;
 
   const pairs = new Map<string, Version>();
-  let changedThen: Version[] = [];
+  let changesAtCompaction: Version[] = [];
   let open: Version[] = [];
   let restored = false;
   const restore = () => {
@@ -70,10 +69,10 @@ function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bu
     state.mvcc.restore(
       compacted,
       live.map(([, v]) => v),
-      changedThen,
+      changesAtCompaction,
     );
     pairs.clear();
-    changedThen = [];
+    changesAtCompaction = [];
   };
   const flush = () => {
     if (open.length > 0) state.mvcc.replay(open);
@@ -82,7 +81,7 @@ function loadVersions(db: BoltReader, state: StateMachine, scheduled: number, bu
   for (const v of versionsOf(db)) {
     if (v.modRevision <= compacted) {
       pairs.set(v.text, v);
-      if (v.modRevision === compacted) changedThen.push(v);
+      if (v.modRevision === compacted) changesAtCompaction.push(v);
       continue;
     }
     restore();

@@ -1,4 +1,4 @@
-// `store snapshot save --data-dir`: a snapshot of a store that nobody runs.
+// Tests `etcd snapshot save --data-dir`, which reads a stopped store.
 import { afterAll, expect, test } from "bun:test";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -19,7 +19,7 @@ async function save(file: string, ...flags: string[]): Promise<{ code: number; e
   return { code: await child.exited, err };
 }
 
-test("a cluster's data directory gives the snapshot that its running store would, and none while it runs", async () => {
+test("a stopped cluster's data directory gives the same snapshot as its running store, and a locked one is rejected", async () => {
   const cluster = join(dir, "cluster");
   const store = new Store({ dataDir: join(cluster, "etcd"), name: "kubun" });
   await store.start();
@@ -47,14 +47,14 @@ test("a cluster's data directory gives the snapshot that its running store would
   await restored.start();
   expect(await restored.client().range(all.key, { end: all.end })).toEqual(before);
   await restored.stop();
-  // It was read as a member reads it, and is as good as before.
+  // The directory is still usable.
   const again = new Store({ dataDir: join(cluster, "etcd"), name: "kubun" });
   await again.start();
   expect((await again.client().range(all.key, { end: all.end })).kvs).toEqual(before.kvs);
   await again.stop();
 }, 60_000);
 
-test("a member of several, and a folder that contains no etcd data, are refused with what to do", async () => {
+test("a member of a multi-member cluster and a directory without etcd data are rejected with advice", async () => {
   const initialCluster = ["a", "b", "c"].map((name, i) => `${name}=http://127.0.0.1:${i + 1}`).join(",");
   const file = join(dir, "offline.db");
   const dataDir = join(dir, "one-of-three");

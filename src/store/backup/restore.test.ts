@@ -20,7 +20,7 @@ function emptyBackend(): Uint8Array {
   }
 }
 
-test("a restore leaves all that lies beside the new data directory", async () => {
+test("a restore does not touch the new data directory's siblings", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-restore-"));
   try {
     const file = join(dir, "db");

@@ -1,6 +1,5 @@
-// The way in: a data directory of kubun's out of an etcd's snapshot, for a
-// member of a new cluster. Every member restores the same file with the same
-// --initial-cluster, and so begins with the same state and the same ids.
+// Creates the data directory of a new cluster's member from an etcd snapshot. Every member restores the same file with
+// the same --initial-cluster, and so starts with the same state and IDs.
 import { existsSync, readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { checkInitialCluster, newCluster, parseInitialCluster } from "../membership/bootstrap.ts";
@@ -10,7 +9,7 @@ import { openSnapshot } from "./file.ts";
 import { loadBackend } from "./load.ts";
 
 export interface RestoreOptions {
-  /** Must not be there, or be empty. */
+  /** Must be absent or empty. */
   dataDir: string;
   /** The member's name, one of `initialCluster`. */
   name: string;
@@ -20,7 +19,7 @@ export interface RestoreOptions {
   initialAdvertisePeerUrls: readonly string[];
   /** For a backend that was copied from a data directory, which has no hash. */
   skipHashCheck: boolean;
-  /** By how much the revision is raised above the snapshot's, so that it is above all that clients saw later; default 0. */
+  /** Added to the snapshot's revision, so that it exceeds any that clients have seen. Default 0. */
   bumpRevision?: number;
 }
 

@@ -1,4 +1,4 @@
-// What a state machine holds survives the way through an etcd's backend file.
+// Exports a state machine to an etcd backend file, and loads it again.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { collectVersions } from "../backend/collect.ts";
@@ -40,7 +40,7 @@ const command: fc.Arbitrary<Command> = fc.oneof(
         maxLength: 3,
         selector: (op) => Buffer.from(op.key).toString(),
       })
-      // A range that deletes what the same transaction puts is refused before it comes this far.
+      // Validation rejects a transaction that puts and deletes the same key.
       .map(
         (ops): Command => ({
           type: "txn",
@@ -90,14 +90,14 @@ function reader(content: Content): BoltReader {
   return new BoltReader({ name: "db", size: file.length, read: (at, length) => file.subarray(at, at + length) });
 }
 
-/** All that a client can see, at every revision that is left. */
-function seen(state: StateMachine) {
+/** Returns everything that a client can see, at every remaining revision. */
+function visibleState(state: StateMachine) {
   const { mvcc, lessor } = state;
   const all = { key: Uint8Array.of(0), end: Uint8Array.of(0) };
   const from = Math.max(1, mvcc.compactRevision);
   const events: string[] = [];
   mvcc.events(from, mvcc.revision, { start: "", end: undefined }, ({ type, kv }: Event) => {
-    // What held at the compacted revision is told from the pairs below.
+    // The compacted revision is covered by the pairs below.
     if (kv.modRevision > mvcc.compactRevision) events.push(`${type} ${Buffer.from(kv.key)} ${kv.modRevision}.${kv.sub}`);
   });
   return {
@@ -112,20 +112,20 @@ function seen(state: StateMachine) {
   };
 }
 
-test("keys, revisions, history and leases come back, whatever was done before", () => {
+test("keys, revisions, history and leases survive any history", () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const state = new StateMachine();
       run(state, commands);
       const back = new StateMachine();
       loadBackend(reader(contentOf(state)), back, 0);
-      expect(seen(back)).toEqual(seen(state));
+      expect(visibleState(back)).toEqual(visibleState(state));
     }),
     { numRuns: 150 },
   );
 }, 30_000);
 
-test("a backup is of one revision, whatever is written and compacted while it is gathered", () => {
+test("a backup is consistent despite concurrent writes and compactions", () => {
   const state = new StateMachine();
   const write = (n: number): Command => ({
     type: "txn",
@@ -167,7 +167,7 @@ test("revisions that a restore had bumped leave a gap, which is taken as compact
   expect([back.mvcc.revision, back.mvcc.compactRevision, back.mvcc.keys.live]).toEqual([1_000_006, 1_000_005, 6]);
 }, 30_000);
 
-test("a pair's bytes are those of etcd", () => {
+test("a pair is encoded as in etcd", () => {
   const state = new StateMachine();
   state.lessor.grant(0x7fff_ffff_ffff_fff0n, 60, 0);
   run(state, [

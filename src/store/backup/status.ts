@@ -1,4 +1,4 @@
-// What `etcdutl snapshot status` tells of a file.
+// Implements `etcdutl snapshot status`.
 
 import { decodeKeyValue, decodeRevision } from "../backend/record.ts";
 import type { BoltReader } from "../bolt/reader.ts";

@@ -50,7 +50,7 @@ const pairs = fc.uniqueArray(fc.tuple(fc.uint8Array({ minLength: 1, maxLength: 6
   selector: ([k]) => Buffer.from(k).toString("hex"),
 });
 
-test("what is written is read back, whatever the pairs", () => {
+test("any pairs round-trip", () => {
   fc.assert(
     fc.property(fc.array(pairs, { maxLength: 5 }), (buckets) => {
       const given = Object.fromEntries(buckets.map((p, i): [string, Pair[]] => [`bucket${i}`, p]));
@@ -64,7 +64,7 @@ test("what is written is read back, whatever the pairs", () => {
   );
 });
 
-test("a tree grows levels, and every size that was laid out is the size that is written", () => {
+test("trees of several levels have the precomputed size", () => {
   const many = Array.from({ length: 40_000 }, (_, i): Pair => [bytes(`key${String(i).padStart(8, "0")}`), bytes(`value ${i}`)]);
   const file = laidOut([{ name: "key", pairs: new ArrayPairs(many) }]);
   const written = whole(file);
@@ -74,7 +74,7 @@ test("a tree grows levels, and every size that was laid out is the size that is 
   expect(Buffer.from(found[31_337]!.value).toString()).toBe("value 31337");
 });
 
-test("a damaged file is refused with its name and offset, or read; nothing else happens", () => {
+test("a damaged file is either read, or rejected with its name and offset", () => {
   const many = Array.from({ length: 400 }, (_, i): Pair => [bytes(`key${String(i).padStart(8, "0")}`), new Uint8Array(100)]);
   const file = write({ key: many, meta: [] });
   expect(() => read(file.subarray(0, file.length - PAGE_SIZE))).toThrow(
@@ -105,7 +105,7 @@ test("a damaged file is refused with its name and offset, or read; nothing else 
   expect(() => read(damaged)).toThrow(`file: corrupt at offset ${3 * PAGE_SIZE}: a page of kind 0x42`);
 });
 
-test("a tree that leads to the same pages again and again is refused at once", () => {
+test("a tree that references pages repeatedly is rejected quickly", () => {
   const [first, last] = [2, 40];
   const file = new Uint8Array((last + 1) * PAGE_SIZE);
   const view = new DataView(file.buffer);

@@ -15,8 +15,8 @@ export const PAGE_HEADER = 16;
 export const BRANCH_ELEMENT = 16;
 export const LEAF_ELEMENT = 16;
 export const BUCKET_HEADER = 16;
-/** Most elements of a page: the header counts them in 16 bits. */
-export const MOST_ELEMENTS = 0xffff;
+/** The page header has a 16-bit count. */
+export const MAX_ELEMENTS = 0xffff;
 export const BUCKET_FLAG = 1;
 
 export const Page = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 } as const;
@@ -57,7 +57,7 @@ export function putPageHeader(view: DataView, at: number, id: number, flags: num
   view.setUint32(at + 12, overflow, true);
 }
 
-/** Writes the page that says where all others are. */
+/** Writes a meta page. */
 export function putMeta(view: DataView, at: number, id: number, meta: Meta): void {
   putPageHeader(view, at, id, Page.meta, 0, 0);
   const m = at + PAGE_HEADER;
@@ -73,7 +73,7 @@ export function putMeta(view: DataView, at: number, id: number, meta: Meta): voi
   view.setBigUint64(m + META_BYTES, fnv1a64(new Uint8Array(view.buffer, view.byteOffset + m, META_BYTES)), true);
 }
 
-/** The meta in the first bytes of its page, or why there is none. */
+/** Decodes a meta page, or returns an error message. */
 export function decodeMeta(bytes: Uint8Array): Meta | string {
   if (bytes.length < PAGE_HEADER + META_BYTES + 8) return "the file ends early";
   const view = new DataView(bytes.buffer, bytes.byteOffset + PAGE_HEADER, META_BYTES + 8);

@@ -14,13 +14,12 @@ import {
   Page,
 } from "./format.ts";
 
-/** Where the bytes come from. */
 export interface PageSource {
-  /** What errors call it. */
+  /** Used in error messages. */
   readonly name: string;
   /** Bytes. */
   readonly size: number;
-  /** So many bytes from there; fewer only at the end. The result stays as it is. */
+  /** Returns fewer bytes only at the end of the file. The result must not be reused. */
   read(at: number, length: number): Uint8Array;
 }
 
@@ -30,9 +29,9 @@ export interface BoltPair {
   value: Uint8Array;
 }
 
-/** No tree of pages of 512 bytes or more is higher than this. */
-const HIGHEST = 64;
-/** Page sizes that a first meta page which can't be read is sought behind. */
+/** No valid tree is deeper. */
+const MAX_DEPTH = 64;
+/** The page sizes to try if the first meta page is unreadable. */
 const pageSizes = [4096, 8192, 16384, 32768, 65536];
 
 interface Node {
@@ -81,8 +80,8 @@ export class BoltReader {
     }
   }
 
-  /** @param left pages that the tree may still have: each is in one place of it */
-  *#walk(node: Node, depth: number, left = { pages: this.meta.pages }): Generator<BoltPair & { flags: number; at: number }> {
+  /** @param remaining a budget of pages, which ends the walk of a corrupt tree that references pages repeatedly */
+  *#walk(node: Node, depth: number, remaining = { pages: this.meta.pages }): Generator<BoltPair & { flags: number; at: number }> {
     const { bytes, at } = node;
     if (bytes.length < PAGE_HEADER) throw this.#corrupt(at, "a page is cut short");
     const view = viewOf(bytes);
@@ -102,10 +101,10 @@ export class BoltReader {
         yield { key, value: slice(keyAt + keySize, view.getUint32(e + 12, true), e), flags: view.getUint32(e, true), at: at + e };
       }
     } else if (kind === Page.branch) {
-      if (depth === HIGHEST) throw this.#corrupt(at, "the tree is too deep");
+      if (depth === MAX_DEPTH) throw this.#corrupt(at, "the tree is too deep");
       for (let i = 0; i < count; i++) {
-        if (left.pages-- === 0) throw this.#corrupt(at, "a tree with a page in several places");
-        yield* this.#walk(this.#page(getNumber(view, PAGE_HEADER + i * BRANCH_ELEMENT + 8)), depth + 1, left);
+        if (remaining.pages-- === 0) throw this.#corrupt(at, "a tree with a page in several places");
+        yield* this.#walk(this.#page(getNumber(view, PAGE_HEADER + i * BRANCH_ELEMENT + 8)), depth + 1, remaining);
       }
     } else throw this.#corrupt(at, `a page of kind 0x${kind.toString(16)} where a branch or leaf should be`);
   }

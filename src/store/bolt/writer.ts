@@ -1,12 +1,11 @@
-// Writes a bbolt file from its first byte to its last. The meta pages come
-// first and tell where the root is, so the pages are laid out by the sizes of
-// the pairs before any is written; only that layout is held in memory.
+// Writes a bbolt file sequentially. The meta pages come first and point to the root, so the page layout is computed in
+// advance from the pairs' sizes. Only that layout is kept in memory.
 import {
   BRANCH_ELEMENT,
   BUCKET_FLAG,
   BUCKET_HEADER,
   LEAF_ELEMENT,
-  MOST_ELEMENTS,
+  MAX_ELEMENTS,
   PAGE_HEADER,
   PAGE_SIZE,
   Page,
@@ -15,7 +14,7 @@ import {
   putPageHeader,
 } from "./format.ts";
 
-/** The pairs of a bucket in order of their keys, none empty or twice. Asked for more than once; must not change. */
+/** A bucket's pairs, sorted by unique, non-empty keys. They are read more than once, and must not change. */
 export interface Pairs {
   readonly count: number;
   keySize(i: number): number;
@@ -29,7 +28,6 @@ export interface BucketSource {
   readonly pairs: Pairs;
 }
 
-/** Pairs that are there as bytes. */
 export class ArrayPairs implements Pairs {
   readonly #pairs: readonly (readonly [key: Uint8Array, value: Uint8Array])[];
   constructor(pairs: Iterable<readonly [key: Uint8Array, value: Uint8Array]>) {
@@ -52,7 +50,7 @@ export class ArrayPairs implements Pairs {
   }
 }
 
-/** The nodes of one height of a tree. */
+/** The nodes at one level of a tree. */
 interface Level {
   /** First element of each node: a pair in a leaf, a node of the level below in a branch. Ends with the number of elements. */
   readonly starts: number[];
@@ -72,18 +70,17 @@ interface Tree {
 /** Pages of the file before its first bucket: two meta pages and an empty freelist. */
 const FREELIST = 2;
 const FIRST = 3;
-/** Elements laid out, or written, before other work has its turn. */
-const SLICE = 4096;
+const ELEMENTS_PER_YIELD = 4096;
 const CHUNK = 64 * 1024;
 
 export interface BoltFile {
   /** Bytes of the whole file: a multiple of 4096. */
   readonly size: number;
-  /** The file in pieces of 64 KiB, or of one page with what overflows it where that is more. Each is overwritten by the next. */
+  /** Yields the file in chunks of 64 KiB, or more for a page with overflow. Each chunk is overwritten by the next. */
   chunks(): Generator<Uint8Array>;
 }
 
-/** Lays a file out. Yields between slices of the work; returns what writes it. */
+/** Computes a file's layout. It yields regularly. */
 export function* boltFile(buckets: readonly BucketSource[]): Generator<void, BoltFile> {
   const trees: Tree[] = [];
   let next = FIRST;
@@ -108,7 +105,7 @@ function bucketHeader(root: number): Uint8Array {
   return bytes;
 }
 
-/** Fills pages with as many elements as fit, one larger than a page alone. `pages` of the last level ends with the page after it. */
+/** Packs elements into pages. An oversized element gets its own node. The last level's `pages` ends with the next free page. */
 function* layOut(pairs: Pairs, flags: number, firstPage: number): Generator<void, Tree> {
   const levels: Level[] = [];
   let page = firstPage;
@@ -122,13 +119,13 @@ function* layOut(pairs: Pairs, flags: number, firstPage: number): Generator<void
     for (let i = 0; i < count; i++) {
       const size = elementSize(i);
       const begun = i - starts.at(-1)!;
-      if (begun > 0 && (used + size > PAGE_SIZE || begun === MOST_ELEMENTS)) {
+      if (begun > 0 && (used + size > PAGE_SIZE || begun === MAX_ELEMENTS)) {
         starts.push(i);
         sizes.push(used);
         used = PAGE_HEADER;
       }
       used += size;
-      if (i % SLICE === SLICE - 1) yield;
+      if (i % ELEMENTS_PER_YIELD === ELEMENTS_PER_YIELD - 1) yield;
     }
     sizes.push(used);
     // A branch has two children at least.
@@ -156,7 +153,7 @@ function* chunksOf(trees: readonly Tree[], root: number, pages: number): Generat
   let chunk = shared;
   const view = new DataView(chunk.buffer);
   for (const id of [0, 1]) {
-    // The first meta page holds; a writer that goes on overwrites the other.
+    // The first meta page is the current one, so bbolt's next write goes to the second.
     putMeta(view, id * PAGE_SIZE, id, { pageSize: PAGE_SIZE, root, freelist: FREELIST, pages, transaction: BigInt(2 - id) });
   }
   putPageHeader(view, FREELIST * PAGE_SIZE, FREELIST, Page.freelist, 0, 0);

@@ -1,30 +1,29 @@
-// How long a member waits for the others, and what it says when that was too
-// long (etcd's server/etcdserver/v3_server.go and server/config).
+// Waits for Raft events, with the timeouts and errors of etcd's server/etcdserver/v3_server.go.
 import { Refused } from "../mvcc/errors.ts";
 import type { Entry, Position } from "../raft/entry.ts";
 import type { Status } from "../raft/types.ts";
 
-interface Waiting {
+interface Waiter {
   readonly since: number;
   resolve(): void;
   reject(error: Error): void;
 }
 
-/** Milliseconds for a request besides two elections: a slow disk, a large entry. */
-const REQUEST = 5000;
+/** In milliseconds. It allows for slow disks and large entries. Two election timeouts are added to it. */
+const BASE_REQUEST_TIMEOUT = 5000;
 
 export class Deadlines {
   readonly #election: number;
   readonly #network: { connectedSince(id: bigint): number | undefined };
   #leader = 0n;
-  #leads = false;
-  /** When the leader of now was heard of, and its predecessor's last sign of life could have been. */
+  #isLeader = false;
+  /** When the current leader became known. */
   #electedAt = Number.NEGATIVE_INFINITY;
-  #positions: (Waiting & { at: Position })[] = [];
-  #progress: Waiting[] = [];
-  #transfers: (Waiting & { target: bigint })[] = [];
-  #past: (Waiting & { index: number })[] = [];
-  #leaderless: Waiting[] = [];
+  #positions: (Waiter & { at: Position })[] = [];
+  #progress: Waiter[] = [];
+  #transfers: (Waiter & { target: bigint })[] = [];
+  #indexes: (Waiter & { index: number })[] = [];
+  #leaderless: Waiter[] = [];
 
   /** @param election milliseconds */
   constructor(election: number, network: { connectedSince(id: bigint): number | undefined }) {
@@ -33,35 +32,35 @@ export class Deadlines {
   }
 
   /** Milliseconds that a request may take. */
-  get oldest(): number {
-    return REQUEST + 2 * this.#election;
+  get requestTimeout(): number {
+    return BASE_REQUEST_TIMEOUT + 2 * this.#election;
   }
 
-  /** Why a request since then had no answer in time. */
-  why(since: number): Refused {
+  /** Returns the error for a timed-out request that started at `since`. */
+  timeoutError(since: number): Refused {
     if (since > this.#electedAt - 2 * this.#election && since < this.#electedAt) return new Refused("timeout-leader-failure");
-    const connected = this.#leads || this.#leader === 0n ? undefined : this.#network.connectedSince(this.#leader);
-    const lost = !this.#leads && this.#leader !== 0n && (connected === undefined || connected > since);
+    const connected = this.#isLeader || this.#leader === 0n ? undefined : this.#network.connectedSince(this.#leader);
+    const lost = !this.#isLeader && this.#leader !== 0n && (connected === undefined || connected > since);
     return new Refused(lost ? "timeout-connection-lost" : "timeout");
   }
 
   /** Resolves once the entry at this position is applied; rejects when another took its place. */
-  reached(at: Position, since: number): Promise<void> {
+  waitForEntry(at: Position, since: number): Promise<void> {
     return new Promise((resolve, reject) => this.#positions.push({ at, since, resolve, reject }));
   }
 
   /** Resolves with the next entry that is applied. */
-  progress(since: number): Promise<void> {
+  waitForNextEntry(since: number): Promise<void> {
     return new Promise((resolve, reject) => this.#progress.push({ since, resolve, reject }));
   }
 
-  /** Resolves when this member is the leader. */
-  led(target: bigint): Promise<void> {
+  /** Resolves when `target` is the leader. */
+  waitForTransfer(target: bigint): Promise<void> {
     return new Promise((resolve, reject) => this.#transfers.push({ target, since: performance.now(), resolve, reject }));
   }
 
-  /** The member that was to lead can't. */
-  gone(id: bigint): void {
+  /** Fails a leadership transfer to this member. */
+  abortTransfer(id: bigint): void {
     this.#transfers = this.#transfers.filter((w) => {
       if (w.target === id) w.reject(new Refused("bad-transferee"));
       return w.target !== id;
@@ -69,18 +68,18 @@ export class Deadlines {
   }
 
   /** Resolves once an entry of this index is applied. */
-  past(index: number): Promise<void> {
-    return new Promise((resolve, reject) => this.#past.push({ index, since: performance.now(), resolve, reject }));
+  waitForIndex(index: number): Promise<void> {
+    return new Promise((resolve, reject) => this.#indexes.push({ index, since: performance.now(), resolve, reject }));
   }
 
   /** Resolves when a leader is known. */
-  known(): Promise<void> {
+  waitForLeader(): Promise<void> {
     return new Promise((resolve, reject) => this.#leaderless.push({ since: performance.now(), resolve, reject }));
   }
 
   applied(entry: Entry): void {
     if (this.#progress.length > 0) for (const w of this.#progress.splice(0)) w.resolve();
-    if (this.#past.length > 0) this.#pass(entry.index);
+    if (this.#indexes.length > 0) this.#resolveUpTo(entry.index);
     if (this.#positions.length === 0) return;
     this.#positions = this.#positions.filter((w) => {
       if (w.at.index !== entry.index) return true;
@@ -90,9 +89,9 @@ export class Deadlines {
     });
   }
 
-  /** A snapshot took the place of the entries up to here: nobody knows what they were. */
+  /** A snapshot replaced the entries up to `index`, so their outcome is unknown. */
   skipped(index: number): void {
-    this.#pass(index);
+    this.#resolveUpTo(index);
     this.#positions = this.#positions.filter((w) => {
       if (w.at.index > index) return true;
       w.reject(new Refused("timeout-leader-failure"));
@@ -100,7 +99,7 @@ export class Deadlines {
     });
   }
 
-  /** The entries from here on are not in the log, and none is on its way there. */
+  /** The entries starting at `from` were removed from the log. */
   retracted(from: number, error: Refused): void {
     this.#positions = this.#positions.filter((w) => {
       if (w.at.index < from) return true;
@@ -111,7 +110,7 @@ export class Deadlines {
   }
 
   status({ leader, role }: Status): void {
-    this.#leads = role === "leader";
+    this.#isLeader = role === "leader";
     if (leader === this.#leader) return;
     this.#leader = leader;
     if (leader === 0n) return;
@@ -125,26 +124,26 @@ export class Deadlines {
   }
 
   expire(now: number): void {
-    const live = <W extends Waiting>(waiting: W[], most: number, why: (w: W) => Refused): W[] =>
+    const live = <W extends Waiter>(waiting: W[], timeout: number, why: (w: W) => Refused): W[] =>
       waiting.filter((w) => {
-        if (w.since > now - most) return true;
+        if (w.since > now - timeout) return true;
         w.reject(why(w));
         return false;
       });
-    this.#positions = live(this.#positions, this.oldest, (w) => this.why(w.since));
-    this.#progress = live(this.#progress, this.oldest, (w) => this.why(w.since));
-    this.#past = live(this.#past, this.oldest, (w) => this.why(w.since));
-    this.#leaderless = live(this.#leaderless, this.oldest, () => new Refused("no-leader"));
+    this.#positions = live(this.#positions, this.requestTimeout, (w) => this.timeoutError(w.since));
+    this.#progress = live(this.#progress, this.requestTimeout, (w) => this.timeoutError(w.since));
+    this.#indexes = live(this.#indexes, this.requestTimeout, (w) => this.timeoutError(w.since));
+    this.#leaderless = live(this.#leaderless, this.requestTimeout, () => new Refused("no-leader"));
     this.#transfers = live(this.#transfers, 2 * this.#election, () => new Refused("transfer-timeout"));
   }
 
   rejectAll(error: Refused): void {
-    const lists: Waiting[][] = [this.#positions, this.#progress, this.#transfers, this.#past, this.#leaderless];
+    const lists: Waiter[][] = [this.#positions, this.#progress, this.#transfers, this.#indexes, this.#leaderless];
     for (const list of lists) for (const w of list.splice(0)) w.reject(error);
   }
 
-  #pass(index: number): void {
-    this.#past = this.#past.filter((w) => {
+  #resolveUpTo(index: number): void {
+    this.#indexes = this.#indexes.filter((w) => {
       if (w.index > index) return true;
       w.resolve();
       return false;

@@ -1,12 +1,11 @@
-// The order in which writes reach the disk. While an fdatasync is under way,
-// what comes waits and shares the next one; nobody waits for it here.
+// Queues Raft's writes to the WAL. Writes that arrive during an fdatasync share the next one (group commit).
 import { writeOut } from "../../rpc/server.ts";
 import type { Entry, SnapshotMeta } from "../raft/entry.ts";
 import type { HardState } from "../raft/types.ts";
 import { type Wal, WalError } from "../wal/wal.ts";
 
 export interface Write {
-  /** As Raft numbers them. */
+  /** The sequence number from Raft's Ready. */
   readonly number: number;
   readonly snapshot: SnapshotMeta | undefined;
   readonly hardState: HardState | undefined;
@@ -16,14 +15,14 @@ export interface Write {
 export interface DiskEvents {
   /** All writes up to this one are on the disk. */
   durable(write: number): void;
-  /** Puts a received snapshot in place; on the disk when it resolves. */
+  /** Installs a received snapshot, and resolves once it is durable. */
   install(meta: SnapshotMeta): Promise<void>;
   /** A write was refused. The disk is not used again before retry() or discard(). */
   failed(error: WalError, writes: readonly Write[]): void;
 }
 
 export class Disk {
-  /** Whether messages go out before a write begins, which may hold the event loop up: followers then write at the same time. */
+  /** Whether to flush messages before a write blocks the event loop, so that followers write in parallel. */
   afterMessages = false;
   readonly #wal: Wal;
   readonly #events: DiskEvents;
@@ -31,15 +30,15 @@ export class Disk {
   #running: Promise<void> | undefined;
   #writing = false;
   #failed = false;
-  /** Of writes that were given up: goes along with the next. */
-  #owed: HardState | undefined;
+  /** The hard state of discarded writes. It is added to the next write. */
+  #unsavedHardState: HardState | undefined;
 
   constructor(wal: Wal, events: DiskEvents) {
     this.#wal = wal;
     this.#events = events;
   }
 
-  /** Whether an fdatasync is under way, or cannot be. */
+  /** Whether a write is in progress or has failed. */
   get busy(): boolean {
     return this.#writing || this.#failed;
   }
@@ -53,15 +52,15 @@ export class Disk {
     this.#start();
   }
 
-  /** Tries again what was refused. */
+  /** Retries the failed writes. */
   retry(): void {
     this.#failed = false;
     this.#start();
   }
 
-  /** Gives up the entries that were refused, and all after them. */
+  /** Drops the failed entries, and all queued after them. */
   discard(): void {
-    this.#owed = this.#take(this.#queue);
+    this.#unsavedHardState = this.#takeHardState(this.#queue);
     this.#queue = [];
     this.#failed = false;
   }
@@ -84,13 +83,13 @@ export class Disk {
     while (this.#queue.length > 0 && !this.#failed) {
       if (this.afterMessages) {
         writeOut();
-        // What else comes in this turn joins.
+        // Batch the other writes of this event loop turn.
         await new Promise((resolve) => setImmediate(resolve));
       }
       const writes = this.#queue[0]!.snapshot ? [this.#queue[0]!] : this.#untilSnapshot();
       this.#writing = true;
       try {
-        await this.#carryOut(writes);
+        await this.#persist(writes);
         this.#writing = false;
       } catch (error) {
         this.#writing = false;
@@ -108,22 +107,22 @@ export class Disk {
     return at < 0 ? [...this.#queue] : this.#queue.slice(0, at);
   }
 
-  async #carryOut(writes: readonly Write[]): Promise<void> {
+  async #persist(writes: readonly Write[]): Promise<void> {
     const { snapshot } = writes[0]!;
     if (snapshot) {
       await this.#events.install(snapshot);
-      this.#wal.restart(snapshot.index, this.#take(writes) ?? this.#wal.hardState);
+      this.#wal.restart(snapshot.index, this.#takeHardState(writes) ?? this.#wal.hardState);
       if (writes[0]!.entries.length > 0) await this.#wal.append(writes[0]!.entries);
       return;
     }
     const entries = writes.length === 1 ? writes[0]!.entries : writes.flatMap((w) => w.entries);
-    const hardState = this.#take(writes);
+    const hardState = this.#takeHardState(writes);
     if (entries.length > 0 || hardState) await this.#wal.append(entries, hardState);
   }
 
-  #take(writes: readonly Write[]): HardState | undefined {
-    const state = writes.findLast((w) => w.hardState)?.hardState ?? this.#owed;
-    this.#owed = undefined;
+  #takeHardState(writes: readonly Write[]): HardState | undefined {
+    const state = writes.findLast((w) => w.hardState)?.hardState ?? this.#unsavedHardState;
+    this.#unsavedHardState = undefined;
     return state;
   }
 }

@@ -1,4 +1,4 @@
-// The shell around a real core, with the other members played by the test.
+// Tests the driver with a real Raft core. The test plays the other members.
 import { expect, test } from "bun:test";
 import type { Host } from "../model/consensus.ts";
 import { bootstrap } from "../raft/configuration.ts";
@@ -13,10 +13,10 @@ const heartbeat: Message = { type: "heartbeat", ...leader, commit: 1, round: 0, 
 /** A follower of member 1, and what it sends. */
 function follower(host: Partial<Host> = {}) {
   const sent: Message[] = [];
-  let told = () => {};
+  let notify = () => {};
   const send = (message: Message) => {
     sent.push(message);
-    told();
+    notify();
   };
   const { raft, consensus } = core(2n, bootstrap([1n, 2n, 3n]), {
     host: { apply: () => "applied", ...host },
@@ -31,7 +31,7 @@ function follower(host: Partial<Host> = {}) {
       const at = sent.findIndex((m) => m.type === type);
       if (at >= 0) return sent.splice(at, 1)[0] as Message & { type: T };
       await new Promise<void>((resolve) => {
-        told = resolve;
+        notify = resolve;
       });
     }
   };
@@ -41,7 +41,7 @@ function follower(host: Partial<Host> = {}) {
 const entriesOf = (proposals: readonly Propose[]): Entry[] =>
   proposals.flatMap((p) => p.datas).map((data, i) => ({ index: 2 + i, term: 2, type: EntryType.normal, data }));
 
-test("what the leader refuses is proposed again, and answered when it is applied", async () => {
+test("a proposal that the leader rejects is retried, and resolves when it is applied", async () => {
   const { consensus, proposal } = follower();
   const answer = consensus.propose(command, sealed());
   const first = await proposal();
@@ -49,7 +49,7 @@ test("what the leader refuses is proposed again, and answered when it is applied
   const second = await proposal();
   expect(second.context).not.toBe(first.context);
   expect(second.datas).toEqual(first.datas);
-  // Said twice, it is no other proposal's.
+  // A duplicate rejection must not affect another proposal.
   consensus.step([{ type: "proposeRefused", ...leader, term: 0, context: first.context, refusal: "too-much-uncommitted" }]);
   const entries = entriesOf([second]);
   consensus.step([{ type: "append", ...leader, prevIndex: 1, prevTerm: 1, commit: 2, entries }]);
@@ -58,7 +58,7 @@ test("what the leader refuses is proposed again, and answered when it is applied
   await consensus.stop();
 });
 
-test("only the proposals of the refused message go again", async () => {
+test("only the proposals of the rejected message are retried", async () => {
   const applied: number[] = [];
   const { consensus, proposal } = follower({ apply: (entry) => applied.push(entry.index) });
   const one = consensus.propose(command, sealed());
@@ -75,7 +75,7 @@ test("only the proposals of the refused message go again", async () => {
   await consensus.stop();
 });
 
-test("what was refused and waits is told when the member stops", async () => {
+test("a proposal that awaits a retry fails when the member stops", async () => {
   const { consensus, proposal } = follower();
   const answer = consensus.propose(command, sealed()).catch((error: Error) => error.message);
   const { context } = await proposal();
@@ -84,14 +84,14 @@ test("what was refused and waits is told when the member stops", async () => {
   expect((await answer) as unknown).toBe("etcdserver: server stopped");
 });
 
-test("a member that does not lead proposes no change of members", async () => {
+test("a follower does not propose conf changes", async () => {
   const { consensus } = follower();
   const change = { changes: [{ type: "addLearner", id: 4n }], transition: "auto", context: new Uint8Array(0) } as const;
   await expect(consensus.change(() => change)).rejects.toThrow("etcdserver: not leader");
   await consensus.stop();
 });
 
-test("a read that waits for an index is answered by a snapshot that brings the state there", async () => {
+test("a snapshot resolves a read that waits for its index", async () => {
   const { raft, consensus, next } = follower();
   const read = consensus.readBarrier();
   const { context } = await next("readIndex");

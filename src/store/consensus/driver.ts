@@ -1,16 +1,15 @@
-// The shell around Raft: feeds it proposals, reads, messages and the clock, and
-// carries out what it says, the disk beside the network.
+// Drives the Raft core, like etcd's raftNode. It feeds in proposals, reads, messages and ticks, and processes each Ready.
 import { writeOut } from "../../rpc/server.ts";
 import { decodeCommand } from "../model/codec.ts";
-import type { AnswerOf, Command } from "../model/command.ts";
-import type { Consensus, Host, Network, Settle, Timing } from "../model/consensus.ts";
+import type { Command, ResultOf } from "../model/command.ts";
+import type { Consensus, Host, Network, ProposalCallbacks, Timing } from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { decodeConfChange, membersOf } from "../raft/configuration.ts";
 import { type Configuration, type Entry, EntryType, type Position, type SnapshotMeta } from "../raft/entry.ts";
 import type { Message, Propose } from "../raft/messages.ts";
 import type { ConfChange, FollowerStatus, RaftCore, Ready, Status } from "../raft/types.ts";
 import type { Wal, WalError } from "../wal/wal.ts";
-import { Changes } from "./changes.ts";
+import { ConfChanges } from "./conf-changes.ts";
 import { Deadlines } from "./deadlines.ts";
 import { Disk, type Write } from "./disk.ts";
 import { commandAt } from "./envelope.ts";
@@ -19,9 +18,9 @@ import { Proposals } from "./proposals.ts";
 import { Reads } from "./reads.ts";
 import { Ticker } from "./ticker.ts";
 
-/** After so long, a read that got no answer asks the leader again. */
+/** Milliseconds after which an unanswered ReadIndex is retried. */
 const READ_RETRY = 500;
-/** How long a full disk is left alone before what was refused is tried again. */
+/** Milliseconds after which a write to a full disk is retried. */
 const DISK_RETRY = 1000;
 
 export class RaftConsensus implements Consensus {
@@ -34,24 +33,23 @@ export class RaftConsensus implements Consensus {
   readonly #reads = new Reads();
   readonly #deadlines: Deadlines;
   readonly #leadership: LeadershipTransfer;
-  readonly #changes: Changes;
+  readonly #changes: ConfChanges;
   #applied: number;
-  /** It leads, and nobody else takes part: what its disk holds is committed, and nobody can have another leader. */
-  #alone = false;
-  /** Where the log ended when this member became the leader: of what it had, some may be acknowledged, and not applied here. */
-  #inherited = 0;
-  /** It is no member of the configuration. */
-  #out = false;
+  /** Whether this is the leader and the only member. Everything durable is then committed. */
+  #isSingleMember = false;
+  /** The last index when this member became the leader. Entries up to it may be acknowledged but not yet applied. */
+  #lastIndexAtElection = 0;
+  #isRemoved = false;
   readonly #ticker: Ticker;
   #retrying: ReturnType<typeof setTimeout> | undefined;
   /** Proposals wait, because the leader can't be reached. */
-  #held = false;
+  #proposalsPaused = false;
   #scheduled = false;
   #pumping = false;
   #again = false;
   #stopped = false;
-  /** What this member had acknowledged is not there any more. */
-  #lost = false;
+  /** Whether the log lacks entries that this member acknowledged. */
+  #hasLostEntries = false;
   #slowReads = 0;
   /** Times that a leader's heartbeats left late, for metrics. */
   lateHeartbeats = 0;
@@ -65,7 +63,7 @@ export class RaftConsensus implements Consensus {
     this.#deadlines = new Deadlines(timing.electionMillis, network);
     this.#ticker = new Ticker(timing.tickMillis, (now, late) => this.#tick(now, late));
     this.#leadership = new LeadershipTransfer(raft, network, this.#deadlines, () => this.#pump());
-    this.#changes = new Changes(raft, this.#deadlines, {
+    this.#changes = new ConfChanges(raft, this.#deadlines, {
       applied: () => this.#applied,
       stopped: () => this.#stopped,
       pump: () => this.#pump(),
@@ -100,9 +98,9 @@ export class RaftConsensus implements Consensus {
     return this.#raft.status.role === "leader";
   }
 
-  /** Whether it leads, and nobody else takes part. */
-  get alone(): boolean {
-    return this.#alone;
+  /** Whether this is the leader and the only member. */
+  get isSingleMember(): boolean {
+    return this.#isSingleMember;
   }
 
   get committedIndex(): number {
@@ -117,7 +115,7 @@ export class RaftConsensus implements Consensus {
     return this.#proposals.failures;
   }
 
-  /** Linearizable reads, for metrics: how often one had to ask again, and how many got no answer in time. */
+  /** For metrics: the numbers of retried and of timed-out linearizable reads. */
   get slowReads(): number {
     return this.#slowReads;
   }
@@ -130,14 +128,14 @@ export class RaftConsensus implements Consensus {
     return this.#raft.followers;
   }
 
-  propose<C extends Command>(command: C, data: Uint8Array): Promise<AnswerOf<C>> {
+  propose<C extends Command>(command: C, data: Uint8Array): Promise<ResultOf<C>> {
     return new Promise((resolve, reject) => this.submit(command, data, { resolve, reject }));
   }
 
-  submit<C extends Command>(command: C, data: Uint8Array, settle: Settle<AnswerOf<C>>): void {
+  submit<C extends Command>(command: C, data: Uint8Array, settle: ProposalCallbacks<ResultOf<C>>): void {
     if (this.#stopped) return settle.reject(new Refused("unavailable"));
     if (this.#proposals.isFull) return settle.reject(new Refused("too-many-requests"));
-    this.#proposals.add(command, data, performance.now(), settle as Settle<unknown>);
+    this.#proposals.add(command, data, performance.now(), settle as ProposalCallbacks<unknown>);
     this.#wake();
   }
 
@@ -146,7 +144,7 @@ export class RaftConsensus implements Consensus {
   }
 
   readBarrier(): Promise<void> | undefined {
-    if (this.#alone && this.#applied >= Math.max(this.#inherited, this.#raft.commit) && !this.#stopped) return undefined;
+    if (this.#isSingleMember && this.#applied >= Math.max(this.#lastIndexAtElection, this.#raft.commit) && !this.#stopped) return undefined;
     if (this.#stopped) return Promise.reject(new Refused("unavailable"));
     const done = this.#reads.add(performance.now());
     this.#wake();
@@ -158,29 +156,27 @@ export class RaftConsensus implements Consensus {
   }
 
   appliedIndex(index: number): Promise<void> {
-    return index <= this.#applied ? Promise.resolve() : this.#deadlines.past(index);
+    return index <= this.#applied ? Promise.resolve() : this.#deadlines.waitForIndex(index);
   }
 
   leaderKnown(): Promise<void> {
-    return this.leader === 0n ? this.#deadlines.known() : Promise.resolve();
+    return this.leader === 0n ? this.#deadlines.waitForLeader() : Promise.resolve();
   }
 
   handOver(): Promise<void> {
     return this.#leadership.handOver();
   }
 
-  /** Another member can't be handed over to. */
-  goneAt(id: bigint): void {
-    this.#deadlines.gone(id);
+  abortTransferTo(id: bigint): void {
+    this.#deadlines.abortTransfer(id);
   }
 
-  /** Takes a message of another member. */
   step(messages: readonly Message[]): void {
-    if (this.#stopped || this.#lost) return;
+    if (this.#stopped || this.#hasLostEntries) return;
     for (const message of messages) {
-      // A leader tells no more than was acknowledged from here.
+      // A heartbeat's commit index never exceeds what this member acknowledged.
       if (message.type === "heartbeat" && message.commit > this.#raft.lastIndex) {
-        this.#lost = true;
+        this.#hasLostEntries = true;
         return this.#host.lost(message.commit, this.#raft.lastIndex);
       }
       this.#raft.step(message);
@@ -188,17 +184,17 @@ export class RaftConsensus implements Consensus {
     this.#pump();
   }
 
-  /** What was proposed to a leader that there is no connection to waits for the next, or for it to come back. */
+  /** Queues proposals again that could not be sent to the leader. */
   unsent({ datas }: Propose): void {
     const lost = datas.flatMap((data) => this.#proposals.take(data) ?? []);
     if (lost.length === 0) return;
     this.#proposals.putBack(lost);
-    this.#held = true;
+    this.#proposalsPaused = true;
   }
 
   reportUnreachable(id: bigint): void {
     if (this.#stopped) return;
-    if (this.#network.connectedSince(id) === undefined) this.#deadlines.gone(id);
+    if (this.#network.connectedSince(id) === undefined) this.#deadlines.abortTransfer(id);
     this.#raft.reportUnreachable(id);
     this.#pump();
   }
@@ -209,15 +205,15 @@ export class RaftConsensus implements Consensus {
     this.#pump();
   }
 
-  /** What a snapshot of the state as of an applied index is to say. */
+  /** Returns the snapshot metadata for an applied index. */
   metaAt(index: number): SnapshotMeta | undefined {
     return this.#raft.metaAt(index);
   }
 
   async stop(): Promise<void> {
     if (this.#stopped) return this.#disk.idle();
-    // What is proposed already is settled first, as far as that lies in this member's hands alone.
-    for (this.#pump(); this.#alone && this.#proposals.size > 0 && this.#disk.writing; this.#pump()) await this.#disk.idle();
+    // A single member completes its pending proposals first.
+    for (this.#pump(); this.#isSingleMember && this.#proposals.size > 0 && this.#disk.writing; this.#pump()) await this.#disk.idle();
     this.#stopped = true;
     this.#ticker.stop();
     clearTimeout(this.#retrying);
@@ -228,9 +224,9 @@ export class RaftConsensus implements Consensus {
     await this.#disk.idle();
   }
 
-  /** What all sockets bring in this turn joins; what comes during a lone member's fdatasync shares the next one. */
+  /** Batches the requests of one event loop turn. On a single member, those that arrive during an fdatasync share the next one. */
   #wake(): void {
-    if (this.#scheduled || (this.#alone && this.#disk.busy)) return;
+    if (this.#scheduled || (this.#isSingleMember && this.#disk.busy)) return;
     this.#scheduled = true;
     setImmediate(() => {
       this.#scheduled = false;
@@ -247,34 +243,34 @@ export class RaftConsensus implements Consensus {
       while (this.#again && !this.#stopped) {
         this.#again = false;
         this.#propose();
-        this.#ask();
-        for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready()) this.#carryOut(ready);
+        this.#requestReadIndex();
+        for (let ready = this.#raft.ready(); ready; ready = this.#raft.ready()) this.#processReady(ready);
       }
-      if (this.#out && this.#raft.dismissed) this.#host.dismissed();
+      if (this.#isRemoved && this.#raft.dismissed) this.#host.dismissed();
     } finally {
       this.#pumping = false;
     }
   }
 
   #propose(): void {
-    while (this.#proposals.waiting > 0 && !this.#held && !(this.#alone && this.#disk.busy)) {
+    while (this.#proposals.waiting > 0 && !this.#proposalsPaused && !(this.#isSingleMember && this.#disk.busy)) {
       const batch = this.#proposals.next();
       const proposed = this.#raft.propose(batch.map((p) => p.data));
-      // There will be a leader, or room; until then they wait.
+      // They wait for a leader, or for capacity.
       if ("refused" in proposed) return this.#proposals.putBack(batch);
       this.#proposals.proposed(batch, "forwarded" in proposed ? proposed.context : undefined);
-      // Raft's answer is the write.
-      if (this.#alone) return;
+      // Process the Ready first, which starts the write.
+      if (this.#isSingleMember) return;
     }
   }
 
-  #ask(): void {
+  #requestReadIndex(): void {
     const now = performance.now();
     const context = this.#reads.start(now);
     if (context !== undefined && !this.#raft.readIndex(context, this.#timing.reads)) this.#reads.retry(now);
   }
 
-  #carryOut(ready: Ready): void {
+  #processReady(ready: Ready): void {
     if (ready.configuration) this.#configured(ready.configuration);
     if (ready.status) this.#statusChanged(ready.status);
     if (ready.messages.length > 0) this.#network.send(ready.messages);
@@ -284,9 +280,9 @@ export class RaftConsensus implements Consensus {
     }
     if (ready.committed.length > 0) this.#apply(ready.committed);
     if (ready.refused.length > 0) {
-      // The one that was asked does not lead, or has no room: until the next tick, it would say the same again.
+      // The receiver is not the leader, or is overloaded. Retrying before the next tick would fail again.
       this.#proposals.refused(new Set(ready.refused.map((r) => r.context)));
-      this.#held = true;
+      this.#proposalsPaused = true;
     }
     for (const { context, index } of ready.reads) this.#reads.answered(context, index);
     if (ready.reads.length > 0) {
@@ -305,7 +301,7 @@ export class RaftConsensus implements Consensus {
     this.#applied = entries.at(-1)!.index;
     this.#raft.appliedTo(this.#applied);
     this.#host.applied();
-    // Whoever was answered goes on while this member takes what came next.
+    // Flush the responses, so that clients continue while this member handles the next batch.
     writeOut();
     this.#reads.applied(this.#applied);
     this.#again = true;
@@ -325,24 +321,24 @@ export class RaftConsensus implements Consensus {
   }
 
   #configured(configuration: Configuration): void {
-    this.#out = !membersOf(configuration).includes(this.#raft.id);
-    this.#accompanied();
+    this.#isRemoved = !membersOf(configuration).includes(this.#raft.id);
+    this.#updateSingleMember();
   }
 
-  /** Whoever is left as the only voter has to campaign first, and needs ticks for that. */
-  #accompanied(): void {
+  /** A follower that becomes the only voter must campaign first, and needs ticks for that. */
+  #updateSingleMember(): void {
     const { id, configuration } = this.#raft;
-    this.#alone = this.isLeader && membersOf(configuration).every((member) => member === id);
-    this.#disk.afterMessages = !this.#alone;
-    // What waits for somebody that is gone still has its deadline.
-    if (this.#alone) this.#ticker.runOut(this.#deadlines.oldest);
+    this.#isSingleMember = this.isLeader && membersOf(configuration).every((member) => member === id);
+    this.#disk.afterMessages = !this.#isSingleMember;
+    // Keep ticking until requests that wait for a removed member have timed out.
+    if (this.#isSingleMember) this.#ticker.stopAfter(this.#deadlines.requestTimeout);
     else this.#ticker.start();
   }
 
   #statusChanged(status: Status): void {
-    if (status.role === "leader") this.#inherited = this.#raft.lastIndex - 1;
-    this.#accompanied();
-    this.#held = false;
+    if (status.role === "leader") this.#lastIndexAtElection = this.#raft.lastIndex - 1;
+    this.#updateSingleMember();
+    this.#proposalsPaused = false;
     this.#deadlines.status(status);
     this.#reads.retry(Number.POSITIVE_INFINITY);
     this.#host.status(status);
@@ -350,13 +346,13 @@ export class RaftConsensus implements Consensus {
   }
 
   #tick(now: number, late: boolean): void {
-    this.#held = false;
+    this.#proposalsPaused = false;
     if (late && this.isLeader) this.lateHeartbeats++;
     this.#raft.tick();
     if (this.#reads.retry(now - READ_RETRY)) this.#slowReads++;
-    const { oldest } = this.#deadlines;
-    this.#proposals.expire(now - oldest, (p) => this.#deadlines.why(p.since));
-    this.#reads.expire(now - oldest, () => new Refused("timeout"));
+    const { requestTimeout } = this.#deadlines;
+    this.#proposals.expire(now - requestTimeout, (p) => this.#deadlines.timeoutError(p.since));
+    this.#reads.expire(now - requestTimeout, () => new Refused("timeout"));
     this.#deadlines.expire(now);
     this.#pump();
   }
@@ -365,7 +361,7 @@ export class RaftConsensus implements Consensus {
     this.#host.failed(error);
     const refusal = () => new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
     const entries = writes.flatMap((w) => w.entries);
-    if (error.noSpace && (entries.length === 0 ? this.#alone : this.#raft.retract(entries[0]!.index))) {
+    if (error.noSpace && (entries.length === 0 ? this.#isSingleMember : this.#raft.retract(entries[0]!.index))) {
       this.#disk.discard();
       for (const entry of entries) {
         const proposal = entry.type === EntryType.normal ? this.#proposals.take(entry.data) : undefined;
@@ -374,20 +370,20 @@ export class RaftConsensus implements Consensus {
       if (entries.length > 0) this.#deadlines.retracted(entries[0]!.index, refusal());
       return;
     }
-    // Others may commit what this member can't write, so that its own clients are not told that it failed.
-    if (this.#alone) {
+    // In a larger cluster, the others may still commit these entries, so their clients must not be given a failure.
+    if (this.#isSingleMember) {
       this.#proposals.rejectAll(refusal());
       this.#deadlines.retracted(0, refusal());
     }
     this.#retry(error);
-    this.#leadership.stepAside();
+    this.#leadership.stepDown();
   }
 
-  /** A disk that is full may have room later; what was a leader that can't write is one until somebody takes over. */
+  /** Retries the write if the disk was full, or the leadership transfer if it is broken. */
   #retry(error: WalError): void {
     const again = () => {
       if (!error.broken) return this.#disk.retry();
-      this.#leadership.stepAside();
+      this.#leadership.stepDown();
       this.#retry(error);
     };
     this.#retrying = setTimeout(again, DISK_RETRY).unref();

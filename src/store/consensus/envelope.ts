@@ -1,20 +1,16 @@
-// Who proposed an entry: what a member finds in the log, it knows to be its own
-// by these bytes in front of the command, through whatever leader it went.
+// The request ID in front of each command. A member recognizes its own proposals by it, whichever leader appended them.
 //
 //   0xe0 | origin u64 | number u48 | command
 //
-// In version 1 of the log, entries are commands alone.
+// Entries in version 1 of the log have no envelope.
 
 /** No encoding of a command begins with it. */
 const TAG = 0xe0;
 /** Bytes in front of a command. */
 export const ENVELOPE = 15;
 
-/**
- * Writes the envelope into the room that was left for it. Byte by byte, as it
- * is read: a DataView would have the engine make a buffer object for every entry.
- */
-export function seal(data: Uint8Array, origin: Uint8Array, number: number): void {
+/** Writes the envelope into the reserved prefix. It avoids a DataView, which would allocate an ArrayBuffer for every entry. */
+export function writeEnvelope(data: Uint8Array, origin: Uint8Array, number: number): void {
   data[0] = TAG;
   for (let i = 0; i < 8; i++) data[1 + i] = origin[i]!;
   const low = number % 0x1_0000_0000;
@@ -27,7 +23,7 @@ export function seal(data: Uint8Array, origin: Uint8Array, number: number): void
   data[14] = high >>> 8;
 }
 
-/** The number that this origin, eight bytes, gave it, or 0 if it is another's. */
+/** Returns the proposal's number, or 0 if it has another origin. */
 export function numberOf(data: Uint8Array, origin: Uint8Array): number {
   if (data[0] !== TAG) return 0;
   for (let i = 0; i < 8; i++) if (data[1 + i] !== origin[i]) return 0;

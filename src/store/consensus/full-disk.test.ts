@@ -1,4 +1,4 @@
-// A lone member whose disk takes no writes.
+// Tests a single member whose writes fail.
 import { expect, test } from "bun:test";
 import { bootstrap } from "../raft/configuration.ts";
 import { confChange, core, write } from "../testing/cores.ts";
@@ -19,7 +19,7 @@ async function lone() {
   return { ...member, member, fail, change };
 }
 
-test("a change that a full disk does not take is refused, and so is one that waits for it; what comes in its place is no change", async () => {
+test("a full disk fails a conf change and the one queued behind it, and a later entry at its index does not count as the change", async () => {
   const { member, raft, consensus, fail, change } = await lone();
   fail("ENOSPC");
   const changes = [change(2n), change(3n)];
@@ -32,7 +32,7 @@ test("a change that a full disk does not take is refused, and so is one that wai
   await consensus.stop();
 });
 
-test("a change that a broken disk does not take is refused", async () => {
+test("a broken disk fails a conf change", async () => {
   const { consensus, fail, change } = await lone();
   fail("EIO");
   expect(await change(2n)).toBe("etcdserver: write-ahead log failed");

@@ -1,5 +1,4 @@
-// Which member leads next: handing over on request, before a stop, and by a leader that
-// can't write.
+// Transfers leadership on request, before shutdown, and when the leader's disk fails.
 import { logger } from "../../platform/log.ts";
 import type { Network } from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
@@ -12,7 +11,7 @@ export class LeadershipTransfer {
   readonly #deadlines: Deadlines;
   readonly #pump: () => void;
 
-  /** @param pump carries out what Raft was told to */
+  /** @param pump processes Raft's pending Ready */
   constructor(raft: RaftCore, network: Network, deadlines: Deadlines, pump: () => void) {
     this.#raft = raft;
     this.#network = network;
@@ -20,50 +19,50 @@ export class LeadershipTransfer {
     this.#pump = pump;
   }
 
-  get #leads(): boolean {
+  get #isLeader(): boolean {
     return this.#raft.status.role === "leader";
   }
 
   /** Resolves when another is leader; rejects with Refused. Only on the leader. */
   transfer(target: bigint): Promise<void> {
-    if (!this.#leads) return Promise.reject(new Refused("not-leader"));
+    if (!this.#isLeader) return Promise.reject(new Refused("not-leader"));
     if (target === this.#raft.status.leader) return Promise.resolve();
     if (!this.#raft.transferLeader(target)) return Promise.reject(new Refused("bad-transferee"));
-    const done = this.#deadlines.led(target);
+    const done = this.#deadlines.waitForTransfer(target);
     this.#pump();
     return done;
   }
 
-  /** A leader that will stop lets another one lead first, if there is one that can. */
+  /** Transfers leadership before shutdown, if there is a candidate. */
   async handOver(): Promise<void> {
     const tried = new Set<bigint>();
     for (;;) {
       const next = this.#successors().find((f) => !tried.has(f.id));
-      if (!this.#leads || !next) return;
+      if (!this.#isLeader || !next) return;
       tried.add(next.id);
       try {
         return await this.transfer(next.id);
       } catch (error) {
         logger("etcd").warn("Failed to transfer leadership", { to: next.id.toString(16), error: String(error) });
-        // Who stops as well is known by now; who had its time and did not lead would only be waited for again.
+        // Only try the next candidate if this one is stopping too. Another timeout would just delay the shutdown.
         if (!(error instanceof Refused) || error.refusal !== "bad-transferee") return;
       }
     }
   }
 
-  /** A leader that can't write hands over to whoever has most of its log. */
-  stepAside(): void {
+  /** Starts a transfer to the best candidate, without waiting for it. */
+  stepDown(): void {
     const [next] = this.#successors();
-    if (this.#leads && next) this.#raft.transferLeader(next.id);
+    if (this.#isLeader && next) this.#raft.transferLeader(next.id);
     this.#pump();
   }
 
-  /** Who could lead, the one with most of the log in front. */
+  /** Returns the candidates, the most up-to-date first. */
   #successors(): FollowerStatus[] {
     const network = this.#network;
-    const able = this.#raft.followers.filter(
+    const candidates = this.#raft.followers.filter(
       (f) => !f.learner && f.active && network.connectedSince(f.id) !== undefined && !network.stopping(f.id),
     );
-    return able.sort((a, b) => b.match - a.match);
+    return candidates.sort((a, b) => b.match - a.match);
   }
 }

@@ -1,44 +1,43 @@
-// What this member has proposed and not seen applied yet.
+// Tracks this member's proposals until they are applied.
 import type { Command } from "../model/command.ts";
-import type { Settle } from "../model/consensus.ts";
+import type { ProposalCallbacks } from "../model/consensus.ts";
 import type { Refused } from "../mvcc/errors.ts";
-import { numberOf, seal } from "./envelope.ts";
+import { numberOf, writeEnvelope } from "./envelope.ts";
 
-/** Most entries and bytes that are proposed at once. */
+/** The limits of one batch. */
 const BATCH_ENTRIES = 1024;
 const BATCH_BYTES = 4 * 1024 * 1024;
-/** Proposals that may wait before more are refused. */
-const MOST_WAITING = 65_536;
+const MAX_PENDING = 65_536;
 
 export interface Proposal {
   readonly command: Command;
   /** The command encoded, behind its envelope. */
   readonly data: Uint8Array;
   readonly number: number;
-  /** Of the batch that went to the leader, if another member leads. */
+  /** Identifies the batch if it was forwarded to the leader. */
   context: number | undefined;
   /** Milliseconds on the member's clock. */
   readonly since: number;
-  readonly settle: Settle<unknown>;
+  readonly settle: ProposalCallbacks<unknown>;
 }
 
 export class Proposals {
-  /** Tells this life's proposals from those of others. */
+  /** Distinguishes this process's proposals from all others. */
   readonly #origin = crypto.getRandomValues(new Uint8Array(8));
   #last = 0;
   /** Not given to Raft yet, or refused for now. */
   #waiting: Proposal[] = [];
-  /** By number, in that order. */
-  readonly #open = new Map<number, Proposal>();
-  /** Those that were given up. */
+  /** Indexed and ordered by number. */
+  readonly #inflight = new Map<number, Proposal>();
+  /** The number of failed proposals. */
   failures = 0;
 
   get size(): number {
-    return this.#waiting.length + this.#open.size;
+    return this.#waiting.length + this.#inflight.size;
   }
 
   get isFull(): boolean {
-    return this.size >= MOST_WAITING;
+    return this.size >= MAX_PENDING;
   }
 
   get waiting(): number {
@@ -46,16 +45,16 @@ export class Proposals {
   }
 
   /**
-   * @param data the command encoded, with room for the envelope in front
+   * @param data the encoded command, with space for the envelope in front
    * @param since milliseconds on the member's clock
    */
-  add(command: Command, data: Uint8Array, since: number, settle: Settle<unknown>): void {
+  add(command: Command, data: Uint8Array, since: number, settle: ProposalCallbacks<unknown>): void {
     const number = ++this.#last;
-    seal(data, this.#origin, number);
+    writeEnvelope(data, this.#origin, number);
     this.#waiting.push({ command, data, number, context: undefined, since, settle });
   }
 
-  /** Takes those that go to Raft together. */
+  /** Dequeues the next batch. */
   next(): Proposal[] {
     let n = 0;
     for (let sum = 0; n < this.#waiting.length && n < BATCH_ENTRIES && sum < BATCH_BYTES; n++) sum += this.#waiting[n]!.data.length;
@@ -65,43 +64,43 @@ export class Proposals {
     return all;
   }
 
-  /** They are under way. */
+  /** Records that Raft accepted a batch. */
   proposed(batch: readonly Proposal[], context?: number): void {
     for (const p of batch) {
-      this.#open.set(p.number, p);
+      this.#inflight.set(p.number, p);
       if (context !== undefined) p.context = context;
     }
   }
 
-  /** They could not be taken now, and are before all others the next time. */
+  /** Returns a batch to the front of the queue. */
   putBack(batch: Proposal[]): void {
     this.#waiting = this.#waiting.length > 0 ? [...batch, ...this.#waiting] : batch;
   }
 
-  /** What went to the leader with these contexts did not get into the log, and waits again. */
+  /** Queues the forwarded batches again that the leader rejected. */
   refused(contexts: ReadonlySet<number>): void {
-    const back = [...this.#open.values()].filter((p) => p.context !== undefined && contexts.has(p.context));
+    const back = [...this.#inflight.values()].filter((p) => p.context !== undefined && contexts.has(p.context));
     for (const p of back) {
-      this.#open.delete(p.number);
+      this.#inflight.delete(p.number);
       p.context = undefined;
     }
     this.putBack(back);
   }
 
-  /** Takes out the one whose data this is; undefined if it is another's. */
+  /** Removes and returns an entry's proposal, or undefined if another member proposed it. */
   take(data: Uint8Array): Proposal | undefined {
     const number = numberOf(data, this.#origin);
     if (number === 0) return undefined;
-    const found = this.#open.get(number);
-    if (found) this.#open.delete(number);
+    const found = this.#inflight.get(number);
+    if (found) this.#inflight.delete(number);
     return found;
   }
 
   /** Rejects what was proposed before a time, oldest first. */
   expire(before: number, why: (p: Proposal) => Refused): void {
-    for (const p of this.#open.values()) {
+    for (const p of this.#inflight.values()) {
       if (p.since > before) break;
-      this.#open.delete(p.number);
+      this.#inflight.delete(p.number);
       this.fail(p, why(p));
     }
     let n = 0;
@@ -115,8 +114,8 @@ export class Proposals {
   }
 
   rejectAll(error: Refused): void {
-    const all = [...this.#open.values(), ...this.#waiting.splice(0)];
-    this.#open.clear();
+    const all = [...this.#inflight.values(), ...this.#waiting.splice(0)];
+    this.#inflight.clear();
     for (const p of all) this.fail(p, error);
   }
 }

@@ -1,8 +1,6 @@
-// Linearizable reads: those that come while a round to the majority is under
-// way share the next one (the Raft dissertation, 6.4).
+// Batches linearizable reads: those that arrive during a ReadIndex round share the next one (the Raft dissertation, 6.4).
 
-/** Reads that came together. */
-interface Waiting {
+interface ReadBatch {
   readonly since: number;
   count: number;
   readonly done: Promise<void>;
@@ -10,27 +8,27 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-/** Reads that come within so many milliseconds wait as one. */
-const TOGETHER = 1;
+/** Reads within this many milliseconds share a promise. */
+const BATCH_WINDOW = 1;
 
 interface Round {
   readonly context: number;
-  /** When it was asked for; a lost question is asked again. */
+  /** When the request was sent, for retries. */
   readonly at: number;
-  readonly reads: Waiting[];
+  readonly reads: ReadBatch[];
 }
 
-/** Contexts are unique to a member, its earlier lives included. */
+/** Contexts must also be unique across restarts. */
 const firstContext = () => Math.floor(Math.random() * 2 ** 48);
 
 export class Reads {
   #next = firstContext();
   /** Reads that got no answer. */
   failures = 0;
-  #waiting: Waiting[] = [];
+  #waiting: ReadBatch[] = [];
   #round: Round | undefined;
   /** Rounds that were answered, whose index is not applied yet; by index. */
-  #answered: { index: number; reads: Waiting[] }[] = [];
+  #answered: { index: number; reads: ReadBatch[] }[] = [];
 
   get pending(): boolean {
     return this.#waiting.length > 0 || this.#round !== undefined;
@@ -38,7 +36,7 @@ export class Reads {
 
   add(now: number): Promise<void> {
     const last = this.#waiting.at(-1);
-    if (last && now - last.since < TOGETHER) {
+    if (last && now - last.since < BATCH_WINDOW) {
       last.count++;
       return last.done;
     }
@@ -47,7 +45,7 @@ export class Reads {
     return done;
   }
 
-  /** The context to ask Raft for, if there is a reason to ask. */
+  /** Starts a round if one is needed, and returns its context. */
   start(now: number): number | undefined {
     if (this.#round || this.#waiting.length === 0) return undefined;
     this.#round = { context: this.#next++, at: now, reads: this.#waiting };
@@ -55,7 +53,7 @@ export class Reads {
     return this.#round.context;
   }
 
-  /** The round under way is lost, or got no answer for so long: its reads go into the next. */
+  /** Abandons the current round if it started before this time. Its reads join the next one. */
   retry(before: number): boolean {
     if (!this.#round || this.#round.at > before) return false;
     this.#waiting = [...this.#round.reads, ...this.#waiting];
@@ -69,7 +67,7 @@ export class Reads {
     this.#round = undefined;
   }
 
-  /** The state includes everything up to here. */
+  /** Resolves the reads that waited for this index. */
   applied(index: number): void {
     if (this.#answered.length === 0) return;
     this.#answered = this.#answered.filter((round) => {
@@ -79,9 +77,9 @@ export class Reads {
     });
   }
 
-  /** Rejects what waits since before a time. */
+  /** Rejects the reads that started before this time. */
   expire(before: number, why: () => Error): void {
-    const live = (reads: Waiting[]) =>
+    const live = (reads: ReadBatch[]) =>
       reads.filter((read) => {
         if (read.since > before) return true;
         this.failures += read.count;

@@ -1,9 +1,9 @@
-// What a log says is committed, without anybody else to ask.
+// Tests which entries count as committed during WAL replay.
 import { expect, test } from "bun:test";
 import { noMembers } from "../membership/members.ts";
-import { nobody } from "../raft/configuration.ts";
+import { emptyConfiguration } from "../raft/configuration.ts";
 import { EntryType } from "../raft/entry.ts";
-import { SnapshotPace } from "../snapshot/pace.ts";
+import { SnapshotTrigger } from "../snapshot/trigger.ts";
 import { StateMachine } from "../state/machine.ts";
 import { Replay } from "./replay.ts";
 
@@ -12,9 +12,9 @@ test.each([
   [1n, "of a member that was removed, and left only one", 5],
 ])("what the log of %d holds behind a snapshot is committed if it is that %s", (memberId, _, applied) => {
   const state = new StateMachine();
-  state.membership.restore({ ...noMembers, removed: [1n], configuration: { ...nobody, voters: [2n] } });
-  state.pass(5, 2);
-  const replay = new Replay(state, new SnapshotPace(10_000), 0, 5000);
+  state.membership.restore({ ...noMembers, removed: [1n], configuration: { ...emptyConfiguration, voters: [2n] } });
+  state.advance(5, 2);
+  const replay = new Replay(state, new SnapshotTrigger(10_000), 0, 5000);
   replay.identity({ clusterId: 9n, memberId });
   replay.entry({ index: 6, term: 2, type: EntryType.empty, data: new Uint8Array(0) });
   expect(replay.stored().applied).toBe(applied);

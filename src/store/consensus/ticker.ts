@@ -1,4 +1,4 @@
-// The ticks that Raft counts time in, while anybody needs them.
+// The timer that produces Raft's ticks.
 
 export class Ticker {
   readonly #millis: number;
@@ -7,7 +7,7 @@ export class Ticker {
   #tickedAt = 0;
   #until = Number.POSITIVE_INFINITY;
 
-  /** @param tick is told the time in milliseconds, and whether it is late by an interval: the disk, or the machine, holds the process up */
+  /** @param tick receives the time in milliseconds, and whether the tick is late by a whole interval */
   constructor(millis: number, tick: (now: number, late: boolean) => void) {
     this.#millis = millis;
     this.#tick = tick;
@@ -21,8 +21,8 @@ export class Ticker {
     this.#timer = setInterval(() => this.#fire(performance.now()), this.#millis).unref();
   }
 
-  /** Stops after a last tick in so many milliseconds, if it runs. */
-  runOut(millis: number): void {
+  /** Stops with the first tick after this many milliseconds. */
+  stopAfter(millis: number): void {
     this.#until = performance.now() + millis;
   }
 

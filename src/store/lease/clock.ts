@@ -1,13 +1,13 @@
-// The leader's clock: one timer, set to when the next lease may have expired.
+// Expires leases on the leader, with one timer for the next expiry.
 import type { Clock, Timer } from "../../client/clock.ts";
 import { logger } from "../../platform/log.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Lease, Lessor } from "./lessor.ts";
 
-/** Revocations proposed in one turn; a thundering herd of expiries is spread. */
-const MOST_AT_ONCE = 500;
+/** Limits the revocations per timer run, which spreads out mass expiries. */
+const MAX_REVOCATIONS = 500;
 const RETRY = 500;
-const LONGEST_TIMER = 2 ** 31 - 1;
+const MAX_TIMER_DELAY = 2 ** 31 - 1;
 
 export type LeaseTime = Pick<Clock, "elapsed" | "after">;
 
@@ -47,7 +47,7 @@ export class LeaseClock {
     this.#due = Number.POSITIVE_INFINITY;
   }
 
-  /** Starts a lease's time again; undefined if there is none. */
+  /** Resets a lease's TTL. Returns undefined if it does not exist. */
   renew(id: bigint): Lease | undefined {
     return this.#lessor.renew(id, this.#time.elapsed());
   }
@@ -64,12 +64,12 @@ export class LeaseClock {
     if (next === undefined || next >= this.#due) return;
     this.#timer?.cancel();
     this.#due = next;
-    this.#timer = this.#time.after(Math.min(Math.max(0, next - this.#time.elapsed()) + 1, LONGEST_TIMER), () => this.#fire());
+    this.#timer = this.#time.after(Math.min(Math.max(0, next - this.#time.elapsed()) + 1, MAX_TIMER_DELAY), () => this.#fire());
   }
 
   #fire(): void {
     this.#due = Number.POSITIVE_INFINITY;
-    for (const lease of this.#lessor.expired(this.#time.elapsed(), MOST_AT_ONCE)) {
+    for (const lease of this.#lessor.expired(this.#time.elapsed(), MAX_REVOCATIONS)) {
       this.expired++;
       this.#revoke(lease.id).catch((error: unknown) => {
         if (error instanceof Refused && error.refusal === "lease-not-found") return;

@@ -43,7 +43,7 @@ test("leases expire when their time is over and no sooner, however they are rene
   );
 });
 
-test("an expired lease is not renewed any more, and is looked at again when its revocation failed", () => {
+test("an expired lease cannot be renewed, and is requeued if its revocation fails", () => {
   const lessor = new Lessor();
   const lease = lessor.grant(1n, 5, 0);
   expect(lessor.expired(5000, 10)).toEqual([lease]);
@@ -53,7 +53,7 @@ test("an expired lease is not renewed any more, and is looked at again when its 
   expect(lessor.expired(5500, 10)).toEqual([lease]);
 });
 
-test("after a restart every lease begins again", () => {
+test("a restart resets every lease's TTL", () => {
   const lessor = new Lessor();
   const lease = lessor.grant(1n, 5, 0);
   lessor.renewAll(100_000);

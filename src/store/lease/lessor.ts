@@ -1,6 +1,5 @@
-// Leases: a pure core that is told the time. Grants and revocations come
-// through the log and are the same on every member; the clock is only the
-// leader's, which proposes a revocation when it finds a lease expired.
+// Holds the leases. Grants and revocations come from the log, and are the same on every member. Only the leader tracks
+// expiry, and proposes a revocation for each expired lease. Callers supply the time.
 import { Heap } from "../model/heap.ts";
 import { Refused } from "../mvcc/errors.ts";
 
@@ -19,10 +18,10 @@ export interface Lease {
 
 export class Lessor {
   #leases = new Map<bigint, Lease>();
-  /** By expiry as it was when pushed; an entry that a keep-alive outdated is pushed again. */
+  /** Ordered by the expiry at insertion. A renewed lease is pushed again when its entry comes up. */
   #heap = new Heap<{ at: number; lease: Lease }>((a, b) => a.at < b.at);
 
-  /** For metrics: what was asked of it since it was made. */
+  /** Counters for metrics. */
   granted = 0;
   revoked = 0;
   renewed = 0;
@@ -60,7 +59,7 @@ export class Lessor {
     return lease;
   }
 
-  /** Starts the TTL again; undefined if there is no such lease, or it has run out and its revocation is under way. */
+  /** Resets the TTL. Returns undefined if the lease does not exist or has expired. */
   renew(id: bigint, now: number): Lease | undefined {
     const lease = this.#leases.get(id);
     if (!lease || lease.expiry <= now) return undefined;
@@ -69,18 +68,18 @@ export class Lessor {
     return lease;
   }
 
-  /** After a restart or a new leader: nobody knows how much had passed, so every lease starts again. */
+  /** Resets all TTLs. A new leader does not know how much of them has passed. */
   renewAll(now: number): void {
     for (const lease of this.#leases.values()) lease.expiry = now + lease.ttl * 1000;
   }
 
-  /** Takes what another has, which is not to be used any more, in place of all it has. */
+  /** Replaces this state with that of `other`, which must not be used afterwards. */
   adopt(other: Lessor): void {
     this.#leases = other.#leases;
     this.#heap = other.#heap;
   }
 
-  /** Takes a lease out; its keys are the caller's to delete. */
+  /** The caller must delete the lease's keys. */
   remove(id: bigint): Lease | undefined {
     const lease = this.#leases.get(id);
     if (this.#leases.delete(id)) this.revoked++;
@@ -92,10 +91,10 @@ export class Lessor {
     if (after !== 0n) this.#leases.get(after)?.keys.add(key);
   }
 
-  /** Takes up to `most` leases that have expired off the heap; each has to be removed, or renewed and queued again. */
-  expired(now: number, most: number): Lease[] {
+  /** Pops up to `limit` expired leases. The caller must remove or requeue each. */
+  expired(now: number, limit: number): Lease[] {
     const found: Lease[] = [];
-    for (let top = this.#heap.first; top && top.at <= now && found.length < most; top = this.#heap.first) {
+    for (let top = this.#heap.first; top && top.at <= now && found.length < limit; top = this.#heap.first) {
       this.#heap.pop();
       const { lease } = top;
       if (this.#leases.get(lease.id) !== lease) continue;
@@ -105,7 +104,7 @@ export class Lessor {
     return found;
   }
 
-  /** Looks at a lease again at this time, when its revocation did not go through. */
+  /** Schedules a retry after a failed revocation. */
   requeue(lease: Lease, at: number): void {
     this.#heap.push({ at, lease });
   }

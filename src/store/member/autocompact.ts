@@ -1,4 +1,4 @@
-// Compaction on a schedule, as etcd's --auto-compaction-mode has it.
+// Implements etcd's --auto-compaction-mode.
 import { logger } from "../../platform/log.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Member } from "./member.ts";
@@ -15,7 +15,7 @@ const SAMPLES = 10;
 /** Beyond an hour, etcd compacts hourly. */
 const HOUR = 3_600_000;
 
-/** Starts it; returns what ends it. */
+/** Returns a function that stops it. */
 export function startAutoCompaction(member: Member, { mode, retention }: AutoCompaction): () => void {
   const compact = (revision: number) => {
     if (revision <= member.state.mvcc.compactRevision) return;

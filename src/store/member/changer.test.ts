@@ -1,4 +1,4 @@
-// Changes of the members on a leader with a disk that the test holds up.
+// Tests membership changes on a leader whose disk the test blocks.
 
 import { expect, test } from "bun:test";
 import { withDefaults } from "../../api/options/settings.ts";
@@ -52,7 +52,7 @@ test.each([
   await lone.consensus.stop();
 });
 
-test("a leader that takes no writes refuses what it is asked itself as what others ask of it", async () => {
+test("a leader that cannot write rejects both local and forwarded changes", async () => {
   const { lone, changer } = leader();
   await expect(changer.change(learner(2))).rejects.toThrow("etcdserver: mvcc: database space exceeded");
   await lone.consensus.stop();

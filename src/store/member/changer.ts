@@ -1,20 +1,19 @@
-// Changes of who the members are, asked of any member and made by the leader.
+// Handles membership changes. Followers forward them to the leader.
 
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { confChangeOf, type MemberChange } from "../membership/operations.ts";
 import { Refused } from "../mvcc/errors.ts";
-import { byLeader } from "../peer/by-leader.ts";
+import { runOnLeader } from "../peer/forward.ts";
 import type { Transport } from "../peer/transport.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import type { StoreSettings } from "./settings.ts";
 
-/** As proto/kubun/store/member.proto numbers them. */
+/** The enum values of proto/kubun/store/member.proto. */
 const kinds = { add: 0, addLearner: 1, promote: 2, remove: 3, update: 4 } as const;
 /** Milliseconds that the leader has to answer. */
 const TIMEOUT = 7000;
 
-/** What it needs of its member. */
 interface Host {
   readonly consensus: RaftConsensus;
   readonly state: StateMachine;
@@ -32,12 +31,12 @@ export class MembershipChanger {
     this.#options = options;
   }
 
-  /** Through the leader; resolves once it is applied here. Rejects with Refused. */
+  /** Resolves once the change is applied on this member. Rejects with Refused. */
   async change(change: MemberChange): Promise<{ id: bigint }> {
     const member = this.#member;
     const { kind, id } = change;
     const peerUrls = [...change.peerUrls];
-    const done = await byLeader(
+    const done = await runOnLeader(
       member,
       () => member.changeMembers(change),
       async (peer) => {
@@ -45,12 +44,12 @@ export class MembershipChanger {
         return { id: answer.id, index: Number(answer.index) };
       },
     );
-    // One that was removed sees no more of the log.
+    // A removed member receives no more entries.
     if (kind !== "remove" || id !== member.identity.memberId) await member.consensus.appliedIndex(done.index);
     return { id: done.id };
   }
 
-  /** As the leader that may take it. */
+  /** Validates and proposes a change on the leader. */
   async changeAsLeader(change: MemberChange): Promise<{ id: bigint; index: number }> {
     const { consensus, state, identity, transport } = this.#member;
     const { initialClusterToken, maxLearners, strictReconfigCheck } = this.#options;

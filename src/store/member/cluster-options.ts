@@ -1,4 +1,4 @@
-// What a member is told about its cluster, by flags or by the program that it is a part of.
+// The options that describe a member's cluster.
 import type { PeerOptions } from "../peer/transport.ts";
 import type { StoreSettings } from "./settings.ts";
 

@@ -1,10 +1,8 @@
-// Whether members hold the same data: their hashes at one revision are compared
-// (etcd's server/etcdserver/corrupt.go). A member that differs is a broken disk
-// or a broken program, and what it answers can't be trusted.
+// Detects corruption by comparing the members' KV hashes at one revision (etcd's server/etcdserver/corrupt.go).
 import { logger } from "../../platform/log.ts";
 import { Code, type RpcError } from "../../rpc/model/types.ts";
 import { hashKv } from "../backend/hash.ts";
-import { inSlices } from "../backend/slices.ts";
+import { runCooperatively } from "../backend/slices.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds that another member has to compute its hash. */
@@ -17,20 +15,20 @@ interface Hash {
 
 async function ownHash(member: Member, revision: number): Promise<Hash> {
   using _hold = await member.holdHistory();
-  return inSlices(hashKv(member.state.mvcc, revision));
+  return runCooperatively(hashKv(member.state.mvcc, revision));
 }
 
-/** The hash of another member, as of this revision or its newest before; undefined while it can't tell. */
+/** Fetches a peer's hash at this revision, or at its latest if that is lower. Returns undefined on failure. */
 async function hashOf(member: Member, id: bigint, revision: number): Promise<(Hash & { revision: number }) | undefined> {
-  const ask = async (at: number) => {
+  const fetchHash = async (at: number) => {
     const found = await member.transport.peer(id)!.hashKV({ revision: BigInt(at) }, { timeout: TIMEOUT });
     return { hash: found.hash, compactRevision: Number(found.compactRevision), revision: Number(found.revision) };
   };
   try {
-    return await ask(revision).catch((error: RpcError) => {
-      // It is behind, or this one is ahead of what it should have.
+    return await fetchHash(revision).catch((error: RpcError) => {
+      // The peer does not have this revision.
       if (error.code !== Code.OutOfRange) throw error;
-      return ask(0);
+      return fetchHash(0);
     });
   } catch (error) {
     logger("etcd").info("Failed to fetch the KV hash of a member", { member: id.toString(16), error: String(error) }, 1);
@@ -38,8 +36,8 @@ async function hashOf(member: Member, id: bigint, revision: number): Promise<(Ha
   }
 }
 
-/** The others whose data is not what this member has. */
-export async function differing(member: Member): Promise<bigint[]> {
+/** Returns the IDs of the peers whose hash differs. */
+export async function findInconsistentPeers(member: Member): Promise<bigint[]> {
   const { mvcc, membership } = member.state;
   const { revision } = mvcc;
   const others = membership.members.filter((m) => m.id !== member.identity.memberId);
@@ -49,29 +47,29 @@ export async function differing(member: Member): Promise<bigint[]> {
     if (!found || found.revision > revision || found.compactRevision > found.revision) continue;
     if (found.revision < mvcc.compactRevision) continue;
     const own = await ownHash(member, found.revision);
-    // One that was compacted elsewhere hashes other revisions.
+    // Hashes with different compact revisions are not comparable.
     if (found.compactRevision === own.compactRevision && found.hash !== own.hash) differ.push(id);
   }
   return differ;
 }
 
-/** Refuses to start with other data than the others have. Throws an Error in etcd's words. */
+/** Throws etcd's error if a peer has different data. */
 export async function checkAtStart(member: Member): Promise<void> {
-  const found = await differing(member);
+  const found = await findInconsistentPeers(member);
   if (found.length > 0) throw new Error(`${member.identity.memberId.toString(16)} found data inconsistency with peers`);
 }
 
-/** Compares every so many milliseconds while this member leads, and raises an alarm; returns what ends it. */
+/** Runs the check periodically on the leader, and raises CORRUPT alarms. Returns a function that stops it. */
 export function watchCorruption(member: Member, interval: number): () => void {
   let running = false;
-  const look = async () => {
+  const check = async () => {
     if (running || !member.consensus.isLeader) return;
     running = true;
     try {
       await member.consensus.readBarrier();
-      for (const memberId of await differing(member)) {
-        const told = await member.alarm(true, { memberId, kind: "corrupt" });
-        if (told)
+      for (const memberId of await findInconsistentPeers(member)) {
+        const raised = await member.alarm(true, { memberId, kind: "corrupt" });
+        if (raised)
           logger("etcd").error("Data corruption detected: the member's KV hash differs from the leader's", undefined, {
             member: memberId.toString(16),
           });
@@ -82,6 +80,6 @@ export function watchCorruption(member: Member, interval: number): () => void {
       running = false;
     }
   };
-  const timer = setInterval(look, interval).unref();
+  const timer = setInterval(check, interval).unref();
   return () => clearInterval(timer);
 }

@@ -1,4 +1,4 @@
-// What a member does while its disk takes no writes.
+// Tracks and reports WAL write failures.
 
 import { type Logger, logger } from "../../platform/log.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
@@ -6,29 +6,26 @@ import { Refused } from "../mvcc/errors.ts";
 import type { Transport } from "../peer/transport.ts";
 import type { WalError } from "../wal/wal.ts";
 
-/** How long a full disk is left alone before a write tries it again. */
+/** Milliseconds before a write to a full disk is attempted again. */
 const RETRY_FULL_DISK = 1000;
-/** Milliseconds that the leader has to raise the alarm of a full disk. */
+/** In milliseconds. */
 const REPORT_TIMEOUT = 5000;
 
-/** What it needs of its member. */
-interface Writer {
-  readonly consensus: Pick<RaftConsensus, "alone" | "isLeader" | "leader">;
+interface DiskFaultHost {
+  readonly consensus: Pick<RaftConsensus, "isSingleMember" | "isLeader" | "leader">;
   readonly transport: Pick<Transport, "peer">;
   onBroken(error: Error): void;
 }
 
 export class DiskFault {
-  readonly #member: Writer;
+  readonly #member: DiskFaultHost;
   readonly #log: Logger = logger("etcd");
-  /** Why the disk takes no more writes, and since when. */
   #failure: { error: WalError; at: number } | undefined;
 
-  constructor(member: Writer) {
+  constructor(member: DiskFaultHost) {
     this.#member = member;
   }
 
-  /** Why the log can't be written to any more, in words. */
   get message(): string | undefined {
     return this.#failure?.error.message;
   }
@@ -38,26 +35,26 @@ export class DiskFault {
     return this.#failure?.error.noSpace === true;
   }
 
-  /** The refusal of what would have to be written. */
+  /** The error with which to reject writes, if any. */
   get refusal(): Refused | undefined {
     if (!this.#failure) return undefined;
     const { error, at } = this.#failure;
     if (error.broken) return new Refused("storage-failed", { cause: error });
-    // One of several tries again by itself; one that is alone, with the next write.
-    if (this.#member.consensus.alone && performance.now() - at >= RETRY_FULL_DISK) return undefined;
+    // A single member retries with the next write. In a larger cluster, the driver retries by itself.
+    if (this.#member.consensus.isSingleMember && performance.now() - at >= RETRY_FULL_DISK) return undefined;
     return new Refused(error.noSpace ? "no-space" : "storage-failed", { cause: error });
   }
 
-  /** Why a member of several can take part no more. */
+  /** The fatal error of a member of a multi-member cluster. */
   get broken(): WalError | undefined {
-    return this.#failure?.error.broken && !this.#member.consensus.alone ? this.#failure.error : undefined;
+    return this.#failure?.error.broken && !this.#member.consensus.isSingleMember ? this.#failure.error : undefined;
   }
 
   failed(error: WalError): void {
     const before = this.#failure;
     if (!before) this.#log.error("Failed to write to the WAL; rejecting writes", error, { broken: error.broken });
     this.#failure = { error, at: performance.now() };
-    if (this.#member.consensus.alone) return;
+    if (this.#member.consensus.isSingleMember) return;
     if (error.noSpace) this.report();
     else if (error.broken && !before?.error.broken) this.#member.onBroken(error);
   }
@@ -68,21 +65,20 @@ export class DiskFault {
     this.#failure = undefined;
   }
 
-  /** A full disk is to be tried again at once; false if it is none. */
-  forgive(): boolean {
+  /** Allows writes to a full disk again. Returns false if it was not full. */
+  clearNoSpace(): boolean {
     const { noSpace } = this;
     if (noSpace) this.#failure = undefined;
     return noSpace;
   }
 
   /**
-   * The alarm of a full disk has to stand in the log, where this member can't
-   * write: the leader does it. Called again with each write that the disk
-   * refuses, so that an alarm which is disarmed too early comes back.
+   * Asks the leader to raise NOSPACE, because this member cannot write the entry. It is called for each failed write,
+   * so an alarm that is disarmed too early is raised again.
    */
   report(): void {
     const { consensus, transport } = this.#member;
-    // One that leads hands over first; one that is alone can only say so itself.
+    // A leader reports it after stepping down. A single member only shows the alarm locally.
     const leader = !this.noSpace || consensus.isLeader ? undefined : transport.peer(consensus.leader);
     leader?.reportNoSpace({}, { timeout: REPORT_TIMEOUT }).catch((error: unknown) => {
       this.#log.info("Failed to report the NOSPACE alarm to the leader; will retry", { error: String(error) }, 1);

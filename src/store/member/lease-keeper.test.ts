@@ -8,7 +8,7 @@ import { LeaseKeeper } from "./lease-keeper.ts";
 
 const TTL = 10;
 
-/** A leader whose lease 7 has expired, and lease 8 has not; by its first question to the others it finds out whether it leads. */
+/** Creates a paused leader on which lease 7 has expired and lease 8 has not. Its first read barrier reveals whether it still leads. */
 function paused(leads: boolean) {
   const state = new StateMachine();
   const now = performance.now();
@@ -40,11 +40,11 @@ test("a leader that was paused asks its successor for the lease that it finds ex
   expect(asked).toEqual([7n]);
 });
 
-test("what was passed on to a leader that is none any more is refused, for the member that asked to ask the next", async () => {
+test("a former leader rejects a forwarded renewal, so that the sender retries with the new one", async () => {
   await expect(paused(false).keeper.renewAsLeader(7n)).rejects.toThrow("etcdserver: not leader");
 });
 
-test("a leader that still leads says that an expired lease is gone, and renews the others without asking anybody", async () => {
+test("a current leader reports an expired lease as gone, and renews others without a read barrier", async () => {
   const { keeper, asked } = paused(true);
   expect(await keeper.renew(7n)).toBe(0);
   expect(await keeper.renew(8n)).toBe(TTL);
@@ -52,7 +52,7 @@ test("a leader that still leads says that an expired lease is gone, and renews t
   expect(asked).toEqual([]);
 });
 
-test("the time that a lease has left is the new leader's to say", async () => {
+test("the remaining TTL comes from the new leader", async () => {
   const { keeper, asked } = paused(false);
   expect(await keeper.timeToLive(8n)).toEqual({ ttl: TTL - 1, grantedTtl: TTL, keys: [] });
   expect(asked).toEqual([8n]);

@@ -1,12 +1,12 @@
-// Leases as clients of any member see them: only the leader counts their time.
+// Serves lease renewals and TTL queries on any member. They are forwarded to the leader, which alone tracks expiry.
 
 import type { LeaseClock } from "../lease/clock.ts";
 import type { Consensus } from "../model/consensus.ts";
 import { Refused } from "../mvcc/errors.ts";
-import { type Asking, byLeader } from "../peer/by-leader.ts";
+import { type ForwardingHost, runOnLeader } from "../peer/forward.ts";
 import type { StateMachine } from "../state/machine.ts";
 
-export interface LeaseHost extends Asking {
+export interface LeaseHost extends ForwardingHost {
   readonly state: StateMachine;
   readonly consensus: Consensus;
 }
@@ -31,9 +31,9 @@ export class LeaseKeeper {
     this.#clock = clock;
   }
 
-  /** Starts a lease's time again. Resolves with its seconds, 0 if there is none any more. Rejects with Refused. */
+  /** Resolves with the new TTL in seconds, or 0 if the lease is gone. Rejects with Refused. */
   renew(id: bigint): Promise<number> {
-    return byLeader(
+    return runOnLeader(
       this.#host,
       () => this.renewAsLeader(id),
       async (peer) => Number((await peer.renewLease({ id }, { timeout: TIMEOUT })).ttl),
@@ -46,7 +46,7 @@ export class LeaseKeeper {
     const lease = this.#host.state.lessor.get(id);
     if (!lease) return { ttl: -1, grantedTtl: 0, keys: [] };
     const keys = [...lease.keys].sort().map((k) => Buffer.from(k, "latin1"));
-    const ttl = await byLeader(
+    const ttl = await runOnLeader(
       this.#host,
       () => this.remainingAsLeader(id),
       async (peer) => Number((await peer.leaseTimeToLive({ id }, { timeout: TIMEOUT })).ttl),
@@ -62,23 +62,23 @@ export class LeaseKeeper {
 
   /** Rejects with Refused, "not-leader" too. */
   async renewAsLeader(id: bigint): Promise<number> {
-    this.#lead();
+    this.#requireLeader();
     const lease = this.#clock.renew(id);
     if (lease) return lease.ttl;
-    // One that was paused may have found it expired while another already leads, and keeps it.
+    // A paused leader may see the lease as expired while a new leader keeps it alive.
     await this.#host.consensus.readBarrier();
-    this.#lead();
+    this.#requireLeader();
     return this.#clock.renew(id)?.ttl ?? 0;
   }
 
   /** Throws Refused "not-leader". */
   remainingAsLeader(id: bigint): number {
-    this.#lead();
+    this.#requireLeader();
     const lease = this.#host.state.lessor.get(id);
     return lease ? this.#clock.remaining(lease) : -1;
   }
 
-  #lead(): void {
+  #requireLeader(): void {
     if (!this.#host.consensus.isLeader) throw new Refused("not-leader");
   }
 }

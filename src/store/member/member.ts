@@ -1,45 +1,44 @@
-// One member of a store: the state machine, the log that drives it, the others
-// that it agrees with, and the work that goes on beside (expiring leases,
-// freeing what was compacted, snapshots).
+// One member of an etcd cluster, like upstream's EtcdServer. It connects the state machine, the WAL, Raft and the
+// peers, and runs lease expiry, pruning and snapshots.
 import { withDefaults } from "../../api/options/settings.ts";
 import type { StoreMember } from "../../client/etcd.ts";
 import { type Logger, logger } from "../../platform/log.ts";
 import { collectGarbage } from "../../platform/runtime/memory.ts";
-import type { Author } from "../auth/types.ts";
+import type { AuthInfo } from "../auth/types.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import { ENVELOPE } from "../consensus/envelope.ts";
 import { LeaseClock } from "../lease/clock.ts";
 import { freeLeaseId } from "../lease/id.ts";
 import type { MemberChange } from "../membership/operations.ts";
 import { encodeCommand } from "../model/codec.ts";
-import type { Alarm, AnswerOf, Command } from "../model/command.ts";
-import type { Host, Settle } from "../model/consensus.ts";
+import type { Alarm, Command, ResultOf } from "../model/command.ts";
+import type { Host, ProposalCallbacks } from "../model/consensus.ts";
 import { MemberMetrics } from "../model/metrics.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { REMOVED } from "../peer/identity.ts";
 import type { Transport } from "../peer/transport.ts";
 import type { Entry, SnapshotMeta } from "../raft/entry.ts";
 import type { ConfChange, Status } from "../raft/types.ts";
-import { SnapshotPace } from "../snapshot/pace.ts";
 import { Snapshots } from "../snapshot/snapshots.ts";
+import { SnapshotTrigger } from "../snapshot/trigger.ts";
 import { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import type { Wal, WalError } from "../wal/wal.ts";
 import { MembershipChanger } from "./changer.ts";
-import { Departure } from "./departure.ts";
 import { DiskFault } from "./disk-fault.ts";
+import { IdleGc } from "./idle-gc.ts";
 import { LeaseKeeper } from "./lease-keeper.ts";
 import { type Opened, openMember } from "./open.ts";
 import type { FullOptions, MemberOptions } from "./options.ts";
 import { Quota } from "./quota.ts";
-import { seenBy } from "./seen.ts";
+import { Removal } from "./removal.ts";
 import { storeOptions } from "./settings.ts";
-import { Tidy } from "./tidy.ts";
+import { memberStatuses } from "./status.ts";
 import { VersionMonitor } from "./version-monitor.ts";
 import { Watches } from "./watches.ts";
 
-/** Revisions that are freed, or read for a watcher that is behind, before other work has its turn. */
-const SLICE = 512;
+/** The number of revisions to prune, or to read for unsynced watchers, before yielding to the event loop. */
+const REVISIONS_PER_YIELD = 512;
 const VERSION_TIMEOUT = 2000;
 
 export class Member implements Host {
@@ -57,23 +56,23 @@ export class Member implements Host {
   #wal!: Wal;
   #consensus!: RaftConsensus;
   #transport!: Transport;
-  readonly #tidy = new Tidy({ used: () => this.#wal.written + this.state.mvcc.counts.prunedBytes });
+  readonly #idleGc = new IdleGc({ used: () => this.#wal.written + this.state.mvcc.counts.prunedBytes });
   #lock: { release(): void } | undefined;
-  readonly pace: SnapshotPace;
+  readonly snapshotTrigger: SnapshotTrigger;
   readonly #fault = new DiskFault(this);
   /** Seconds. */
-  readonly #shortestLease: number;
+  readonly #minLeaseTtl: number;
   #leading = false;
-  /** The last that was known. */
+  /** The last known leader. */
   #leader = 0n;
-  readonly #departure: Departure;
+  readonly #removal: Removal;
   #stopping: Promise<void> | undefined;
-  /** Told when this member was removed from its cluster, and has to stop. */
+  /** Called when this member was removed from its cluster, and must stop. */
   onRemoved: () => void = () => {};
   #onBroken: (error: Error) => void = () => {};
-  /** Why it takes part no more, if it has lost what it had acknowledged. */
-  #lost: Error | undefined;
-  /** Told of another leader, or that there is none. */
+  /** Set if the log lacks entries that this member acknowledged. */
+  #dataLoss: Error | undefined;
+  /** Listeners that are called when the leader changes or is lost. */
   readonly leaderChanged = new Set<() => void>();
 
   constructor(given: MemberOptions) {
@@ -82,13 +81,13 @@ export class Member implements Host {
     this.metrics = new MemberMetrics(options.slowApply);
     const { heartbeatInterval, electionTimeout } = options;
     // As etcd counts: one and a half election timeouts, in ticks.
-    this.#shortestLease = Math.ceil((Math.floor((3 * Math.floor(electionTimeout / heartbeatInterval)) / 2) * heartbeatInterval) / 1000);
-    this.pace = new SnapshotPace(options.snapshotCount);
+    this.#minLeaseTtl = Math.ceil((Math.floor((3 * Math.floor(electionTimeout / heartbeatInterval)) / 2) * heartbeatInterval) / 1000);
+    this.snapshotTrigger = new SnapshotTrigger(options.snapshotCount);
     this.#quota = new Quota(this, options);
-    this.watches = new Watches(this.state.mvcc, SLICE);
+    this.watches = new Watches(this.state.mvcc, REVISIONS_PER_YIELD);
     this.leases = new LeaseClock(this.state.lessor, (id) => this.propose({ type: "leaseRevoke", id }));
     this.keeper = new LeaseKeeper(this, this.leases);
-    this.#departure = new Departure(this, options.electionTimeout);
+    this.#removal = new Removal(this, options.electionTimeout);
     this.#changer = new MembershipChanger(this, options);
     this.#version = new VersionMonitor({
       state: this.state,
@@ -100,21 +99,21 @@ export class Member implements Host {
       },
       agree: (version) => this.propose({ type: "clusterVersion", version }),
     });
-    this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, SLICE, this.metrics);
+    this.snapshots = new Snapshots(`${options.dataDir}/snap`, this.state, REVISIONS_PER_YIELD, this.metrics);
   }
 
-  /** Told when the disk of one of several is broken: another start may find it well, and the others serve meanwhile. Or that it has lost what it had. */
-  set onBroken(told: (error: Error) => void) {
-    this.#onBroken = told;
-    const known = this.#lost ?? this.#fault.broken;
-    if (known) told(known);
+  /** Called when a member of a multi-member cluster has a broken disk or has lost entries. The others can serve while it restarts. */
+  set onBroken(listener: (error: Error) => void) {
+    this.#onBroken = listener;
+    const known = this.#dataLoss ?? this.#fault.broken;
+    if (known) listener(known);
   }
 
   get onBroken(): (error: Error) => void {
     return this.#onBroken;
   }
 
-  /** Bytes that the store may have. */
+  /** The backend quota in bytes. */
   get quota(): number {
     return this.#quota.bytes;
   }
@@ -142,7 +141,7 @@ export class Member implements Host {
 
   /** Whether it was removed from its cluster. */
   get removed(): boolean {
-    return this.#departure.begun;
+    return this.#removal.begun;
   }
 
   get isLearner(): boolean {
@@ -151,7 +150,7 @@ export class Member implements Host {
 
   /** All members as this one sees them. */
   members(): Promise<StoreMember[]> {
-    return seenBy(this);
+    return memberStatuses(this);
   }
 
   /** Where received snapshots are written. */
@@ -159,7 +158,7 @@ export class Member implements Host {
     return this.snapshots.dir;
   }
 
-  /** The alarms of the state, and this member's own while its disk is full. */
+  /** The replicated alarms, plus a local NOSPACE while the disk is full. */
   get alarms(): readonly Alarm[] {
     const { alarms } = this.state;
     const { memberId } = this.identity;
@@ -167,29 +166,29 @@ export class Member implements Host {
     return [...alarms, { memberId, kind: "nospace" }];
   }
 
-  /** Why the log can't be written to any more, in words. */
+  /** The error message if the log cannot be written. */
   get failure(): string | undefined {
-    return this.#fault.message ?? this.#lost?.message;
+    return this.#fault.message ?? this.#dataLoss?.message;
   }
 
   /**
-   * Reads the data directory back, or makes it, and takes part in the cluster.
+   * Loads or creates the data directory, and joins the cluster.
    *
-   * @throws DirectoryLocked, CorruptFile, BootstrapError, that it was removed (as soon as the others know so, too), or what the system says of the directory or the peer address
+   * @throws DirectoryLocked, CorruptFile, BootstrapError, a system error, or an Error if this member was removed
    */
   async open(): Promise<void> {
     const opened: Opened = await openMember(this, this.#options);
     this.#lock = opened.lock;
     this.#wal = opened.wal;
     this.#transport = opened.transport;
-    if (opened.wal.cut) this.#log.warn("Truncated an incomplete WAL record left by a crash", { ...opened.wal.cut });
+    if (opened.wal.truncated) this.#log.warn("Truncated an incomplete WAL record left by a crash", { ...opened.wal.truncated });
     this.state.mvcc.prune();
     this.watches.open();
     try {
       this.#consensus = opened.start(this);
       await opened.serve(this);
-      if (this.#departure.isDue) {
-        await this.#departure.begin();
+      if (this.#removal.isApplied) {
+        await this.#removal.begin();
         throw new Error(REMOVED);
       }
     } catch (error) {
@@ -199,12 +198,12 @@ export class Member implements Host {
   }
 
   /** Proposes a command; answers once it is durable on a majority and applied here. Rejects with Refused. */
-  propose<C extends Command>(command: C): Promise<AnswerOf<C>> {
+  propose<C extends Command>(command: C): Promise<ResultOf<C>> {
     return new Promise((resolve, reject) => this.submit(command, { resolve, reject }));
   }
 
-  /** The same without a promise. */
-  submit<C extends Command>(command: C, settle: Settle<AnswerOf<C>>): void {
+  /** Like propose(), with callbacks instead of a promise. */
+  submit<C extends Command>(command: C, settle: ProposalCallbacks<ResultOf<C>>): void {
     const refused = this.#admit();
     if (refused) return settle.reject(refused);
     const data = encodeCommand(command, ENVELOPE);
@@ -217,22 +216,22 @@ export class Member implements Host {
   }
 
   /** Sets or clears an alarm; clearing also tries a full disk again. */
-  async alarm(raise: boolean, alarm: Alarm, by?: Author): Promise<boolean> {
-    const own = !raise && alarm.kind === "nospace" && this.#fault.forgive();
+  async alarm(raise: boolean, alarm: Alarm, by?: AuthInfo): Promise<boolean> {
+    const own = !raise && alarm.kind === "nospace" && this.#fault.clearNoSpace();
     return (await this.propose({ type: "alarm", by, raise, alarm })).changed || own;
   }
 
-  /** Grants a lease of whole seconds, and of no fewer than a new leader may take to be elected; an id of 0n lets the store choose. */
-  grantLease(ttl: number, id: bigint, by?: Author): Promise<AnswerOf<Command & { type: "leaseGrant" }>> {
+  /** Grants a lease. The TTL is raised to outlast an election. An ID of 0n lets the store choose one. */
+  grantLease(ttl: number, id: bigint, by?: AuthInfo): Promise<ResultOf<Command & { type: "leaseGrant" }>> {
     return this.propose({
       type: "leaseGrant",
       by,
       id: id || freeLeaseId(this.state.lessor),
-      ttl: Math.max(this.#shortestLease, Math.ceil(ttl)),
+      ttl: Math.max(this.#minLeaseTtl, Math.ceil(ttl)),
     });
   }
 
-  async compact(revision: number, physical = false, by?: Author): Promise<{ revision: number }> {
+  async compact(revision: number, physical = false, by?: AuthInfo): Promise<{ revision: number }> {
     // Below the first revision, all is compacted already.
     if (revision <= 0) throw new Refused("compacted");
     const answer = await this.propose({ type: "compact", by, revision });
@@ -240,12 +239,12 @@ export class Member implements Host {
     return answer;
   }
 
-  /** Changes who the members are, through the leader; resolves once it is applied here. Rejects with Refused. */
+  /** Changes the membership through the leader, and resolves once it is applied here. Rejects with Refused. */
   changeMembership(change: MemberChange): Promise<{ id: bigint }> {
     return this.#changer.change(change);
   }
 
-  /** The same as the leader. */
+  /** The leader's side of changeMembership(). */
   async changeMembers(change: MemberChange): Promise<{ id: bigint; index: number }> {
     const refused = this.#admit();
     if (refused) throw refused;
@@ -268,59 +267,59 @@ export class Member implements Host {
 
   stoppingAt(id: bigint): void {
     this.#transport.stoppingAt(id);
-    this.#consensus.goneAt(id);
+    this.#consensus.abortTransferTo(id);
   }
 
   /** Writes a snapshot now, and releases the log before it. */
   async snapshot(): Promise<void> {
-    this.pace.from(this.state.index);
+    this.snapshotTrigger.reset(this.state.index);
     const { meta } = await this.snapshots.take();
     this.#wal.release(meta.index);
   }
 
-  /** Gives back what compactions have freed: memory to the system, and the log before a new snapshot to the disk. */
+  /** Releases the memory and the WAL segments of compacted history. */
   async defragment(): Promise<void> {
     await this.snapshot();
     this.state.mvcc.defragment();
     collectGarbage();
   }
 
-  /** Keeps what a compaction leaves behind from being freed, until it is disposed of. */
+  /** Prevents pruning of compacted history until the result is disposed. */
   holdHistory(): Promise<Disposable> {
     return this.snapshots.hold();
   }
 
-  // Host
+  // The following methods implement Host.
 
   apply(entry: Entry, command: Command): unknown {
-    this.pace.applied(entry.data.length);
+    this.snapshotTrigger.applied(entry.data.length);
     const now = performance.now();
     this.metrics.applying(now);
     const answer = this.state.apply(entry.index, entry.term, command, now);
     if (command.type === "compact") this.snapshots.prune();
-    else if (command.type === "leaseGrant") this.metrics.leaseTtl.observe((answer as AnswerOf<typeof command>).ttl);
+    else if (command.type === "leaseGrant") this.metrics.leaseTtl.observe((answer as ResultOf<typeof command>).ttl);
     else if (command.type === "memberUpdate") this.#transport.configure(this.state.membership.members);
     return answer;
   }
 
   changed(entry: Entry, change: ConfChange): void {
     this.state.membership.apply(change);
-    this.state.pass(entry.index, entry.term);
+    this.state.advance(entry.index, entry.term);
     this.#transport.configure(this.state.membership.members);
-    if (this.#departure.isDue) this.#departure.leave();
+    if (this.#removal.isApplied) this.#removal.leave();
   }
 
   passed(entry: Entry): void {
-    this.state.pass(entry.index, entry.term);
+    this.state.advance(entry.index, entry.term);
   }
 
   applied(): void {
     this.metrics.applied(performance.now());
     this.watches.publish();
     this.leases.wake();
-    this.#tidy.wake();
-    if (this.snapshots.taking || !this.pace.due(this.state.index, this.state.mvcc.size)) return;
-    // If it fails, nothing is lost: the log still has it all. The next try comes after as many entries again.
+    this.#idleGc.wake();
+    if (this.snapshots.taking || !this.snapshotTrigger.due(this.state.index, this.state.mvcc.size)) return;
+    // A failure loses nothing, because the log is kept. The next attempt follows after the usual interval.
     this.snapshot().catch((error) => {
       this.#log.error("Failed to save snapshot", error);
     });
@@ -331,11 +330,11 @@ export class Member implements Host {
     await this.snapshots.install(meta).finally(() => {
       this.metrics.installing = 0;
     });
-    this.pace.from(meta.index);
+    this.snapshotTrigger.reset(meta.index);
     this.#transport.configure(this.state.membership.members);
     this.watches.reload();
     this.#log.info("Installed snapshot from leader", { index: meta.index, revision: this.state.mvcc.revision });
-    if (this.#departure.isDue) this.#departure.leave();
+    if (this.#removal.isApplied) this.#removal.leave();
   }
 
   status({ role, term, leader }: Status): void {
@@ -346,7 +345,7 @@ export class Member implements Host {
       this.metrics.leaderChanges++;
     }
     if (leads && !this.#leading) {
-      // Nobody knows how much of their time had passed.
+      // A new leader does not know how much of each TTL has passed.
       this.state.lessor.renewAll(performance.now());
       this.leases.start();
       this.#version.start();
@@ -356,7 +355,7 @@ export class Member implements Host {
     }
     this.#leading = leads;
     this.#fault.report();
-    for (const told of this.leaderChanged) told();
+    for (const listener of this.leaderChanged) listener();
   }
 
   failed(error: WalError): void {
@@ -368,7 +367,7 @@ export class Member implements Host {
       `tocommit(${acknowledged}) is out of range [lastIndex(${last})]: this member acknowledged entries that are no longer in its log. Was its data directory lost, or replaced by an older copy? Remove the member and add it again`,
     );
     this.#log.error("Raft log was corrupted, truncated, or lost", error);
-    this.#lost = error;
+    this.#dataLoss = error;
     this.onBroken(error);
   }
 
@@ -377,17 +376,17 @@ export class Member implements Host {
   }
 
   dismissed(): void {
-    this.#departure.end();
+    this.#removal.end();
   }
 
   /** Another member says that this one was removed. */
   refused(by: bigint): void {
-    this.#departure.refused(by);
+    this.#removal.confirm(by);
   }
 
-  /** Tells the others that it will stop, so that none hands over to it. */
+  /** Announces the shutdown, so that no peer transfers leadership to this member. */
   announceStop(): void {
-    if (this.running) this.#transport.tellStopping();
+    if (this.running) this.#transport.announceStop();
   }
 
   /** Idempotent. */
@@ -397,10 +396,10 @@ export class Member implements Host {
   }
 
   async #stop(): Promise<void> {
-    this.#tidy.stop();
-    this.#departure.end();
+    this.#idleGc.stop();
+    this.#removal.end();
     if (!this.#lock) return;
-    this.#transport.tellStopping();
+    this.#transport.announceStop();
     this.leases.stop();
     this.#version.stop();
     await this.#consensus?.handOver();
@@ -412,7 +411,7 @@ export class Member implements Host {
     this.#lock.release();
   }
 
-  /** What is refused before it is proposed, because of the state of this member. */
+  /** Returns an error if this member cannot accept proposals. */
   #admit(): Refused | undefined {
     return this.running ? this.#fault.refusal : new Refused("unavailable");
   }

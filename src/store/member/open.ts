@@ -1,5 +1,4 @@
-// How a member comes to be: from its data directory, or, where that is empty,
-// from what it was told about its cluster.
+// Opens a member from its data directory, or bootstraps it from its options if that is empty.
 
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -14,10 +13,10 @@ import type { MemberMetrics } from "../model/metrics.ts";
 import type { Joined } from "../peer/join.ts";
 import type { PeerHost } from "../peer/server.ts";
 import { Transport, type TransportEvents } from "../peer/transport.ts";
-import { nobody } from "../raft/configuration.ts";
+import { emptyConfiguration } from "../raft/configuration.ts";
 import { Raft } from "../raft/raft.ts";
-import type { SnapshotPace } from "../snapshot/pace.ts";
 import type { Snapshots } from "../snapshot/snapshots.ts";
+import type { SnapshotTrigger } from "../snapshot/trigger.ts";
 import type { StateMachine } from "../state/machine.ts";
 import { BASE, CorruptFile, type Entry, type HardState, IncompleteLog } from "../wal/format.ts";
 import { lockDirectory } from "../wal/lock.ts";
@@ -25,13 +24,13 @@ import { Wal } from "../wal/wal.ts";
 import { DEFAULT_PEER_URL } from "./cluster-options.ts";
 import type { FullOptions } from "./options.ts";
 
-/** The parts of a member that it is read back into. */
-interface Opening {
+/** The parts of a member that are loaded. */
+interface MemberParts {
   readonly state: StateMachine;
   readonly snapshots: Snapshots;
-  readonly pace: SnapshotPace;
+  readonly snapshotTrigger: SnapshotTrigger;
   readonly metrics: MemberMetrics;
-  /** From start() on. */
+  /** Available after start(). */
   readonly consensus: RaftConsensus;
   refused(by: bigint): void;
 }
@@ -40,27 +39,27 @@ export interface Opened {
   readonly lock: { release(): void };
   readonly wal: Wal;
   readonly transport: Transport;
-  /** Takes part from now on. */
+  /** Starts Raft. */
   start(host: Host): RaftConsensus;
-  /** Listens for the other members, if it is to. */
+  /** Starts the peer listeners, if any are configured. */
   serve(member: PeerHost): Promise<void>;
 }
 
 /** Where a new cluster's log begins; see raft/configuration.ts. */
 const first = { index: 1, term: 1 } as const;
 
-export async function openMember(member: Opening, options: FullOptions): Promise<Opened> {
+export async function openMember(member: MemberParts, options: FullOptions): Promise<Opened> {
   const { dataDir, heartbeatInterval, electionTimeout, catchUpEntries } = options;
   checkTimeouts(heartbeatInterval, electionTimeout);
-  refuseForeign(dataDir);
+  rejectUpstreamDataDir(dataDir);
   const walDir = options.walDir ?? join(dataDir, "wal");
   const lock = lockAll(options.walDir ? [dataDir, walDir] : [dataDir]);
   try {
     const { state, snapshots } = member;
     await snapshots.load();
-    member.pace.from(state.index);
-    const replay = new Replay(state, member.pace, performance.now(), catchUpEntries);
-    const fresh = Wal.exists(walDir) ? undefined : await begin(options);
+    member.snapshotTrigger.reset(state.index);
+    const replay = new Replay(state, member.snapshotTrigger, performance.now(), catchUpEntries);
+    const fresh = Wal.exists(walDir) ? undefined : await bootstrapMember(options);
     const wal = Wal.open(walDir, {
       segmentBytes: options.segmentBytes,
       unsafeNoFsync: options.unsafeNoFsync,
@@ -70,39 +69,44 @@ export async function openMember(member: Opening, options: FullOptions): Promise
       visit: replay,
     });
     if (fresh?.cluster && state.membership.size === 0) {
-      // A restored snapshot says nothing of members, and a base is not read back when it has just been written.
+      // A restored snapshot has no membership, and a newly written base record is not replayed.
       state.membership.restore(fresh.cluster.membership);
-      if (state.index === 0) state.pass(first.index, first.term);
+      if (state.index === 0) state.advance(first.index, first.term);
     }
     const { memberId } = wal.identity;
     const own = () => {
       const { name, peerUrls = [DEFAULT_PEER_URL] } = options;
       const known = state.membership.get(memberId) ?? { id: memberId, name, peerUrls, clientUrls: [] };
-      return { members: [known], removed: [], configuration: { ...nobody, voters: [memberId] }, version: state.membership.version };
+      return {
+        members: [known],
+        removed: [],
+        configuration: { ...emptyConfiguration, voters: [memberId] },
+        version: state.membership.version,
+      };
     };
-    // What the log does not say of the members has to be in a snapshot, for the next start and for those who join.
-    let unsaid = fresh?.cluster !== undefined && snapshots.newest !== undefined;
+    // Membership that is not in the log must be saved in a snapshot, for restarts and for joining members.
+    let needsSnapshot = fresh?.cluster !== undefined && snapshots.newest !== undefined;
     if (options.forceNewCluster) {
       replay.commitAll();
       const removed = state.membership.members.map((m) => m.id).filter((id) => id !== memberId);
       state.membership.restore({ ...own(), removed });
-      unsaid = true;
+      needsSnapshot = true;
     } else if (!fresh && state.membership.size === 0 && (state.index > 0 || wal.version === 1)) {
-      // From before there were members.
+      // The log predates recorded membership.
       state.membership.restore(own());
-      unsaid = true;
+      needsSnapshot = true;
     }
-    if (unsaid) {
-      if (state.index === 0) state.pass(first.index, first.term);
+    if (needsSnapshot) {
+      if (state.index === 0) state.advance(first.index, first.term);
       await snapshots.take();
-      // Nothing of the log before counts for anybody else.
+      // The earlier entries must not be replicated.
       wal.restart(state.index, { term: Math.max(state.term, wal.hardState.term), vote: 0n, commit: state.index });
     }
-    const stored = unsaid || fresh ? undefined : replay.stored();
+    const stored = needsSnapshot || fresh ? undefined : replay.stored();
 
-    // One that has joined and never heard from the leader does not know whom to answer.
+    // A member that joined but never heard from the leader must fetch its peers again.
     const { members: peers } =
-      state.membership.size > 0 ? state.membership : (fresh ?? (await begin({ ...options, initialClusterState: "existing" })));
+      state.membership.size > 0 ? state.membership : (fresh ?? (await bootstrapMember({ ...options, initialClusterState: "existing" })));
     const events: TransportEvents = {
       unsent: (message) => member.consensus.unsent(message),
       unreachable: (id) => member.consensus?.reportUnreachable(id),
@@ -113,7 +117,7 @@ export async function openMember(member: Opening, options: FullOptions): Promise
       wasRemoved: (id) => state.membership.wasRemoved(id),
       async snapshot() {
         const { newest } = snapshots;
-        // The log must go on from it.
+        // The log must still contain the entries after the snapshot.
         return newest && member.consensus.metaAt(newest.meta.index) ? newest : snapshots.take();
       },
     };
@@ -149,17 +153,17 @@ export async function openMember(member: Opening, options: FullOptions): Promise
     };
   } catch (error) {
     lock.release();
-    if (error instanceof CorruptFile || error instanceof IncompleteLog) error.message += waysOn(dataDir);
+    if (error instanceof CorruptFile || error instanceof IncompleteLog) error.message += recoveryHint(dataDir);
     throw error;
   }
 }
 
-const waysOn = (dataDir: string): string =>
+const recoveryHint = (dataDir: string): string =>
   `. Keep what is still readable with 'kubun etcd repair --data-dir=${dataDir}', which saves a copy of the damaged files first, ` +
   "or restore a backup ('kubun restore', or 'kubun etcd snapshot restore' for a standalone etcd)";
 
-/** Who a member without data is. */
-async function begin(options: FullOptions): Promise<Joined & { cluster: NewCluster | undefined }> {
+/** Determines the identity of a member without data. */
+async function bootstrapMember(options: FullOptions): Promise<Joined & { cluster: NewCluster | undefined }> {
   const { name, peerUrls = [DEFAULT_PEER_URL], initialClusterToken, peer } = options;
   const cluster = parseInitialCluster(options.initialCluster ?? peerUrls.map((url) => `${name}=${url}`).join());
   checkInitialCluster(name, peerUrls, cluster);
@@ -182,7 +186,7 @@ function baseOf(cluster: NewCluster | undefined): { base?: Entry; hardState?: Ha
   return { base, hardState: { term: first.term, vote: 0n, commit: first.index } };
 }
 
-/** Makes directories, and takes them for this process, all or none. Throws DirectoryLocked. */
+/** Creates and locks all directories, or locks none. Throws DirectoryLocked. */
 function lockAll(directories: readonly string[]): { release(): void } {
   const locks: { release(): void }[] = [];
   const release = () => {
@@ -200,7 +204,7 @@ function lockAll(directories: readonly string[]): { release(): void } {
   return { release };
 }
 
-function refuseForeign(dataDir: string): void {
+function rejectUpstreamDataDir(dataDir: string): void {
   if (existsSync(dataDir) && readdirSync(dataDir).includes("member")) {
     throw new Error(
       `${dataDir} is the data directory of upstream etcd, whose files kubun cannot read; take a snapshot of that etcd ` +

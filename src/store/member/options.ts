@@ -1,9 +1,8 @@
-// What a member of a store can be told.
 import type { ClusterOptions } from "./cluster-options.ts";
 import type { StoreSettings } from "./settings.ts";
 
 export interface MemberOptions extends ClusterOptions {
-  /** Made if it isn't there. */
+  /** Created if it does not exist. */
   dataDir: string;
   /** Where the write-ahead log is; in `dataDir` by default. */
   walDir?: string;

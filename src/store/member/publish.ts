@@ -1,14 +1,10 @@
-// What a member that has started says of itself.
 import { logger } from "../../platform/log.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds between two attempts. */
 const RETRY = 500;
 
-/**
- * Lets all members know this one's name and where it serves clients; again and
- * again until they do, or it stops. Resolves with whether they do: whether it takes part in the cluster.
- */
+/** Publishes this member's name and client URLs through the log. It retries until that succeeds (true) or the member stops (false). */
 export async function publish(member: Member, name: string, clientUrls: readonly string[]): Promise<boolean> {
   const { memberId } = member.identity;
   while (member.running) {

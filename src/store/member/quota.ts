@@ -1,4 +1,4 @@
-// What is too large for a store, and the alarm when it is as large as it may be.
+// Enforces the request size limit and the backend quota.
 
 import { logger } from "../../platform/log.ts";
 import type { Command } from "../model/command.ts";
@@ -8,14 +8,13 @@ import type { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
 import type { StoreSettings } from "./settings.ts";
 
-/** As etcd's, for a quota of 0. */
+/** etcd's default, used for a quota of 0. */
 const DEFAULT_QUOTA = 2 * 1024 * 1024 * 1024;
 
-/** Bytes that etcd's entry has around a request (InternalRaftRequest and its header), give or take one: they count too. */
-const AROUND = 17;
+/** The approximate size of etcd's InternalRaftRequest wrapper, which counts toward the limit. */
+const REQUEST_OVERHEAD = 17;
 
-/** What it needs of its member. */
-interface Bounded {
+interface QuotaHost {
   readonly state: StateMachine;
   readonly identity: Identity;
   propose(command: Command): Promise<unknown>;
@@ -24,9 +23,9 @@ interface Bounded {
 export class Quota {
   readonly bytes: number;
   readonly #maxRequestBytes: number;
-  readonly #member: Bounded;
+  readonly #member: QuotaHost;
 
-  constructor(member: Bounded, options: StoreSettings) {
+  constructor(member: QuotaHost, options: StoreSettings) {
     this.#member = member;
     this.bytes = options.quotaBackendBytes || DEFAULT_QUOTA;
     this.#maxRequestBytes = options.maxRequestBytes;
@@ -34,7 +33,7 @@ export class Quota {
 
   /** @param bytes of the command */
   tooLarge(bytes: number): boolean {
-    return bytes + AROUND > this.#maxRequestBytes;
+    return bytes + REQUEST_OVERHEAD > this.#maxRequestBytes;
   }
 
   /** @param bytes of the command */
@@ -43,7 +42,7 @@ export class Quota {
     return command.type === "leaseGrant" || (command.type === "txn" && hasPut(command));
   }
 
-  /** The refusal of what would go over the quota, once the alarm that keeps every later put out is raised. */
+  /** Raises the NOSPACE alarm, and returns the error for the request. */
   async refuse(): Promise<Refused> {
     const { state, identity } = this.#member;
     if (!state.full) {

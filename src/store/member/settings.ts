@@ -1,4 +1,4 @@
-// What a member of a store can be told, with etcd's defaults.
+// A member's flags, with etcd's defaults.
 import { bool, duration, integer, type Option, text } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
 import { CATCH_UP } from "../consensus/replay.ts";
@@ -23,7 +23,7 @@ export const storeOptions = {
   leaseReads: bool(false, "serve linearizable reads from the leader's lease, without a quorum round trip for each"),
   maxLearners: integer("N", 1, "maximum number of learners (non-voting members)", [1, 1000]),
   corruptCheckTime: duration(0, "interval between corruption checks, in which the leader compares the members' data; 0 disables them"),
-  /** As etcd has it, a quota below zero is none. */
+  /** As in etcd, a negative quota disables it. */
   quotaBackendBytes: { ...quota, parse: (s: string) => (quota.parse(s) < 0 ? ANY : quota.parse(s)) },
   snapshotCount: integer("N", 10_000, "minimum number of log entries between snapshots", [1, ANY]),
   catchUpEntries: as(

@@ -1,5 +1,4 @@
-// What all members are able to, found out by the leader (etcd's
-// server/etcdserver/version): features come with the last member that is upgraded.
+// The leader sets the cluster version to the lowest of the members' versions (etcd's server/etcdserver/version).
 import { logger } from "../../platform/log.ts";
 import { VERSION } from "../model/version.ts";
 import type { StateMachine } from "../state/machine.ts";
@@ -7,12 +6,12 @@ import type { StateMachine } from "../state/machine.ts";
 export interface VersionHost {
   readonly state: StateMachine;
   own(): bigint;
-  /** The release of another member; rejects while it can't be asked. */
+  /** Rejects if the member is unreachable. */
   versionOf(id: bigint): Promise<string>;
   agree(version: string): Promise<unknown>;
 }
 
-/** Milliseconds between two looks. */
+/** In milliseconds. */
 const INTERVAL = 4000;
 
 /** Major and minor as one number. */
@@ -22,22 +21,22 @@ const rank = (version: string) => {
 };
 const base = (version: string) => `${version.split(".").slice(0, 2).join(".")}.0`;
 
-/** The release that members of these have in common. */
+/** Returns the lowest version, with a patch level of 0. */
 export const commonVersion = (versions: readonly string[]): string => base(versions.reduce((a, b) => (rank(b) < rank(a) ? b : a)));
 
 export class VersionMonitor {
   readonly #host: VersionHost;
   #timer: ReturnType<typeof setInterval> | undefined;
-  #looking = false;
+  #checking = false;
 
   constructor(host: VersionHost) {
     this.#host = host;
   }
 
-  /** As the leader. */
+  /** Called when this member becomes the leader. */
   start(): void {
-    this.#timer ??= setInterval(() => this.look(), INTERVAL).unref();
-    setImmediate(() => this.look());
+    this.#timer ??= setInterval(() => this.check(), INTERVAL).unref();
+    setImmediate(() => this.check());
   }
 
   stop(): void {
@@ -45,22 +44,22 @@ export class VersionMonitor {
     this.#timer = undefined;
   }
 
-  async look(): Promise<void> {
+  async check(): Promise<void> {
     const { membership } = this.#host.state;
     const others = membership.members.filter((m) => m.id !== this.#host.own());
-    // One that is alone needs nobody's word.
-    if (this.#timer === undefined || this.#looking || others.length === 0) return;
-    this.#looking = true;
+    // A single member uses its own version.
+    if (this.#timer === undefined || this.#checking || others.length === 0) return;
+    this.#checking = true;
     try {
       const version = commonVersion([VERSION, ...(await Promise.all(others.map((m) => this.#host.versionOf(m.id))))]);
       const before = membership.version;
-      // It never goes back by itself.
+      // The version is never lowered automatically.
       if (before === undefined || rank(version) > rank(before)) await this.#host.agree(version);
     } catch (error) {
-      // Whoever can't be asked now is asked at the next look.
+      // The next check retries.
       logger("etcd").info("Failed to determine the cluster version", { error: String(error) }, 1);
     } finally {
-      this.#looking = false;
+      this.#checking = false;
     }
   }
 }

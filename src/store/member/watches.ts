@@ -1,5 +1,4 @@
-// Runs the watch hub: publishes what was applied, and brings watchers that are
-// behind up to date in slices.
+// Runs the watch hub. It publishes applied events, and syncs slow watchers without blocking the event loop.
 import type { Mvcc } from "../mvcc/mvcc.ts";
 import { type Watcher, WatchHub, type WatchSink, type WatchSpec } from "../mvcc/watch.ts";
 
@@ -31,7 +30,7 @@ export class Watches {
     return this.#hub.unsynced;
   }
 
-  /** Begins at what the store holds now. */
+  /** Starts at the store's current revision. */
   open(): void {
     this.#hub = new WatchHub(this.#mvcc);
   }
@@ -79,7 +78,7 @@ export class Watches {
     this.#hub.publish();
   }
 
-  /** The store was replaced by a newer one: everybody reads on from its log. */
+  /** Resyncs all watchers after a snapshot replaced the store. */
   reload(): void {
     const moved = [...this.#sinks.keys()].filter((w) => !w.paused);
     for (const watcher of moved) this.#hub.pause(watcher);
@@ -105,7 +104,7 @@ export class Watches {
       if (this.#hub.step(this.#slice)) this.#stepping = false;
       else setImmediate(turn);
     };
-    // Never before the caller has what add() returns.
+    // Events must not be delivered before add() has returned.
     queueMicrotask(turn);
   }
 }

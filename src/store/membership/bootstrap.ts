@@ -1,11 +1,9 @@
-// What the members of a new cluster agree on from their flags alone, and what
-// is wrong with flags that can't be (etcd's server/embed/config.go and
-// server/config/config.go).
-import { nobody } from "../raft/configuration.ts";
+// Validates the bootstrap flags, and derives a new cluster's IDs and membership from them (etcd's server/config/config.go).
+import { emptyConfiguration } from "../raft/configuration.ts";
 import { clusterIdOf, memberIdOf } from "./id.ts";
 import type { ClusterMember, MembershipState } from "./members.ts";
 
-/** A mistake in what the member was told about its cluster. */
+/** The cluster configuration is invalid. */
 export class BootstrapError extends Error {
   override name = "BootstrapError";
 }
@@ -13,7 +11,7 @@ export class BootstrapError extends Error {
 /** Peer URLs by member name. */
 export type InitialCluster = ReadonlyMap<string, readonly string[]>;
 
-/** Reads NAME=URL,NAME=URL,…; a name with several URLs stands several times. Throws BootstrapError. */
+/** Parses NAME=URL,NAME=URL,…, in which a name may be repeated. Throws BootstrapError. */
 export function parseInitialCluster(text: string): InitialCluster {
   const cluster = new Map<string, string[]>();
   for (const part of text.split(",")) {
@@ -27,22 +25,21 @@ export function parseInitialCluster(text: string): InitialCluster {
   return cluster;
 }
 
-/** Without what a URL may be written in several ways. */
-const normal = (url: string) => new URL(url).href.replace(/\/$/, "");
+const normalizeUrl = (url: string) => new URL(url).href.replace(/\/$/, "");
 
 /** @throws BootstrapError in etcd's words */
 export function checkInitialCluster(name: string, advertised: readonly string[], cluster: InitialCluster): void {
   const text = [...cluster].flatMap(([n, urls]) => urls.map((u) => `${n}=${u}`)).join(",");
   const own = cluster.get(name);
   if (!own) throw new BootstrapError(`couldn't find local name ${JSON.stringify(name)} in the initial cluster configuration`);
-  const all = [...cluster.values()].flat().map(normal);
+  const all = [...cluster.values()].flat().map(normalizeUrl);
   if (new Set(all).size < all.length) throw new BootstrapError(`initial cluster ${text} has duplicate url`);
-  const missing = own.filter((u) => !advertised.some((a) => normal(a) === normal(u)));
+  const missing = own.filter((u) => !advertised.some((a) => normalizeUrl(a) === normalizeUrl(u)));
   if (missing.length > 0) {
     const named = missing.map((u) => `${name}=${u}`).join(",");
     throw new BootstrapError(`--initial-cluster has ${named} but missing from --initial-advertise-peer-urls=${advertised.join(",")}`);
   }
-  const extra = advertised.filter((a) => !own.some((u) => normal(u) === normal(a)));
+  const extra = advertised.filter((a) => !own.some((u) => normalizeUrl(u) === normalizeUrl(a)));
   if (extra.length > 0)
     throw new BootstrapError(`--initial-advertise-peer-urls has ${extra.join(",")} but missing from --initial-cluster=${text}`);
 }
@@ -66,7 +63,7 @@ export interface NewCluster {
   membership: MembershipState;
 }
 
-/** What every member of a new cluster begins with. */
+/** Returns the initial state, which every member of a new cluster computes identically. */
 export function newCluster(name: string, cluster: InitialCluster, token: string): NewCluster {
   const members = [...cluster].map(
     ([name, peerUrls]): ClusterMember => ({ id: memberIdOf(peerUrls, token), name, peerUrls, clientUrls: [] }),
@@ -76,18 +73,17 @@ export function newCluster(name: string, cluster: InitialCluster, token: string)
   return {
     clusterId: clusterIdOf(voters),
     memberId: memberIdOf(cluster.get(name)!, token),
-    membership: { members, removed: [], configuration: { ...nobody, voters }, version: undefined },
+    membership: { members, removed: [], configuration: { ...emptyConfiguration, voters }, version: undefined },
   };
 }
 
 /**
- * Which member of an existing cluster one with these flags is: its ids are
- * the cluster's, matched by peer URLs.
+ * Finds this member's ID in an existing cluster by its peer URLs.
  *
- * @throws BootstrapError in etcd's words
+ * @throws BootstrapError with etcd's message
  */
 export function matchMembers(name: string, cluster: InitialCluster, members: readonly ClusterMember[]): bigint {
-  const key = (urls: readonly string[]) => urls.map(normal).sort().join();
+  const key = (urls: readonly string[]) => urls.map(normalizeUrl).sort().join();
   const fail = (why: string) => new BootstrapError(`error validating peerURLs ${describe(cluster)}: ${why}`);
   if (members.length !== cluster.size) throw fail("member count is unequal");
   for (const [, urls] of cluster) {

@@ -1,5 +1,5 @@
-// Ids that members agree on without having talked: hashes of what all of them
-// were told (etcd's server/etcdserver/api/membership).
+// Member and cluster IDs are hashes of the bootstrap flags, so all members compute the same (etcd's
+// server/etcdserver/api/membership).
 import { createHash } from "node:crypto";
 
 const hash = (data: string | Uint8Array): bigint => createHash("sha1").update(data).digest().readBigUInt64BE(0);

@@ -1,6 +1,5 @@
-// Who the members of a cluster are. A pure part of the state machine: it follows
-// from the log, and is the same on every member.
-import { changed, isLearner, nobody } from "../raft/configuration.ts";
+// The cluster's membership. It is part of the state machine, and so identical on every member.
+import { applyConfChange, emptyConfiguration, isLearner } from "../raft/configuration.ts";
 import type { Configuration } from "../raft/entry.ts";
 import type { ConfChange } from "../raft/types.ts";
 
@@ -12,27 +11,27 @@ export interface ClusterMember {
   readonly clientUrls: readonly string[];
 }
 
-/** What a conf change says of a member besides its id. */
+/** The context of a conf change that adds a member. */
 export interface MemberContext {
   readonly name: string;
   readonly peerUrls: readonly string[];
 }
 
-/** All of it, as snapshots and the base of a log keep it. */
+/** The membership as stored in snapshots and in the WAL's base record. */
 export interface MembershipState {
   readonly members: readonly ClusterMember[];
   readonly removed: readonly bigint[];
   readonly configuration: Configuration;
-  /** What all members are able to, such as "3.6.0"; undefined until the first leader has found out. */
+  /** The cluster version, such as "3.6.0". It is undefined until the first leader has determined it. */
   readonly version: string | undefined;
 }
 
-export const noMembers: MembershipState = { members: [], removed: [], configuration: nobody, version: undefined };
+export const noMembers: MembershipState = { members: [], removed: [], configuration: emptyConfiguration, version: undefined };
 
 export class Membership {
   #members = new Map<bigint, ClusterMember>();
   #removed = new Set<bigint>();
-  #configuration = nobody;
+  #configuration = emptyConfiguration;
   #version: string | undefined;
 
   /** In the order of their ids. */
@@ -61,7 +60,7 @@ export class Membership {
     return isLearner(this.#configuration, id);
   }
 
-  /** Whether it was a member once, and never will be again. */
+  /** A removed ID can never rejoin. */
   wasRemoved(id: bigint): boolean {
     return this.#removed.has(id);
   }
@@ -79,7 +78,7 @@ export class Membership {
 
   /** Applies a committed conf change. */
   apply(change: ConfChange): void {
-    this.#configuration = changed(this.#configuration, change);
+    this.#configuration = applyConfChange(this.#configuration, change);
     const context = change.context.length > 0 ? decodeContext(change.context) : undefined;
     for (const { type, id } of change.changes) {
       if (type === "remove") {
@@ -91,7 +90,6 @@ export class Membership {
     }
   }
 
-  /** A member says its name and where it serves clients. */
   publish(id: bigint, name: string, clientUrls: readonly string[]): void {
     const member = this.#members.get(id);
     if (member) this.#members.set(id, { ...member, name, clientUrls });

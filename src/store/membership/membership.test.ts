@@ -1,10 +1,10 @@
 import { describe, expect, test } from "bun:test";
 import type { Refused } from "../mvcc/errors.ts";
-import { nobody } from "../raft/configuration.ts";
+import { emptyConfiguration } from "../raft/configuration.ts";
 import { BootstrapError, checkInitialCluster, checkTimeouts, matchMembers, newCluster, parseInitialCluster } from "./bootstrap.ts";
 import { clusterIdOf, memberIdOf } from "./id.ts";
 import { decodeBase, encodeBase, encodeContext, Membership } from "./members.ts";
-import { confChangeOf, type MemberChange, type View } from "./operations.ts";
+import { confChangeOf, type LeaderView, type MemberChange } from "./operations.ts";
 
 const refused = (run: () => unknown): string => {
   try {
@@ -16,13 +16,13 @@ const refused = (run: () => unknown): string => {
   throw new Error("was not refused");
 };
 
-test("ids are those that etcd gives a member of its own defaults", () => {
+test("IDs match etcd's for its default flags", () => {
   const id = memberIdOf(["http://localhost:2380"], "etcd-cluster");
   expect(id.toString(16)).toBe("8e9e05c52164694d");
   expect(clusterIdOf([id]).toString(16)).toBe("cdf818194e3a8c32");
 });
 
-test("members compute the same cluster from the same flags, in whatever order they stand", () => {
+test("members compute the same cluster from the same flags in any order", () => {
   const a = newCluster("a", parseInitialCluster("a=http://h1:1,b=http://h2:1,b=http://h2:2,c=http://h3:1"), "t");
   const b = newCluster("b", parseInitialCluster("c=http://h3:1,b=http://h2:2,a=http://h1:1,b=http://h2:1"), "t");
   expect(b.clusterId).toBe(a.clusterId);
@@ -33,7 +33,7 @@ test("members compute the same cluster from the same flags, in whatever order th
   );
 });
 
-describe("flags that don't fit are refused in etcd's words", () => {
+describe("invalid flags fail with etcd's errors", () => {
   const check = (name: string, advertised: string[], cluster: string) =>
     refused(() => checkInitialCluster(name, advertised, parseInitialCluster(cluster)));
   test("the initial cluster", () => {
@@ -67,7 +67,7 @@ describe("flags that don't fit are refused in etcd's words", () => {
   });
 });
 
-test("members come as learners, are promoted, renamed and removed for good; a base and a snapshot bring them all back", () => {
+test("members are added as learners, promoted, renamed and removed, and restored from a base record or a snapshot", () => {
   const membership = new Membership();
   membership.restore(newCluster("a", parseInitialCluster("a=http://h1:1"), "t").membership);
   const [own] = membership.configuration.voters;
@@ -97,7 +97,7 @@ describe("a change that could cost the majority is refused", () => {
     next: 101,
     active,
   });
-  function view(members: { started: boolean; up: boolean }[], learner?: { match: number }): View {
+  function view(members: { started: boolean; up: boolean }[], learner?: { match: number }): LeaderView {
     const membership = new Membership();
     const all = members.map(({ started }, i) => ({
       id: BigInt(i + 1),
@@ -108,7 +108,7 @@ describe("a change that could cost the majority is refused", () => {
     const learners = learner ? [9n] : [];
     const voters = all.map((m) => m.id);
     if (learner) all.push({ id: 9n, name: "", peerUrls: ["http://h9:1"], clientUrls: [] });
-    membership.restore({ members: all, removed: [], version: undefined, configuration: { ...nobody, voters, learners } });
+    membership.restore({ members: all, removed: [], version: undefined, configuration: { ...emptyConfiguration, voters, learners } });
     const up = members.flatMap((m, i) => (m.up ? [BigInt(i + 1)] : []));
     const followers = [
       ...voters.slice(1).map((id) => follower(id, up.includes(id))),
@@ -119,7 +119,7 @@ describe("a change that could cost the majority is refused", () => {
   const here = { started: true, up: true };
   const away = { started: true, up: false };
   const never = { started: false, up: false };
-  const attempt = (v: View, kind: MemberChange["kind"], id = 0n, urls = ["http://new:1"]) => {
+  const attempt = (v: LeaderView, kind: MemberChange["kind"], id = 0n, urls = ["http://new:1"]) => {
     try {
       return confChangeOf({ kind, id, peerUrls: urls }, v).change.changes[0]!.type;
     } catch (error) {

@@ -1,6 +1,5 @@
-// Changing who the members are: what is refused, and why, before it gets into
-// the log (etcd's server/etcdserver/server.go). Only the leader decides, so that
-// what it looks at is what the change will meet.
+// Validates membership changes before they are proposed (etcd's server/etcdserver/server.go). Only the leader does
+// this, so the checks see the state to which the change will be applied.
 import { Refused } from "../mvcc/errors.ts";
 import type { ConfChange, FollowerStatus } from "../raft/types.ts";
 import { memberIdOf } from "./id.ts";
@@ -12,12 +11,11 @@ export interface MemberChange {
   readonly peerUrls: readonly string[];
 }
 
-/** What the leader knows. */
-export interface View {
+export interface LeaderView {
   readonly membership: Membership;
   readonly own: bigint;
   readonly followers: readonly FollowerStatus[];
-  /** The newest entry of the leader's log that it knows to be durable on a majority. */
+  /** The commit index. */
   readonly committed: number;
   readonly connected: readonly bigint[];
   /** --initial-cluster-token */
@@ -30,14 +28,14 @@ export interface View {
 }
 
 const nothing = new Uint8Array(0);
-/** How much of the leader's log a learner must have. */
-const READY = 0.9;
+/** The share of the leader's log that a learner needs for promotion. */
+const READY_FRACTION = 0.9;
 
 /** A scheme in any case, and a host with a port: no path, query or fragment. */
 const PEER_URL = /^(https?):\/\/([^/?#\s]+:\d+)$/i;
 
 /**
- * The URLs as members keep them: without blanks around, and sorted.
+ * Validates, trims and sorts peer URLs.
  *
  * @throws Refused "bad-member-urls"
  */
@@ -52,23 +50,23 @@ export function peerUrlsOf(urls: readonly string[]): string[] {
 }
 
 /** @throws Refused "peer-url-exists" */
-export function checkUnique(membership: Membership, urls: readonly string[], but = 0n): void {
-  const taken = new Set(membership.members.filter((m) => m.id !== but).flatMap((m) => m.peerUrls));
+export function checkUnique(membership: Membership, urls: readonly string[], exceptId = 0n): void {
+  const taken = new Set(membership.members.filter((m) => m.id !== exceptId).flatMap((m) => m.peerUrls));
   if (urls.some((url) => taken.has(url))) throw new Refused("peer-url-exists");
 }
 
 /**
- * The conf change that does it.
+ * Validates a change, and returns its Raft conf change.
  *
  * @throws Refused
  */
-export function confChangeOf(change: MemberChange, view: View): { id: bigint; change: ConfChange } {
+export function confChangeOf(change: MemberChange, view: LeaderView): { id: bigint; change: ConfChange } {
   const { membership } = view;
   const { kind } = change;
   if (kind === "add" || kind === "addLearner") {
     const peerUrls = peerUrlsOf(change.peerUrls);
     let id = memberIdOf(peerUrls, view.token, view.seconds);
-    // Added, removed and added again within a second, it would be refused as the removed one.
+    // A member that is added, removed and added again within a second would get the removed ID.
     for (let later = 1; membership.wasRemoved(id); later++) id = memberIdOf(peerUrls, view.token, view.seconds + later);
     if (kind === "add") checkCanAdd(view);
     if (membership.get(id)) throw new Refused("member-exists");
@@ -82,7 +80,7 @@ export function confChangeOf(change: MemberChange, view: View): { id: bigint; ch
   if (kind === "promote") {
     if (!membership.isLearner(id)) throw new Refused("member-not-learner");
     const learner = view.followers.find((f) => f.id === id);
-    if (!learner?.active || learner.match < view.committed * READY) throw new Refused("learner-not-ready");
+    if (!learner?.active || learner.match < view.committed * READY_FRACTION) throw new Refused("learner-not-ready");
     checkCanAdd(view, 1);
     return { id, change: { changes: [{ type: "addVoter", id }], transition: "auto", context: nothing } };
   }
@@ -96,32 +94,32 @@ export function confChangeOf(change: MemberChange, view: View): { id: bigint; ch
 const quorum = (voters: number) => Math.floor(voters / 2) + 1;
 
 /** Voting members, and which of them have ever started. */
-function voters({ membership }: View) {
+function voters({ membership }: LeaderView) {
   const ids = membership.configuration.voters;
   return { ids, started: ids.filter((id) => membership.get(id)?.name !== "") };
 }
 
-/** A further voter must not make a majority of members that never came; `here` are those of it that have, such as a learner. */
-function checkCanAdd(view: View, here = 0): void {
+/** The started members must still be a quorum with one more voter. `newlyStarted` is 1 if that voter is already running. */
+function checkCanAdd(view: LeaderView, newlyStarted = 0): void {
   if (!view.strict) return;
   const { ids, started } = voters(view);
-  // The second has to come after it was added.
+  // A second member can only start after it was added.
   const second = started.length === 1 && ids.length === 1;
-  if (!second && started.length + here < quorum(ids.length + 1)) throw new Refused("not-enough-started");
+  if (!second && started.length + newlyStarted < quorum(ids.length + 1)) throw new Refused("not-enough-started");
   if (ids.some((id) => !reachable(view, id))) throw new Refused("unhealthy");
 }
 
-function checkCanRemove(view: View, id: bigint): void {
+function checkCanRemove(view: LeaderView, id: bigint): void {
   const { ids, started } = voters(view);
   if (ids.length === 1) throw new Refused("not-enough-started");
   if (!view.strict) return;
   const left = started.filter((s) => s !== id).length;
   if (left < quorum(ids.length - 1)) throw new Refused("not-enough-started");
-  // One that is away takes part in no majority that its removal could break.
+  // Removing an unreachable member cannot break the quorum.
   if (!reachable(view, id)) return;
   const active = ids.filter((v) => v !== id && reachable(view, v)).length;
   if (active < quorum(ids.length - 1)) throw new Refused("unhealthy");
 }
 
-const reachable = (view: View, id: bigint) =>
+const reachable = (view: LeaderView, id: bigint) =>
   id === view.own || (view.connected.includes(id) && view.followers.some((f) => f.id === id && f.active));

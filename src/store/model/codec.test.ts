@@ -24,7 +24,7 @@ const commands: Command[] = [
   { type: "clusterVersion", version: "3.6.0" },
 ];
 
-test("a damaged command is refused, or read as another, at once", () => {
+test("a damaged command is quickly rejected or decoded as another", () => {
   const random = seeded();
   let refused = 0;
   for (let round = rounds(3000); round > 0; round--) {
@@ -41,7 +41,7 @@ test("a damaged command is refused, or read as another, at once", () => {
   expect(refused).toBeGreaterThan(rounds(3000) / 10);
 });
 
-test("a list that says it has a billion elements takes no room for them", () => {
+test("a list that claims a billion elements does not allocate them", () => {
   const command = encodeCommand({ type: "memberUpdate", id: 9n, peerUrls: [] });
   const before = process.memoryUsage.rss();
   expect(() => decodeCommand(new Uint8Array([...command.subarray(0, -1), 0x80, 0x94, 0xeb, 0xdc, 0x03]))).toThrow(RangeError);

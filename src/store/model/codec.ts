@@ -1,9 +1,9 @@
-// Commands as bytes: the data of log entries. The first byte tells the encoding:
+// Encodes commands as the data of log entries. The first byte selects the encoding:
 //
-//   0x01  this one: numbers are varints, lengths go before bytes
-//   0x02  a TxnRequest of etcd's API follows, as a client sent it that did not say who it is
-//   0x0a  a PutRequest of such a client: 0x0a is the tag of its key
-import { type AuthChange, type Author, anonymous } from "../auth/types.ts";
+//   0x01  this file's own, with varints and length-prefixed bytes
+//   0x02  an anonymous client's TxnRequest follows, unchanged
+//   0x0a  an anonymous client's PutRequest: 0x0a is the tag of its key
+import { type AuthChange, type AuthInfo, anonymous } from "../auth/types.ts";
 import { keyTextAt } from "../mvcc/key.ts";
 import { type Compare, NO_LEASE, noBytes, type Op, PutInPlace, type RangeRequest, type TxnRequest } from "../mvcc/types.ts";
 import { readPutRequest, readTxnRequest } from "../wire/requests.ts";
@@ -25,8 +25,8 @@ const kinds = [
   "clusterVersion",
   "downgrade",
 ] as const;
-/** Set in the kind of a command that says by whom it is. */
-const BY = 0x80;
+/** Set in the kind byte if the command has a user. */
+const HAS_USER = 0x80;
 const opTypes = ["range", "put", "delete", "txn"] as const;
 const targets = ["modRevision", "createRevision", "version", "value", "lease"] as const;
 const comparisons = ["=", "!=", ">", "<"] as const;
@@ -37,9 +37,9 @@ class Writer {
   #bytes = new Uint8Array(4096);
   #at = 0;
 
-  /** Leaves room for what its caller puts before it. */
+  /** Reserves a prefix for the caller. */
   skip(n: number): void {
-    this.#room(n);
+    this.#ensureCapacity(n);
     this.#at += n;
   }
 
@@ -52,13 +52,13 @@ class Writer {
   }
 
   byte(n: number): void {
-    this.#room(1);
+    this.#ensureCapacity(1);
     this.#bytes[this.#at++] = n;
   }
 
   /** A safe integer that is not negative. */
   number(n: number): void {
-    this.#room(8);
+    this.#ensureCapacity(8);
     let rest = n;
     for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.#bytes[this.#at++] = (rest % 0x80) | 0x80;
     this.#bytes[this.#at++] = rest;
@@ -66,14 +66,14 @@ class Writer {
 
   /** Any 64 bits. */
   id(n: bigint): void {
-    this.#room(8);
+    this.#ensureCapacity(8);
     new DataView(this.#bytes.buffer).setBigInt64(this.#at, n, true);
     this.#at += 8;
   }
 
   bytes(b: Uint8Array): void {
     this.number(b.length);
-    this.#room(b.length);
+    this.#ensureCapacity(b.length);
     this.#bytes.set(b, this.#at);
     this.#at += b.length;
   }
@@ -82,7 +82,7 @@ class Writer {
     this.bytes(new TextEncoder().encode(s));
   }
 
-  #room(n: number): void {
+  #ensureCapacity(n: number): void {
     if (this.#at + n <= this.#bytes.length) return;
     const grown = new Uint8Array(Math.max(this.#bytes.length * 2, this.#at + n));
     grown.set(this.#bytes.subarray(0, this.#at));
@@ -142,13 +142,13 @@ class Reader {
 
 const writer = new Writer();
 
-/** @param room bytes that are left free in front */
-export function encodeCommand(command: Command, room = 0): Uint8Array {
-  if (command.type === "txn" && command.sent && command.by?.user === "") return encodeSent(command.sent, room);
+/** @param headroom the number of bytes to reserve in front */
+export function encodeCommand(command: Command, headroom = 0): Uint8Array {
+  if (command.type === "txn" && command.sent && command.by?.user === "") return encodeSent(command.sent, headroom);
   const w = writer;
-  w.skip(room);
+  w.skip(headroom);
   w.byte(VERSION);
-  w.byte(kinds.indexOf(command.type) | (command.by ? BY : 0));
+  w.byte(kinds.indexOf(command.type) | (command.by ? HAS_USER : 0));
   if (command.by) {
     w.bytes(command.by.user === "" ? noBytes : new TextEncoder().encode(command.by.user));
     w.number(command.by.revision);
@@ -173,7 +173,7 @@ export function encodeCommand(command: Command, room = 0): Uint8Array {
       w.byte(alarms.indexOf(command.alarm.kind));
       break;
     case "auth":
-      // Rare, and made of strings.
+      // Auth changes are rare, so JSON suffices.
       w.text(JSON.stringify(command.change));
       break;
     case "memberPublish":
@@ -196,10 +196,10 @@ export function encodeCommand(command: Command, room = 0): Uint8Array {
 }
 
 /**
- * Throws on bytes that no version up to this one wrote.
+ * Throws on invalid bytes.
  *
- * @param at where the command begins
- * @param keep whether the bytes are the entry's own, so that the store may keep them rather than a copy
+ * @param at the command's offset
+ * @param keep whether the store may retain `bytes` instead of copying from them
  */
 export function decodeCommand(bytes: Uint8Array, at = 0, keep = false): Command {
   const request = bytes[at] === PUT_REQUEST || bytes[at] === TXN_REQUEST ? readRequest(bytes, at, keep) : undefined;
@@ -208,13 +208,13 @@ export function decodeCommand(bytes: Uint8Array, at = 0, keep = false): Command 
   const version = r.byte();
   if (version !== VERSION) throw new Error(`a log entry has encoding ${version}, which a newer version of kubun wrote`);
   const kind = r.byte();
-  const by = kind & BY ? readAuthor(r) : undefined;
-  const command = readChange(r, named(kinds, kind & ~BY));
+  const by = kind & HAS_USER ? readAuthInfo(r) : undefined;
+  const command = readChange(r, named(kinds, kind & ~HAS_USER));
   if (by) command.by = by;
   return command;
 }
 
-function readAuthor(r: Reader): Author {
+function readAuthInfo(r: Reader): AuthInfo {
   const user = r.bytes();
   const revision = r.number();
   return user.length === 0 ? anonymous : { user: new TextDecoder().decode(user), revision };
@@ -250,20 +250,20 @@ function writeTexts(w: Writer, texts: readonly string[]): void {
   for (const text of texts) w.text(text);
 }
 
-/** A request as a log entry, for whoever reads it there: what it holds need not be copied again. */
-export function sentRequest(message: "PutRequest" | "TxnRequest", bytes: Uint8Array, room: number): SentRequest & { at: number } {
-  // The tag of its key tells a put.
-  const at = message === "PutRequest" ? room : room + 1;
+/** Copies a request into a log entry. Parsing it there avoids a second copy of its values. */
+export function sentRequest(message: "PutRequest" | "TxnRequest", bytes: Uint8Array, headroom: number): SentRequest & { at: number } {
+  // A put needs no marker, because it starts with its key's tag.
+  const at = message === "PutRequest" ? headroom : headroom + 1;
   const entry = new Uint8Array(at + bytes.length);
-  if (at > room) entry[room] = TXN_REQUEST;
+  if (at > headroom) entry[headroom] = TXN_REQUEST;
   entry.set(bytes, at);
-  return { entry, room, at };
+  return { entry, headroom, at };
 }
 
-function encodeSent(sent: SentRequest, room: number): Uint8Array {
-  if (sent.room === room) return sent.entry;
-  const entry = new Uint8Array(room + sent.entry.length - sent.room);
-  entry.set(sent.entry.subarray(sent.room), room);
+function encodeSent(sent: SentRequest, headroom: number): Uint8Array {
+  if (sent.headroom === headroom) return sent.entry;
+  const entry = new Uint8Array(headroom + sent.entry.length - sent.headroom);
+  entry.set(sent.entry.subarray(sent.headroom), headroom);
   return entry;
 }
 
@@ -300,7 +300,7 @@ function readTxn(r: Reader): TxnRequest {
 
 function readList<T>(r: Reader, read: (r: Reader) => T): T[] {
   const list: T[] = [];
-  // Room for what a damaged number says could be all of the memory.
+  // Don't preallocate: a corrupt count could exhaust memory.
   for (let left = r.number(); left > 0; left--) list.push(read(r));
   return list;
 }

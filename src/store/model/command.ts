@@ -1,8 +1,7 @@
-// What the log's entries say: every change of the store, and nothing that a
-// member could decide differently from another.
-import type { AuthAnswer } from "../auth/auth.ts";
-import type { AuthChange, Author } from "../auth/types.ts";
-import type { TxnAnswer, TxnRequest } from "../mvcc/types.ts";
+// The commands in log entries, like etcd's InternalRaftRequest. Applying them must be deterministic.
+import type { AuthResult } from "../auth/auth.ts";
+import type { AuthChange, AuthInfo } from "../auth/types.ts";
+import type { MvccTxnResult, TxnRequest } from "../mvcc/types.ts";
 
 export type AlarmKind = "nospace" | "corrupt";
 
@@ -11,18 +10,15 @@ export interface Alarm {
   kind: AlarmKind;
 }
 
-/** The request that says the same, as a client sent it: the log takes it as it is (codec.ts, sentRequest). */
+/** The client's original request, which is logged unchanged (`sentRequest` in codec.ts). */
 export interface SentRequest {
-  /** The log entry, with `room` bytes left free in front. */
+  /** The log entry, with `headroom` bytes left free in front. */
   readonly entry: Uint8Array;
-  readonly room: number;
+  readonly headroom: number;
 }
 
-/**
- * With `by`, a client asks for it, and while auth is on it needs that user's
- * permission when it is applied; without, the store itself does.
- */
-export type Command = { by?: Author } & Change;
+/** `by` is the client's user, whose permissions are checked at apply time. Internal commands have none. */
+export type Command = { by?: AuthInfo } & Change;
 
 type Change =
   | ({ type: "txn"; sent?: SentRequest } & TxnRequest)
@@ -31,25 +27,25 @@ type Change =
   | { type: "leaseRevoke"; id: bigint }
   | { type: "alarm"; raise: boolean; alarm: Alarm }
   | { type: "auth"; change: AuthChange }
-  /** A member says its name and where it serves clients. */
+  /** Publishes a member's name and client URLs. */
   | { type: "memberPublish"; id: bigint; name: string; clientUrls: readonly string[] }
   | { type: "memberUpdate"; id: bigint; peerUrls: readonly string[] }
   | { type: "clusterVersion"; version: string }
-  /** To this release, such as "3.5.0"; empty: no longer. */
+  /** `target` is a version such as "3.5.0". An empty one cancels the downgrade. */
   | { type: "downgrade"; target: string };
 
-/** What applying each kind of command answers. */
-export interface Answers {
-  txn: TxnAnswer;
+/** The result of applying each type of command. */
+export interface CommandResults {
+  txn: MvccTxnResult;
   compact: { revision: number };
   leaseGrant: { revision: number; id: bigint; ttl: number };
   leaseRevoke: { revision: number };
   alarm: { revision: number; changed: boolean };
-  auth: { revision: number } & AuthAnswer;
+  auth: { revision: number } & AuthResult;
   memberPublish: { revision: number };
   memberUpdate: { revision: number };
   clusterVersion: { revision: number };
   downgrade: { revision: number };
 }
 
-export type AnswerOf<C extends Command> = Answers[C["type"]];
+export type ResultOf<C extends Command> = CommandResults[C["type"]];

@@ -1,19 +1,14 @@
-// How proposals become the log that every member applies: what the store asks
-// of consensus, and what consensus asks of the store.
+// The interfaces between the member, the Raft driver and the peer transport.
 
 import type { Refused } from "../mvcc/errors.ts";
 import type { Entry, Position, ReadMode, SnapshotMeta } from "../raft/entry.ts";
 import type { Message } from "../raft/messages.ts";
 import type { ConfChange, FollowerStatus, Status } from "../raft/types.ts";
 import type { WalError } from "../wal/wal.ts";
-import type { AnswerOf, Command } from "./command.ts";
+import type { Command, ResultOf } from "./command.ts";
 
-/**
- * Who waits for a proposal. Called once, while the entry is applied: what it
- * does must be short, and must not throw.
- */
-export interface Settle<A> {
-  /** With what applying the command answered. */
+/** One of these is called once, while the entry is applied. They must be fast, and must not throw. */
+export interface ProposalCallbacks<A> {
   resolve(answer: A): void;
   reject(error: Refused): void;
 }
@@ -30,17 +25,17 @@ export interface Consensus {
   /** Members other than this one, known to the leader; empty on others. */
   readonly followers: readonly FollowerStatus[];
   /**
-   * Answers with what applying the command answered; rejects with Refused.
+   * Resolves with the result of applying the command. Rejects with Refused.
    *
-   * @param data the command encoded, with room for an envelope in front
+   * @param data the encoded command, with space for an envelope in front
    */
-  propose<C extends Command>(command: C, data: Uint8Array): Promise<AnswerOf<C>>;
-  /** The same without a promise. */
-  submit<C extends Command>(command: C, data: Uint8Array, settle: Settle<AnswerOf<C>>): void;
+  propose<C extends Command>(command: C, data: Uint8Array): Promise<ResultOf<C>>;
+  /** Like propose(), with callbacks instead of a promise. */
+  submit<C extends Command>(command: C, data: Uint8Array, settle: ProposalCallbacks<ResultOf<C>>): void;
   /**
-   * Changes who the members are; resolves with where it stands once it is applied here. Only on the leader. Rejects with Refused.
+   * Proposes a conf change on the leader, and resolves with its position once it is applied. Rejects with Refused.
    *
-   * @param make called when no other change is known to be on its way, and again if one was: what it looks at is what the change meets
+   * @param make builds the change once no other is pending. It may be called more than once.
    */
   change(make: () => ConfChange): Promise<Position>;
   /** Resolves once the entry at this index is applied here. Rejects with Refused. */
@@ -51,40 +46,40 @@ export interface Consensus {
   readBarrier(): Promise<void> | undefined;
   /** Resolves when another is leader; rejects with Refused. Only on the leader. */
   transfer(target: bigint): Promise<void>;
-  /** A leader that will stop lets another one lead first, if there is one that can. */
+  /** Transfers leadership before shutdown, if there is a candidate. */
   handOver(): Promise<void>;
   /** Takes no more proposals; resolves when nothing is being written any more. */
   stop(): Promise<void>;
 }
 
-/** What consensus drives. */
+/** The member, as the Raft driver sees it. */
 export interface Host {
   /** Applies a committed entry; throws Refused. */
   apply(entry: Entry, command: Command): unknown;
-  /** A committed entry changed who the members are. */
+  /** Applies a committed conf change. */
   changed(entry: Entry, change: ConfChange): void;
-  /** A committed entry that says nothing. */
+  /** Applies an empty entry. */
   passed(entry: Entry): void;
-  /** All committed so far is applied. */
+  /** Called after each batch of committed entries. */
   applied(): void;
-  /** Puts the received snapshot in place of the state; it is on the disk when this resolves. */
+  /** Replaces the state with a received snapshot, and resolves once it is durable. */
   install(meta: SnapshotMeta): Promise<void>;
-  /** Another role, term or leader. */
+  /** Called when the role, term or leader changes. */
   status(status: Status): void;
-  /** The disk refuses, once more each time that it is tried; `broken` when it will until the next start. */
+  /** Called for each failed write. If `error.broken` is set, writes fail until a restart. */
   failed(error: WalError): void;
-  /** The others have this member's word for entries up to `acknowledged`, and its log ends at `last`: from now on it hears and says nothing. */
+  /** This member acknowledged entries up to `acknowledged`, but its log ends at `last`. It ignores all messages from now on. */
   lost(acknowledged: number, last: number): void;
-  /** It took a write again. */
+  /** Called after a successful write. */
   recovered(): void;
-  /** The others can do without this one, which is no member any more, or not yet. Told again and again. */
+  /** Called repeatedly while this member is not in the configuration and the others do not need it. */
   dismissed(): void;
 }
 
-/** Where messages go. None is waited for, and any may be lost. */
+/** Sends messages without waiting. Any may be lost. */
 export interface Network {
   send(messages: readonly Message[]): void;
-  /** When the connection to a member was made that stands, in milliseconds; undefined while there is none. */
+  /** When the current connection to a member was established, in milliseconds, or undefined if there is none. */
   connectedSince(id: bigint): number | undefined;
   /** Whether a member has said that it is about to stop. */
   stopping(id: bigint): boolean;
@@ -95,6 +90,6 @@ export interface Timing {
   tickMillis: number;
   /** Milliseconds of the shortest election timeout. */
   electionMillis: number;
-  /** What linearizable reads stand on. */
+  /** How linearizable reads are confirmed. */
   reads: ReadMode;
 }

@@ -1,4 +1,4 @@
-/** A binary heap: what comes before all others is in front. */
+/** A binary min-heap. */
 export class Heap<T> {
   readonly #before: (a: T, b: T) => boolean;
   readonly #items: T[] = [];
@@ -24,7 +24,6 @@ export class Heap<T> {
     items[i] = item;
   }
 
-  /** Takes the first out. */
   pop(): T | undefined {
     const items = this.#items;
     const first = items[0];

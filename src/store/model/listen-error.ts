@@ -1,8 +1,8 @@
 import type { Address } from "../../rpc/model/types.ts";
 import type { RpcListener, RpcServer } from "../../rpc/server.ts";
 
-/** What the system says, in Go's words. */
-const words: Record<string, string> = {
+/** Go's messages for these errors. */
+const errnoMessages: Record<string, string> = {
   EADDRINUSE: "address already in use",
   EADDRNOTAVAIL: "cannot assign requested address",
   EACCES: "permission denied",
@@ -11,25 +11,25 @@ const words: Record<string, string> = {
 /** An address that can't be listened at. */
 export class ListenError extends Error {
   override name = "ListenError";
-  readonly whom: "client" | "peer";
-  constructor(whom: "client" | "peer", address: Address, cause: unknown) {
+  readonly role: "client" | "peer";
+  constructor(role: "client" | "peer", address: Address, cause: unknown) {
     const { code = "", message } = cause as { code?: string; message: string };
     const where =
       "unix" in address ? `unix ${address.unix}` : `tcp ${address.host.includes(":") ? `[${address.host}]` : address.host}:${address.port}`;
-    super(`listen ${where}: bind: ${words[code] ?? message}`, { cause });
-    this.whom = whom;
+    super(`listen ${where}: bind: ${errnoMessages[code] ?? message}`, { cause });
+    this.role = role;
   }
 }
 
 /** Listens at all of the addresses, or at none. Throws ListenError. */
-export async function listenAt(server: RpcServer, whom: "client" | "peer", addresses: readonly Address[]): Promise<RpcListener[]> {
+export async function listenAt(server: RpcServer, role: "client" | "peer", addresses: readonly Address[]): Promise<RpcListener[]> {
   const listeners: RpcListener[] = [];
   for (const address of addresses) {
     try {
       listeners.push(await server.listen(address));
     } catch (error) {
       await Promise.all(listeners.map((l) => l.close()));
-      throw new ListenError(whom, address, error);
+      throw new ListenError(role, address, error);
     }
   }
   return listeners;

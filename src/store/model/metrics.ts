@@ -1,6 +1,5 @@
-// What a member measures of itself, under etcd's names: how long things took.
-// What is counted at every request stands where it happens, in plain fields
-// (Mvcc.counts, Lessor.counts, MethodStats); server/metrics.ts puts all of it together.
+// A member's histograms, under etcd's names. Per-request counters are plain fields where they are incremented
+// (Mvcc.counts, MethodStats). server/metrics.ts exports both.
 import { exponentialBounds, type Histogram, MetricSet } from "../../platform/metrics.ts";
 import { PeerMetrics } from "./peer-metrics.ts";
 
@@ -11,7 +10,7 @@ export class MemberMetrics {
   readonly #slowApply: number;
   readonly #set = new MetricSet();
   readonly walFsync = this.#seconds("etcd_disk_wal_fsync_duration_seconds", "The latency distributions of fsync called by WAL.", 0.001, 14);
-  /** The backend is the memory: a commit is a batch of entries applied to it. */
+  /** The backend is in memory, so a commit means applying a batch of entries. */
   readonly backendCommit = this.#seconds(
     "etcd_disk_backend_commit_duration_seconds",
     "The latency distributions of commit called by backend.",
@@ -50,7 +49,7 @@ export class MemberMetrics {
     14,
   );
   readonly snapFsync = this.#seconds("etcd_snap_fsync_duration_seconds", "The latency distributions of fsync called by snap.", 0.001, 14);
-  /** Of snapshots that another member sends. */
+  /** For snapshots from other members. */
   readonly received = {
     save: this.#seconds("etcd_snap_db_save_total_duration_seconds", "The total latency distributions of v3 snapshot save", 0.1, 10),
     fsync: this.#seconds("etcd_snap_db_fsync_duration_seconds", "The latency distributions of fsyncing .snap.db file", 0.001, 14),
@@ -70,11 +69,11 @@ export class MemberMetrics {
   slowApplies = 0;
   defragmenting = 0;
   leaderChanges = 0;
-  /** 1 while a snapshot of the leader's is put in place. */
+  /** 1 while a leader's snapshot is being installed. */
   installing = 0;
   /** Learners that became voters while this member led. */
   promotions = 0;
-  /** Of /health. */
+  /** The results of /health. */
   healthy = 0;
   unhealthy = 0;
   /** Bytes of messages by the member that sent them. */
@@ -123,7 +122,7 @@ export class MemberMetrics {
 
   #histogram(name: string, help: string, bounds: readonly number[]): Histogram {
     const histogram = this.#set.histogram(name, help, bounds);
-    // It is there before anything was observed.
+    // Export the series before its first observation.
     histogram.observe(0, {}, 0);
     return histogram;
   }

@@ -1,5 +1,4 @@
-// What is measured between members: what happens seldom. Bytes are counted
-// where they pass, in plain fields (PeerLink, MemberMetrics.peerReceived).
+// Metrics of rare peer events. Byte counts are plain fields in PeerLink and MemberMetrics.peerReceived.
 import { exponentialBounds, type Histogram, type MetricSet, type Value } from "../../platform/metrics.ts";
 
 interface SnapshotCounts {
@@ -12,7 +11,7 @@ interface SnapshotCounts {
 export class PeerMetrics {
   readonly #set: MetricSet;
   readonly #roundTrip: Histogram;
-  /** Seconds that each member took the last time. */
+  /** In seconds, by member ID. */
   readonly lastRoundTrip = new Map<bigint, number>();
   readonly receiveFailures: Value;
   readonly #sent: SnapshotCounts;
@@ -30,28 +29,27 @@ export class PeerMetrics {
     this.#received = this.#snapshots("receive", "receives");
   }
 
-  /** A member has answered. */
-  answered(id: bigint, seconds: number): void {
+  observeRoundTrip(id: bigint, seconds: number): void {
     this.#roundTrip.observe(seconds, { To: id.toString(16) });
     this.lastRoundTrip.set(id, seconds);
   }
 
-  /** Runs what sends a snapshot to a member. */
+  /** Measures the sending of a snapshot. */
   sending<T>(to: bigint, run: () => Promise<T>): Promise<T> {
     return this.#counted(this.#sent, { To: to.toString(16) }, run);
   }
 
-  /** Runs what receives one. */
+  /** Measures the receiving of a snapshot. */
   receiving<T>(from: bigint, run: () => Promise<T>): Promise<T> {
     return this.#counted(this.#received, { From: from.toString(16) }, run);
   }
 
-  #snapshots(way: "send" | "receive", verb: string): SnapshotCounts {
-    const name = `etcd_network_snapshot_${way}`;
+  #snapshots(direction: "send" | "receive", verb: string): SnapshotCounts {
+    const name = `etcd_network_snapshot_${direction}`;
     return {
       inflights: this.#set.gauge(`${name}_inflights_total`, `Total number of inflight snapshot ${verb}`),
       success: this.#set.counter(`${name}_success`, `Total number of successful snapshot ${verb}`),
-      failures: this.#set.counter(`${name}_failures`, `Total number of snapshot ${way} failures`),
+      failures: this.#set.counter(`${name}_failures`, `Total number of snapshot ${direction} failures`),
       seconds: this.#set.histogram(
         `${name}_total_duration_seconds`,
         `Total latency distributions of v3 snapshot ${verb}`,

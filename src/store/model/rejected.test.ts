@@ -25,8 +25,8 @@ afterAll(async () => {
   await members?.[Symbol.asyncDispose]();
 });
 
-/** Connects as one who shows this, and says something; resolves when the other end has ended it. */
-async function knock(port: number, tls: object | false): Promise<void> {
+/** Connects with these TLS options and sends data. Resolves when the server closes the connection. */
+async function attemptConnection(port: number, tls: object | false): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const say = (socket: { write(text: string): void }) => socket.write("GET /health HTTP/1.1\r\nHost: x\r\n\r\n");
   const socket = await Bun.connect({
@@ -56,11 +56,11 @@ const mine = (times: { notBefore: Date; notAfter: Date }): KeyPair =>
   issue({ commonName: "mine", usages: ["clientAuth"], hosts: ["localhost"], ...times });
 
 for (const [what, [shows, told]] of Object.entries(cases)) {
-  test(`it is told why who shows ${what} is not let in, as client or as member`, async () => {
+  test(`the reason is logged when a client or peer that presents ${what} is rejected`, async () => {
     const shown = await shows();
     for (const port of [Number(new URL(store.urls[0]!).port), Number(new URL(members.peerUrl("a")).port)]) {
       lines.length = 0;
-      await knock(port, shown);
+      await attemptConnection(port, shown);
       await until("a line", () => lines.some((l) => l.includes("rejected connection")));
       const line = lines.find((l) => l.includes("rejected connection"))!;
       expect(line).toContain(`error=${JSON.stringify(told)}`);
@@ -69,13 +69,13 @@ for (const [what, [shows, told]] of Object.entries(cases)) {
   });
 }
 
-test("who connects and says nothing, as a probe of the port does, is no line of the log", async () => {
+test("a port probe that sends nothing is not logged", async () => {
   lines.length = 0;
   const port = Number(new URL(store.urls[0]!).port);
   const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { data() {} } });
   socket.end();
-  // The next one is told of after it.
-  await knock(port, {});
+  // This connection is logged, which shows that the first has been handled.
+  await attemptConnection(port, {});
   await until("a line", () => lines.length > 0);
   expect(lines.filter((l) => l.includes("rejected"))).toEqual([expect.stringContaining("didn't provide a certificate")]);
 });

@@ -1,9 +1,8 @@
-// Connections that never came to be: whoever looks after the store has to see
-// why a client or another member is not let in, for that one is told little.
+// Logs failed TLS handshakes. Operators need the reason, and the client learns little.
 import { logger } from "../../platform/log.ts";
 
-/** What BoringSSL and Node's codes mean, in the words of Go's crypto/tls, which etcd's operators know. */
-const goWords: readonly [pattern: RegExp, words: string][] = [
+/** Maps BoringSSL's and Node's errors to the messages of Go's crypto/tls, which etcd's operators know. */
+const goMessages: readonly [pattern: RegExp, words: string][] = [
   [/PEER_DID_NOT_RETURN_A_CERTIFICATE/, "tls: client didn't provide a certificate"],
   [/HTTP_REQUEST|WRONG_VERSION_NUMBER|HTTPS_PROXY_REQUEST/, "tls: first record does not look like a TLS handshake"],
   [/UNSUPPORTED_PROTOCOL/, "tls: client offered only unsupported versions"],
@@ -11,14 +10,14 @@ const goWords: readonly [pattern: RegExp, words: string][] = [
   [/UNABLE_TO_|SELF_SIGNED/, "tls: failed to verify client certificate: x509: certificate signed by unknown authority"],
   [/CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/, "tls: failed to verify client certificate: x509: certificate has expired or is not yet valid"],
 ];
-/** Closed before a word was said, as probes of the port do. */
-const SILENT = "ECONNRESET";
+/** Port probes close the connection without sending anything. */
+const PROBE_ERROR = "ECONNRESET";
 
 /** @param address HOST:PORT */
-export function rejected(error: (Error & { code?: string }) | undefined, address: string): void {
-  const told = `${error?.code ?? ""} ${error?.message ?? ""}`.trim();
-  const words = goWords.find(([pattern]) => pattern.test(told))?.[1] ?? (told || "unknown");
-  const fields = { "remote-addr": address, error: words };
-  if (error?.code === SILENT) logger("etcd").info("rejected connection", fields, 2);
+export function logRejectedConnection(error: (Error & { code?: string }) | undefined, address: string): void {
+  const detail = `${error?.code ?? ""} ${error?.message ?? ""}`.trim();
+  const message = goMessages.find(([pattern]) => pattern.test(detail))?.[1] ?? (detail || "unknown");
+  const fields = { "remote-addr": address, error: message };
+  if (error?.code === PROBE_ERROR) logger("etcd").info("rejected connection", fields, 2);
   else logger("etcd").warn("rejected connection", fields);
 }

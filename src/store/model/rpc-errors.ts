@@ -65,13 +65,13 @@ const codes: Record<Refusal, Code> = {
   "downgrade-in-process": Code.FailedPrecondition,
 };
 
-/** What a client is told of an error. */
+/** Converts Refused to a gRPC error. */
 export function rpcError(error: unknown): unknown {
   return error instanceof Refused ? new RpcError(codes[error.refusal], error.message, { cause: error }) : error;
 }
 
 /** Runs a handler's body with refusals turned into statuses. */
-export async function answering<T>(run: () => T | Promise<T>): Promise<T> {
+export async function withRpcErrors<T>(run: () => T | Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {

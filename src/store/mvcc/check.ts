@@ -1,5 +1,4 @@
-// What is wrong with a request whatever the store holds: checked before it is
-// proposed, in the order in which etcd checks.
+// Validates requests before they are proposed, in the same order as etcd. These checks do not depend on the store's state.
 import { Refused } from "./errors.ts";
 import { inSpan, type Span, spanOf } from "./key.ts";
 import { type DeleteRequest, type Op, PutInPlace, type PutRequest, putKey, type RangeRequest, type TxnRequest } from "./types.ts";
@@ -21,7 +20,7 @@ export function checkDelete(r: DeleteRequest): void {
   if (r.key.length === 0) throw new Refused("empty-key");
 }
 
-/** @param maxOps most comparisons, and most operations in a branch */
+/** @param maxOps the limit on comparisons, and on operations per branch */
 export function checkTxn(txn: TxnRequest, maxOps = MAX_TXN_OPS): void {
   checkShape(txn, maxOps);
   // One operation alone can't collide.
@@ -48,9 +47,8 @@ interface Touched {
 }
 
 /**
- * No key may be put twice by operations that run together, or deleted and put:
- * as etcd has it (its checkIntervals), which lets pass what is deleted from a
- * key on, and what a nested transaction deletes behind one that puts it.
+ * A branch must not put a key twice, or both put and delete it. Like etcd's checkIntervals, this ignores open-ended
+ * deletes, and a nested transaction's deletes of keys that an earlier one puts.
  */
 function checkBranch(ops: readonly Op[]): Touched {
   const deletes: Span[] = [];

@@ -1,4 +1,4 @@
-// What the store refuses, in etcd's words; model/rpc-errors.ts has the gRPC codes.
+// The store's errors, with etcd's messages. model/rpc-errors.ts has their gRPC codes.
 
 export type Refusal =
   | "compacted"
@@ -130,7 +130,7 @@ export class Refused extends Error {
     this.refusal = refusal;
   }
 
-  /** The refusal with these words, as another member gave it. */
+  /** Reconstructs the error from a peer's message. */
   static of(message: string): Refused | undefined {
     const found = (Object.keys(messages) as Refusal[]).find((refusal) => messages[refusal] === message);
     return found && new Refused(found);

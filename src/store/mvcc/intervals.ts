@@ -1,5 +1,4 @@
-// Which spans contain a key: a treap by start that knows, for each subtree, the
-// furthest end. Priorities come from a counter, so that equal histories build equal trees.
+// An interval tree: a treap ordered by start, with each subtree's maximum end. Priorities are deterministic.
 import type { Span } from "./key.ts";
 
 class Node<T> {
@@ -8,13 +7,13 @@ class Node<T> {
   readonly priority: number;
   left: Node<T> | undefined;
   right: Node<T> | undefined;
-  /** Furthest end below; undefined is without end. */
-  furthest: string | undefined;
+  /** The subtree's maximum end. Undefined means unbounded. */
+  maxEnd: string | undefined;
   constructor(span: Span, value: T, priority: number) {
     this.span = span;
     this.value = value;
     this.priority = priority;
-    this.furthest = span.end;
+    this.maxEnd = span.end;
   }
 }
 
@@ -22,9 +21,9 @@ const later = (a: string | undefined, b: string | undefined) => (a === undefined
 
 function update<T>(n: Node<T>): Node<T> {
   let end = n.span.end;
-  if (n.left) end = later(end, n.left.furthest);
-  if (n.right) end = later(end, n.right.furthest);
-  n.furthest = end;
+  if (n.left) end = later(end, n.left.maxEnd);
+  if (n.right) end = later(end, n.right.maxEnd);
+  n.maxEnd = end;
   return n;
 }
 
@@ -72,14 +71,14 @@ export class Intervals<T> {
 }
 
 function visit<T>(n: Node<T> | undefined, key: string, found: (value: T) => void): void {
-  if (!n || (n.furthest !== undefined && n.furthest <= key)) return;
+  if (!n || (n.maxEnd !== undefined && n.maxEnd <= key)) return;
   visit(n.left, key, found);
   if (n.span.start > key) return;
   if (n.span.end === undefined || key < n.span.end) found(n.value);
   visit(n.right, key, found);
 }
 
-/** Spans below, and at or above. */
+/** Splits a tree into the spans before `at` and the rest. */
 function split<T>(n: Node<T> | undefined, at: Span): [Node<T> | undefined, Node<T> | undefined] {
   if (!n) return [undefined, undefined];
   if (compareSpans(n.span, at) < 0) {

@@ -1,5 +1,4 @@
-// Keys inside the store are strings with one code unit a byte: they compare
-// as bytes do, and JavaScriptCore keeps them at one byte a character.
+// Keys are Latin-1 strings inside the store. They compare like bytes, and JavaScriptCore stores one byte per character.
 
 type Latin1 = {
   latin1Slice(this: Uint8Array, start: number, end: number): string;
@@ -10,10 +9,9 @@ const { latin1Slice, latin1Write } = Buffer.prototype as unknown as Latin1;
 /** A key's bytes as a string that sorts the same. */
 export const keyText = (key: Uint8Array): string => latin1Slice.call(key, 0, key.length);
 
-/** The same of a key that stands within other bytes. */
+/** Like keyText(), for a part of a buffer. */
 export const keyTextAt = (bytes: Uint8Array, start: number, end: number): string => latin1Slice.call(bytes, start, end);
 
-/** Writes a key's bytes where `at` says. */
 export function writeKey(text: string, into: Uint8Array, at: number): void {
   // A call into the runtime costs more than a few stores.
   if (text.length > 48) latin1Write.call(into, text, at, text.length);
@@ -44,7 +42,7 @@ export function spanOf(key: Uint8Array, end: Uint8Array | undefined): Span & { s
   return { start, end: keyText(end), single: false };
 }
 
-/** The one key. */
+/** The span that contains only this key. */
 export const keySpan = (key: string): Span => ({ start: key, end: `${key}\0` });
 
 export const inSpan = (key: string, span: Span) => key >= span.start && (span.end === undefined || key < span.end);

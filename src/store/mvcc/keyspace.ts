@@ -19,7 +19,7 @@ export class KeyRecord {
     this.latest = version;
   }
 
-  /** The version that held at a revision; a deletion counts as none. */
+  /** Returns the version as of a revision, or undefined if the key did not exist. */
   at(revision: number): Version | undefined {
     let found: Version | undefined = this.latest;
     if (found.modRevision > revision) {
@@ -36,7 +36,7 @@ export class KeyRecord {
   }
 }
 
-const MOST = 256;
+const MAX_CHUNK_KEYS = 256;
 
 interface Chunk {
   keys: string[];
@@ -101,14 +101,14 @@ export class Keyspace {
     chunk.records.splice(at, 0, new KeyRecord(version));
     this.#size++;
     this.#count(chunk, undefined, version);
-    if (chunk.keys.length > MOST) this.#split(c);
+    if (chunk.keys.length > MAX_CHUNK_KEYS) this.#split(c);
     return undefined;
   }
 
-  /** Adds a key above all others. */
+  /** Adds a key that sorts after all others. */
   append(key: string, version: Version): void {
     let chunk = this.#chunks.at(-1);
-    if (!chunk || chunk.keys.length >= MOST - 32) {
+    if (!chunk || chunk.keys.length >= MAX_CHUNK_KEYS - 32) {
       chunk = { keys: [], records: [], live: 0 };
       this.#chunks.push(chunk);
     }
@@ -185,8 +185,8 @@ export class Keyspace {
 
   #split(c: number): void {
     const chunk = this.#chunks[c]!;
-    // Keys that only grow would leave half-empty chunks behind.
-    const at = c === this.#chunks.length - 1 ? MOST - 16 : MOST >> 1;
+    // Split the last chunk near its end, or ascending inserts would leave half-empty chunks.
+    const at = c === this.#chunks.length - 1 ? MAX_CHUNK_KEYS - 16 : MAX_CHUNK_KEYS >> 1;
     const upper: Chunk = { keys: chunk.keys.splice(at), records: chunk.records.splice(at), live: 0 };
     for (const r of upper.records) if (r.latest.version !== 0) upper.live++;
     chunk.live -= upper.live;

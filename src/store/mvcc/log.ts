@@ -1,5 +1,4 @@
-// What happened, revision by revision, since the last compaction: what watches
-// from the past read. Every revision changed something, so the log is an array.
+// The events since the last compaction, which unsynced watchers read. Revisions have no gaps, so it is an array.
 import type { Event } from "./types.ts";
 
 export class EventLog {
@@ -8,7 +7,6 @@ export class EventLog {
   /** A revision with one event, as most have, needs no array. */
   #slots: (Event | readonly Event[])[] = [];
 
-  /** @param first the revision that comes first */
   constructor(first: number) {
     this.#first = first;
   }

@@ -1,23 +1,22 @@
-// The multi-version store: keys, their versions, and the log of events. A pure
-// core: what it does follows from the calls alone.
+// The multi-version store: keys, their versions, and the event log. It is deterministic and does no I/O.
 import { Refused } from "./errors.ts";
 import { inSpan, keyText, type Span, spanOf } from "./key.ts";
 import { type KeyRecord, Keyspace } from "./keyspace.ts";
 import { EventLog } from "./log.ts";
 import { rangeOver } from "./range.ts";
-import { type Event, NO_LEASE, type RangeAnswer, type RangeRequest, tombstone, Version } from "./types.ts";
+import { type Event, type MvccRangeResult, NO_LEASE, type RangeRequest, tombstone, Version } from "./types.ts";
 
-/** Told of every change of which lease a key hangs on. */
+/** Called whenever a key's lease changes. */
 export type LeaseChange = (key: string, before: bigint, after: bigint) => void;
 
-/** What a version costs besides its bytes, for the quota. */
+/** The per-version overhead in bytes, for the quota. */
 const OVERHEAD = 64;
 const cost = (v: Version) => v.text.length + v.valueLength + OVERHEAD;
 
 export class Mvcc {
   keys = new Keyspace();
   log = new EventLog(2);
-  /** What was asked of it since it was made, for metrics; `pruned` are versions that were freed. */
+  /** Counters for metrics. `pruned` counts freed versions. */
   readonly counts = { puts: 0, putBytes: 0, deletes: 0, ranges: 0, txns: 0, pruned: 0, prunedBytes: 0 };
   #revision = 1;
   #compacted = 0;
@@ -28,7 +27,7 @@ export class Mvcc {
   #pruned = 0;
   readonly #leaseChanged: LeaseChange;
   /** Events of the revision being written. */
-  #open: Event[] | undefined;
+  #pendingEvents: Event[] | undefined;
 
   constructor(leaseChanged: LeaseChange = () => {}) {
     this.#leaseChanged = leaseChanged;
@@ -41,7 +40,7 @@ export class Mvcc {
 
   /** The newest revision, with the one being written if that changed something. */
   get pendingRevision(): number {
-    return this.#revision + (this.#open?.length ? 1 : 0);
+    return this.#revision + (this.#pendingEvents?.length ? 1 : 0);
   }
 
   /** The revision last compacted at, or 0: older ones can't be read any more. */
@@ -49,23 +48,22 @@ export class Mvcc {
     return this.#compacted;
   }
 
-  /** Bytes of all versions, an estimate of what they cost included. */
+  /** The size of all versions in bytes, including the estimated overhead. */
   get size(): number {
     return this.#size;
   }
 
-  /** The most that `size` was since defragment(): what is freed is used again, and given back only by that. */
+  /** The peak of `size` since defragment(). It behaves like etcd's file size. */
   get allocated(): number {
     return Math.max(this.#peak, this.#size);
   }
 
-  /** Gives back what was freed. */
   defragment(): void {
     this.#peak = 0;
   }
 
   /** @throws Refused "compacted" or "future-revision" */
-  range(request: RangeRequest): RangeAnswer {
+  range(request: RangeRequest): MvccRangeResult {
     this.counts.ranges++;
     this.checkRevision(request.revision);
     return rangeOver(this.keys, request, this.pendingRevision);
@@ -102,21 +100,18 @@ export class Mvcc {
   }
 
   #begin(): void {
-    this.#open = [];
+    this.#pendingEvents = [];
   }
 
   #end(): void {
-    const events = this.#open!;
-    this.#open = undefined;
+    const events = this.#pendingEvents!;
+    this.#pendingEvents = undefined;
     if (events.length === 0) return;
     this.#revision++;
     this.log.push(events);
   }
 
-  /**
-   * Inside write(). The value is `bytes` from `valueAt` to `valueEnd`, which
-   * are kept. Returns what was there before.
-   */
+  /** Must be called inside write(). It retains `bytes`, and returns the previous version. */
   put(key: Uint8Array | string, bytes: Uint8Array, lease: bigint, valueAt = 0, valueEnd = bytes.length): Version | undefined {
     const text = typeof key === "string" ? key : keyText(key);
     this.counts.puts++;
@@ -133,7 +128,7 @@ export class Mvcc {
       revision,
       before ? before.version + 1 : 1,
       lease,
-      this.#open!.length,
+      this.#pendingEvents!.length,
       valueAt,
       valueEnd,
     );
@@ -141,7 +136,7 @@ export class Mvcc {
     return before;
   }
 
-  /** Inside write(). Returns what was there, in order of the keys. */
+  /** Must be called inside write(). Returns the deleted versions in key order. */
   delete(key: Uint8Array, end?: Uint8Array): Version[] {
     this.counts.deletes++;
     const span = spanOf(key, end);
@@ -154,7 +149,7 @@ export class Mvcc {
       if (record) collect(record);
     } else this.keys.scan(span, collect);
     for (const before of found) {
-      this.#change(undefined, tombstone(before, this.#revision + 1, this.#open!.length), before);
+      this.#change(undefined, tombstone(before, this.#revision + 1, this.#pendingEvents!.length), before);
     }
     return found;
   }
@@ -170,7 +165,7 @@ export class Mvcc {
     this.#compacted = revision;
   }
 
-  /** Frees what compaction left, up to so many revisions of it; true when all is done. */
+  /** Frees up to this many compacted revisions. Returns true when none remain. */
   prune(revisions = Number.POSITIVE_INFINITY): boolean {
     this.#peak = this.allocated;
     const from = Math.max(this.#pruned + 1, this.log.first);
@@ -195,10 +190,10 @@ export class Mvcc {
    * Starts from a snapshot: the pairs as of a compacted revision (0 for none), in order of
    * their keys, and what that revision changed. replay() adds the revisions after it.
    */
-  restore(compacted: number, pairs: Iterable<Version>, changedThen: readonly Version[]): void {
+  restore(compacted: number, pairs: Iterable<Version>, changesAtCompaction: readonly Version[]): void {
     this.restoreAt(compacted);
     for (const v of pairs) this.restorePair(v);
-    this.restoreChanges(changedThen);
+    this.restoreChanges(changesAtCompaction);
   }
 
   /** The first step of restore(). */
@@ -208,19 +203,19 @@ export class Mvcc {
     this.log = new EventLog(Math.max(2, compacted));
   }
 
-  /** The second, for each pair. */
+  /** The second step of restore(), called for each pair. */
   restorePair(v: Version): void {
     this.keys.append(v.text, v);
     this.#size += cost(v);
     if (v.lease !== NO_LEASE) this.#leaseChanged(v.text, NO_LEASE, v.lease);
   }
 
-  /** The third. */
-  restoreChanges(changedThen: readonly Version[]): void {
-    if (this.#compacted >= 2) this.log.push(changedThen.map((v) => ({ type: v.version === 0 ? "delete" : "put", kv: v })));
+  /** The last step of restore(). */
+  restoreChanges(changesAtCompaction: readonly Version[]): void {
+    if (this.#compacted >= 2) this.log.push(changesAtCompaction.map((v) => ({ type: v.version === 0 ? "delete" : "put", kv: v })));
   }
 
-  /** Takes what another has, which is not to be used any more, in place of all it has. */
+  /** Replaces this state with that of `other`, which must not be used afterwards. */
   adopt(other: Mvcc): void {
     this.keys = other.keys;
     this.log = other.log;
@@ -241,16 +236,16 @@ export class Mvcc {
     });
   }
 
-  /** @param record the key's, where it is known that it has one */
+  /** @param record the key's record, if the caller has it */
   #change(record: KeyRecord | undefined, version: Version, before: Version | undefined): void {
     const { text } = version;
-    // A change that leaves the key there, or not there, leaves the counts alone too.
+    // The live key counts only need updating if the key is created or deleted.
     if (record && (before === undefined) === (version.version === 0)) record.push(version);
     else this.keys.set(text, version);
     this.#size += cost(version);
     const lease = before?.lease ?? NO_LEASE;
     if (lease !== version.lease) this.#leaseChanged(text, lease, version.lease);
-    this.#open!.push({ type: version.version === 0 ? "delete" : "put", kv: version, prevKv: before });
+    this.#pendingEvents!.push({ type: version.version === 0 ? "delete" : "put", kv: version, prevKv: before });
   }
 
   #pruneKey(key: string): void {

@@ -1,7 +1,7 @@
 // Range requests over the keyspace.
 import { spanOf } from "./key.ts";
 import type { Keyspace } from "./keyspace.ts";
-import { noBytes, type RangeAnswer, type RangeRequest, Version } from "./types.ts";
+import { type MvccRangeResult, noBytes, type RangeRequest, Version } from "./types.ts";
 
 type Target = NonNullable<RangeRequest["sort"]>["target"];
 
@@ -22,36 +22,36 @@ function filterOf(r: RangeRequest): Filter | undefined {
 }
 
 /** @param now the newest revision, the one being written included */
-export function rangeOver(keys: Keyspace, request: RangeRequest, now: number): RangeAnswer {
+export function rangeOver(keys: Keyspace, request: RangeRequest, now: number): MvccRangeResult {
   const at = request.revision && request.revision > 0 ? request.revision : Number.POSITIVE_INFINITY;
   const span = spanOf(request.key, request.end);
   const filter = filterOf(request);
   if (span.single) {
     const found = keys.find(span.start)?.at(at);
-    return answer(request, found && (!filter || filter(found)) ? [found] : [], found ? 1 : 0, now);
+    return buildResult(request, found && (!filter || filter(found)) ? [found] : [], found ? 1 : 0, now);
   }
   const current = at >= now;
   const sort = request.sort && !(request.sort.target === "key" && !request.sort.descending) ? request.sort : undefined;
   if (request.countOnly && current) return { revision: now, kvs: [], count: keys.count(span), more: false };
 
   // One past the limit tells whether there are more.
-  const enough = request.limit && request.limit > 0 && (!sort || sort.ofPage) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
+  const scanLimit = request.limit && request.limit > 0 && (!sort || sort.ofPage) && !filter ? request.limit + 1 : Number.POSITIVE_INFINITY;
   const found: Version[] = [];
   let count = 0;
   keys.scan(span, (record) => {
     const version = current ? (record.latest.version === 0 ? undefined : record.latest) : record.at(at);
     if (!version) return true;
     count++;
-    if (found.length < enough) found.push(version);
-    return !((current || request.skipCount) && found.length >= enough);
+    if (found.length < scanLimit) found.push(version);
+    return !((current || request.skipCount) && found.length >= scanLimit);
   });
-  if (current && found.length >= enough) count = keys.count(span);
+  if (current && found.length >= scanLimit) count = keys.count(span);
   const kept = filter ? found.filter(filter) : found;
   if (sort) kept.sort(sort.descending ? (a, b) => order[sort.target](b, a) : order[sort.target]);
-  return answer(request, kept, count, now);
+  return buildResult(request, kept, count, now);
 }
 
-function answer(request: RangeRequest, found: Version[], count: number, revision: number): RangeAnswer {
+function buildResult(request: RangeRequest, found: Version[], count: number, revision: number): MvccRangeResult {
   if (request.countOnly) return { revision, kvs: [], count, more: false };
   const limit = request.limit && request.limit > 0 ? request.limit : found.length;
   const more = found.length > limit;

@@ -1,24 +1,22 @@
-// Transactions: what holds decides which operations run, and they run as one
-// revision or not at all.
+// Applies transactions. The comparisons select a branch, whose operations run atomically as one revision.
 import { Refused } from "./errors.ts";
 import { spanOf } from "./key.ts";
 import type { Mvcc } from "./mvcc.ts";
 import {
   type Compare,
+  type MvccOpResult,
+  type MvccTxnResult,
   NO_LEASE,
   noBytes,
   type Op,
-  type OpAnswer,
   PutInPlace,
   type PutRequest,
   putKey,
   type RangeRequest,
-  type TxnAnswer,
   type TxnRequest,
   Version,
 } from "./types.ts";
 
-/** What a transaction asks of its surroundings. */
 export interface TxnContext {
   mvcc: Mvcc;
   hasLease(id: bigint): boolean;
@@ -32,26 +30,26 @@ interface Plan {
 }
 
 /** @throws Refused, and then nothing has changed */
-export function applyTxn(context: TxnContext, txn: TxnRequest): TxnAnswer {
+export function applyTxn(context: TxnContext, txn: TxnRequest): MvccTxnResult {
   const put = onlyPut(txn);
   if (put) return applyPut(context, put);
   const plan = planOf(context.mvcc, txn);
-  // In the order in which etcd does.
+  // etcd checks in this order.
   checkPuts(context, plan);
   checkRanges(context, plan);
   if (plan.ops.length > 1) context.mvcc.counts.txns++;
   return context.mvcc.write(() => runPlan(context.mvcc, plan));
 }
 
-/** The put in place that is all that a transaction does, as most writes have it. */
+/** Returns the put if the transaction consists of nothing else, which is the common case. */
 export function onlyPut({ compare, success, failure }: TxnRequest): PutInPlace | undefined {
   const put = success[0];
   const only = success.length === 1 && compare.length === 0 && failure.length === 0;
   return only && put instanceof PutInPlace && !put.ignoreValue && !put.ignoreLease ? put : undefined;
 }
 
-/** The same as running the transaction, without plan and lists. */
-function applyPut({ mvcc, hasLease }: TxnContext, put: PutInPlace): TxnAnswer {
+/** The fast path for a single put. */
+function applyPut({ mvcc, hasLease }: TxnContext, put: PutInPlace): MvccTxnResult {
   if (put.lease && !hasLease(put.lease)) throw new Refused("lease-not-found");
   const prevKv = mvcc.writePut(put.text, put.bytes, put.valueAt, put.valueEnd, put.lease);
   const { revision } = mvcc;
@@ -91,7 +89,7 @@ function checkRanges(context: TxnContext, plan: Plan): void {
 }
 
 function checkRange({ mvcc }: TxnContext, { revision = 0 }: RangeRequest): void {
-  // Alone, a range at a negative revision is one at the newest; within a transaction it is one at a revision before all.
+  // As in etcd, a negative revision counts as compacted inside a transaction, although a plain Range reads the latest.
   if (revision < 0) throw new Refused("compacted");
   mvcc.checkRevision(revision);
 }
@@ -101,14 +99,14 @@ function checkPut(context: TxnContext, put: PutRequest): void {
   if (put.lease && !context.hasLease(put.lease)) throw new Refused("lease-not-found");
 }
 
-function runPlan(mvcc: Mvcc, plan: Plan): TxnAnswer {
+function runPlan(mvcc: Mvcc, plan: Plan): MvccTxnResult {
   const results = plan.ops.map(
-    (op, i): OpAnswer => (op.type === "txn" ? { type: "txn", ...runPlan(mvcc, plan.nested[i]!) } : runOp(mvcc, op)),
+    (op, i): MvccOpResult => (op.type === "txn" ? { type: "txn", ...runPlan(mvcc, plan.nested[i]!) } : runOp(mvcc, op)),
   );
   return { revision: mvcc.pendingRevision, succeeded: plan.succeeded, results };
 }
 
-function runOp(mvcc: Mvcc, op: Exclude<Op, { type: "txn" }>): OpAnswer {
+function runOp(mvcc: Mvcc, op: Exclude<Op, { type: "txn" }>): MvccOpResult {
   switch (op.type) {
     case "range":
       return { type: "range", ...mvcc.range(op) };
@@ -135,7 +133,7 @@ function runPut(mvcc: Mvcc, put: PutRequest): Version | undefined {
 
 const absent = new Version("", noBytes, 0, 0, 0, NO_LEASE, 0);
 
-/** A comparison of values fails for a key that is not there; others see zeros. */
+/** For a missing key, value comparisons fail and the others compare with zero. */
 function holds(mvcc: Mvcc, c: Compare): boolean {
   const span = spanOf(c.key, c.end);
   if (span.single) {

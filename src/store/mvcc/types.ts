@@ -5,7 +5,7 @@ import { keyBytes, keyText } from "./key.ts";
 
 export interface RangeRequest extends RangeOptions {
   key: Uint8Array;
-  /** `ofPage`: of what the limit lets through, and one more, in order of the keys. */
+  /** With `ofPage`, only the first `limit` + 1 keys are sorted. */
   sort?: { target: "key" | "version" | "create" | "mod" | "value"; descending: boolean; ofPage?: boolean };
   minModRevision?: number;
   maxModRevision?: number;
@@ -24,10 +24,7 @@ export interface PutRequest {
   ignoreLease?: boolean;
 }
 
-/**
- * A put whose request is still the bytes that it came in, of which the store
- * keeps the value without a copy.
- */
+/** A put whose value is a slice of the request's bytes. The store retains them without copying. */
 export class PutInPlace implements PutRequest {
   readonly type = "put";
   /** The key, one code unit a byte. */
@@ -94,24 +91,24 @@ export type Op =
   | ({ type: "delete" } & DeleteRequest)
   | ({ type: "txn" } & TxnRequest);
 
-export interface RangeAnswer {
+export interface MvccRangeResult {
   revision: number;
   kvs: Version[];
   count: number;
   more: boolean;
 }
 
-export interface TxnAnswer {
+export interface MvccTxnResult {
   revision: number;
   succeeded: boolean;
-  results: OpAnswer[];
+  results: MvccOpResult[];
 }
 
-export type OpAnswer =
-  | ({ type: "range" } & RangeAnswer)
+export type MvccOpResult =
+  | ({ type: "range" } & MvccRangeResult)
   | { type: "put"; revision: number; prevKv?: Version }
   | { type: "delete"; revision: number; deleted: number; prevKvs: Version[] }
-  | ({ type: "txn" } & TxnAnswer);
+  | ({ type: "txn" } & MvccTxnResult);
 
 export const noBytes = new Uint8Array(0);
 export const NO_LEASE = 0n;
@@ -121,11 +118,7 @@ type CompareParts = {
 };
 const { compare } = Buffer.prototype as unknown as CompareParts;
 
-/**
- * One version of a key: a pair as of a revision, or the mark that the key was
- * deleted (version 0). Its value may be a part of other bytes, such as the
- * request that brought it, which then are what is kept.
- */
+/** One version of a key, or a tombstone (version 0). Its value may be a slice of a larger buffer, such as the request. */
 export class Version implements KeyValue {
   /** The key, one code unit a byte. */
   readonly text: string;
@@ -172,16 +165,15 @@ export class Version implements KeyValue {
     return this.#key;
   }
 
-  /** The same under the key of another version, whose bytes are not made twice. */
+  /** Shares the key bytes of another version of the same key. */
   withKeyOf(other: Version): this {
     this.#key = other.#key;
     return this;
   }
 
   /**
-   * A view where it is a part: the engine makes a buffer object for that, which
-   * stays with `bytes` and costs every collection. What passes over all
-   * versions takes copies, or looks in place.
+   * May create a subarray, which makes the engine allocate a lasting ArrayBuffer that slows every GC. Code that visits
+   * all versions should use valueBytes() or `bytes`.
    */
   get value(): Uint8Array {
     return this.valueLength === this.bytes.length ? this.bytes : this.bytes.subarray(this.valueAt, this.valueEnd);
@@ -205,7 +197,7 @@ export class Version implements KeyValue {
 export const tombstone = (of: Version, revision: number, sub: number) =>
   new Version(of.text, noBytes, 0, revision, 0, NO_LEASE, sub).withKeyOf(of);
 
-/** What changed: shared by every watcher that sees it. */
+/** All watchers share the same event object. */
 export interface Event {
   readonly type: "put" | "delete";
   readonly kv: Version;

@@ -1,5 +1,5 @@
-// Who watches what. Watchers that have seen everything ("synced") are found by
-// the keys of new events; the others read the log until they have caught up.
+// Dispatches events to watchers. Synced watchers are looked up by each new event's key. Unsynced ones read the event
+// log until they have caught up.
 
 import { Intervals } from "./intervals.ts";
 import { type Span, spanOf } from "./key.ts";
@@ -18,9 +18,9 @@ export interface WatchSpec {
 export interface WatchSink {
   /** All events of the watcher in the revisions since the last call up to `revision`. Never empty. */
   events(events: readonly Event[], revision: number): void;
-  /** The log no longer has what comes next; the watcher is gone. */
+  /** The next revision was compacted, and the watcher has been removed. */
   compacted(revision: number): void;
-  /** It was behind, and has got all there is. */
+  /** The watcher has become synced. */
   caughtUp?(): void;
 }
 
@@ -28,10 +28,10 @@ export class Watcher {
   readonly spec: WatchSpec;
   readonly span: Span & { single: boolean };
   readonly sink: WatchSink;
-  /** The first revision not yet looked at for this watcher. */
+  /** The next revision to deliver. */
   next: number;
   synced = false;
-  /** A reader that is behind; events wait in the log. */
+  /** Set for a slow client. Its events wait in the log. */
   paused = false;
   batch: readonly Event[] | undefined;
   constructor(spec: WatchSpec, sink: WatchSink, next: number) {
@@ -41,8 +41,8 @@ export class Watcher {
     this.next = next;
   }
 
-  /** Watchers of one kind and one span see the same. */
-  get kind(): number {
+  /** The filters as a bit mask. Watchers with the same span and filters get the same events. */
+  get filterMask(): number {
     return (this.spec.noPut ? 1 : 0) | (this.spec.noDelete ? 2 : 0);
   }
 
@@ -54,10 +54,10 @@ export class Watcher {
 /** The synced watchers of one span. */
 class Group {
   readonly watchers = new Set<Watcher>();
-  /** What the revisions that are being published hold for them, by their kind. */
+  /** The events being published, by filter mask. */
   readonly #batches: (Event[] | undefined)[] = [];
 
-  /** Returns whether it is the first. */
+  /** Returns whether this is the batch's first event. */
   offer(event: Event): boolean {
     const first = this.#batches[0] === undefined;
     this.#batches[0] ??= [];
@@ -65,8 +65,8 @@ class Group {
     return first;
   }
 
-  /** Gives each watcher its batch: one array for all that have seen everything before it. */
-  deal(touched: Watcher[]): void {
+  /** Assigns each watcher its batch. Up-to-date watchers share one array. */
+  distribute(touched: Watcher[]): void {
     const first = this.#batches[0]![0]!.kv.modRevision;
     for (const w of this.watchers) {
       const batch = w.next <= first ? this.#batchOf(w) : this.#batchOf(w).filter((e) => e.kv.modRevision >= w.next);
@@ -78,8 +78,8 @@ class Group {
   }
 
   #batchOf(w: Watcher): Event[] {
-    this.#batches[w.kind] ??= this.#batches[0]!.filter((e) => w.wants(e));
-    return this.#batches[w.kind]!;
+    this.#batches[w.filterMask] ??= this.#batches[0]!.filter((e) => w.wants(e));
+    return this.#batches[w.filterMask]!;
   }
 }
 
@@ -101,12 +101,11 @@ export class WatchHub {
     return this.#count;
   }
 
-  /** Watchers that have not got all there is. */
   get unsynced(): number {
     return this.#unsynced.size;
   }
 
-  /** Watchers that have to be caught up by step(). */
+  /** Whether step() has work to do. */
   get behind(): boolean {
     for (const w of this.#unsynced) if (!w.paused) return true;
     return false;
@@ -117,7 +116,7 @@ export class WatchHub {
     const start = spec.startRevision && spec.startRevision > 0 ? spec.startRevision : this.#mvcc.revision + 1;
     const watcher = new Watcher(spec, sink, start);
     this.#count++;
-    // One that starts in the future waits among the synced, which look at `next`.
+    // A watcher that starts at a future revision counts as synced. `next` filters its events.
     if (start > this.#published) this.#sync(watcher);
     else this.#unsynced.add(watcher);
     return watcher;
@@ -141,12 +140,12 @@ export class WatchHub {
     watcher.paused = false;
   }
 
-  /** Whether what was written is published: else that comes within the turn. */
+  /** Whether all writes are published. If not, that happens within this event loop turn. */
   get published(): boolean {
     return this.#published === this.#mvcc.revision;
   }
 
-  /** Whether the watcher has been told everything up to the newest revision, and begins no later. */
+  /** Whether the watcher has received everything up to the latest revision, and does not start in the future. */
   isCurrent(watcher: Watcher): boolean {
     return watcher.synced && watcher.batch === undefined && watcher.next <= this.#mvcc.revision + 1 && this.published;
   }
@@ -170,10 +169,10 @@ export class WatchHub {
       });
     }
     const touched: Watcher[] = [];
-    for (const group of groups) group.deal(touched);
+    for (const group of groups) group.distribute(touched);
     for (const w of touched) {
       const { batch } = w;
-      // Gone or paused by another one's sink; a paused one reads the log later.
+      // Another watcher's sink removed or paused this one.
       if (!batch) continue;
       w.batch = undefined;
       w.next = to + 1;
@@ -181,7 +180,7 @@ export class WatchHub {
     }
   }
 
-  /** Reads so many revisions of the log for watchers that are behind; true when none is left. */
+  /** Reads up to this many revisions for unsynced watchers. Returns true when all are synced. */
   step(revisions: number): boolean {
     let budget = revisions;
     for (const w of this.#unsynced) {
@@ -199,7 +198,7 @@ export class WatchHub {
         if (w.wants(event)) batch.push(event);
       });
       budget -= Math.max(1, to - from + 1);
-      // One that starts in the future and was paused stays in the future.
+      // Keep a start revision that is still in the future.
       w.next = Math.max(w.next, to + 1);
       const synced = to >= this.#published;
       if (synced) {
@@ -226,7 +225,7 @@ export class WatchHub {
 
   #unsync(watcher: Watcher): void {
     watcher.synced = false;
-    // What it has not been told since it was synced begins here, or with the batch in hand.
+    // Resume at the undelivered batch, or else after the published revision.
     watcher.next = Math.max(watcher.next, watcher.batch?.[0]?.kv.modRevision ?? this.#published + 1);
     watcher.batch = undefined;
     const { span } = watcher;

@@ -1,5 +1,4 @@
-// Members know each other by the ids of their cluster and their own, which
-// stand in the metadata of every call between them.
+// Every peer call carries the cluster ID and both member IDs in its metadata.
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import type { Identity } from "../wal/format.ts";
 
@@ -8,10 +7,10 @@ const FROM = "kubun-from";
 const TO = "kubun-to";
 const URLS = "kubun-peer-urls";
 
-/** What a member that was removed is told. */
+/** The error message for a removed member. */
 export const REMOVED = "the member has been permanently removed from the cluster";
 
-/** @param urls where the caller is reached itself */
+/** @param urls the caller's peer URLs */
 export const identityHeaders = ({ clusterId, memberId }: Identity, to: bigint, urls: readonly string[] = []): Record<string, string> => ({
   [CLUSTER]: clusterId.toString(16),
   [FROM]: memberId.toString(16),
@@ -20,9 +19,9 @@ export const identityHeaders = ({ clusterId, memberId }: Identity, to: bigint, u
 });
 
 /**
- * Where the member that calls says that it is reached.
+ * Returns the caller's peer URLs.
  *
- * @throws RpcError InvalidArgument for what is no URL of a member
+ * @throws RpcError InvalidArgument for an invalid URL
  */
 export function callerUrls({ requestHeaders }: HandlerContext): string[] {
   const urls = (requestHeaders.get(URLS) ?? "").split(",").filter((url) => url !== "");
@@ -32,9 +31,9 @@ export function callerUrls({ requestHeaders }: HandlerContext): string[] {
 }
 
 /**
- * The member that calls.
+ * Returns the caller's member ID.
  *
- * @throws RpcError FailedPrecondition when it means another cluster or member, or was removed from this one
+ * @throws RpcError FailedPrecondition if it addresses another cluster or member, or was removed
  */
 export function checkIdentity({ requestHeaders }: HandlerContext, own: Identity, wasRemoved: (id: bigint) => boolean): bigint {
   const cluster = requestHeaders.get(CLUSTER);

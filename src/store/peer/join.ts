@@ -1,4 +1,4 @@
-// What a member learns of a cluster before it takes part in it.
+// Queries the other members before joining or bootstrapping a cluster.
 import { logger } from "../../platform/log.ts";
 import { connect, createClient } from "../../rpc/client.ts";
 import { type DescribeResponse, Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
@@ -21,25 +21,25 @@ async function describe(url: string, tls: TlsClientOptions | undefined): Promise
   }
 }
 
-/** The answers of the others, of all that give one; `silent` is told of those that give none. */
-async function ask(
+/** Returns the responses of the reachable peers, and calls `onError` for the others. */
+async function describePeers(
   name: string,
   cluster: InitialCluster,
   tls: TlsClientOptions | undefined,
-  silent: (url: string, error: RpcError) => void = () => {},
+  onError: (url: string, error: RpcError) => void = () => {},
 ): Promise<DescribeResponse[]> {
   const urls = [...cluster].filter(([other]) => other !== name).flatMap(([, urls]) => urls);
-  const answers = await Promise.all(urls.map((url) => describe(url, tls)));
-  return answers.filter((answer, i): answer is DescribeResponse => {
+  const responses = await Promise.all(urls.map((url) => describe(url, tls)));
+  return responses.filter((answer, i): answer is DescribeResponse => {
     if (!(answer instanceof RpcError)) return true;
-    silent(urls[i]!, answer);
+    onError(urls[i]!, answer);
     return false;
   });
 }
 
 export interface Joined {
   readonly identity: Identity;
-  /** Whom it can answer before the log tells it. */
+  /** The peers to use until the log provides the membership. */
   readonly members: readonly ClusterMember[];
 }
 
@@ -49,11 +49,11 @@ export interface Joined {
  * @throws BootstrapError in etcd's words
  */
 export async function joinCluster(name: string, cluster: InitialCluster, tls: TlsClientOptions | undefined): Promise<Joined> {
-  const answers = await ask(name, cluster, tls, (url, error) => {
+  const responses = await describePeers(name, cluster, tls, (url, error) => {
     logger("etcd").warn("Failed to get cluster information from peer", { url, error: error.message });
   });
-  // The one that has seen most knows of the newest member.
-  const best = answers.sort((a, b) => Number(b.index - a.index)).find((d) => d.members.length > 0);
+  // The peer with the highest index has the newest membership.
+  const best = responses.sort((a, b) => Number(b.index - a.index)).find((d) => d.members.length > 0);
   if (!best) {
     throw new BootstrapError("cannot fetch cluster info from peer urls: could not retrieve cluster information from the given URLs");
   }
@@ -62,9 +62,9 @@ export async function joinCluster(name: string, cluster: InitialCluster, tls: Tl
 }
 
 /**
- * Refuses to begin a new cluster anew in place of a member that has taken part in it before.
+ * Fails if the cluster already knows this member as started.
  *
- * @throws BootstrapError in etcd's words
+ * @throws BootstrapError with etcd's message
  */
 export async function checkNotBootstrapped(
   name: string,
@@ -72,7 +72,7 @@ export async function checkNotBootstrapped(
   cluster: InitialCluster,
   tls: TlsClientOptions | undefined,
 ): Promise<void> {
-  for (const { members } of await ask(name, cluster, tls)) {
+  for (const { members } of await describePeers(name, cluster, tls)) {
     const known = members.find((m) => m.id === memberId);
     if (known && known.clientUrls.length > 0) {
       throw new BootstrapError(`member ${memberId.toString(16)} has already been bootstrapped`);

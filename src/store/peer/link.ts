@@ -1,5 +1,4 @@
-// The way to one other member: a stream of messages that is made anew whenever
-// it ends. What can't be sent soon is dropped, because Raft repeats what matters.
+// The message stream to one peer, which reconnects when it ends. Messages that can't be sent soon are dropped, because Raft retries.
 import { logger } from "../../platform/log.ts";
 import { type Channel, connect, createClient, openRequests, type RequestStream } from "../../rpc/client.ts";
 import { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
@@ -15,26 +14,23 @@ import { addressOf } from "./url.ts";
 export interface LinkOptions {
   readonly id: bigint;
   readonly urls: readonly string[];
-  /** Metadata that says who calls whom. */
+  /** Identifies the caller and the receiver. */
   readonly headers: Record<string, string>;
   readonly tls: TlsClientOptions | undefined;
   /** Milliseconds of silence after which a connection is given up. */
-  readonly silence: number;
-  /** Messages are known to be lost. */
+  readonly idleTimeout: number;
+  /** Called when messages were lost. */
   unreachable(): void;
-  /** How long an answer took. */
   roundTrip(seconds: number): void;
-  /** What the other member says of why it takes no messages. */
+  /** Called with the error that ended the stream. */
   refused(error: RpcError): void;
 }
 
-/** Messages and bytes that may wait. */
-const MOST_MESSAGES = 4096;
-const MOST_BYTES = 64 * 1024 * 1024;
-/** Bytes of messages that go together. */
+const MAX_QUEUED_MESSAGES = 4096;
+const MAX_QUEUED_BYTES = 64 * 1024 * 1024;
 const BATCH_BYTES = 1024 * 1024;
-/** Different errors of a peer that are told until it is there again. */
-const MOST_SAID = 8;
+/** The number of distinct errors that are logged per outage. */
+const MAX_LOGGED_ERRORS = 8;
 const MAX_MESSAGE = 512 * 1024 * 1024;
 
 export class PeerLink {
@@ -43,32 +39,32 @@ export class PeerLink {
   #url = 0;
   #queue: Message[] = [];
   #bytes = 0;
-  /** Where messages go once there is a connection. */
+  /** Set while connected. */
   #requests: RequestStream | undefined;
-  /** The connection takes no more for now. */
+  /** Whether the connection applies backpressure. */
   #full = false;
   #streaming = false;
   #connectedAt: number | undefined;
   #closed = false;
-  /** The other member has said so; until it is connected anew. */
+  /** Whether the peer has announced its shutdown. Reconnecting clears it. */
   stopping = false;
   /** Bytes of messages, and messages or connections that were lost, for metrics. */
   sentBytes = 0;
   failures = 0;
-  /** Connections that stood and ended. */
+  /** The number of established connections that ended. */
   disconnects = 0;
   readonly #probe: Probe;
-  /** What was said of it since it was there: several URLs fail in turn, each in its own words. */
-  readonly #said = new Set<string>();
+  /** The errors logged during this outage. Each URL may fail differently. */
+  readonly #loggedErrors = new Set<string>();
 
   constructor(options: LinkOptions) {
     this.options = options;
     this.#channel = this.#dial();
-    const { silence } = options;
-    this.#probe = new Probe(() => this.peer.describe({}, { timeout: Math.max(silence, 1000) }), options.roundTrip);
+    const { idleTimeout } = options;
+    this.#probe = new Probe(() => this.peer.describe({}, { timeout: Math.max(idleTimeout, 1000) }), options.roundTrip);
   }
 
-  /** When the connection that stands was made, in milliseconds. */
+  /** When the current connection was established, in milliseconds. */
   get connectedSince(): number | undefined {
     return this.#connectedAt;
   }
@@ -82,11 +78,11 @@ export class PeerLink {
     return sendSnapshot(createClient(Raft, this.#channel), source, target);
   }
 
-  /** Takes a message; flush() sends it. */
+  /** Queues a message for flush(). */
   send(message: Message): void {
     if (this.#closed) return;
     const size = sizeOf(message);
-    if (this.#queue.length >= MOST_MESSAGES || (this.#bytes > 0 && this.#bytes + size > MOST_BYTES)) {
+    if (this.#queue.length >= MAX_QUEUED_MESSAGES || (this.#bytes > 0 && this.#bytes + size > MAX_QUEUED_BYTES)) {
       this.failures++;
       this.options.unreachable();
       return;
@@ -96,16 +92,16 @@ export class PeerLink {
     if (!this.#streaming) this.#stream();
   }
 
-  /** Gives the connection what was taken, as far as it has room. */
+  /** Sends queued messages until the connection applies backpressure. */
   flush(): void {
     while (this.#requests && !this.#full && this.#queue.length > 0) {
       const batch = encodeMessages(this.#take());
       this.sentBytes += batch.length;
-      const room = this.#requests.send(batch);
-      if (!room) continue;
+      const drained = this.#requests.send(batch);
+      if (!drained) continue;
       const requests = this.#requests;
       this.#full = true;
-      room.then(() => {
+      drained.then(() => {
         if (this.#requests !== requests) return;
         this.#full = false;
         this.flush();
@@ -120,25 +116,25 @@ export class PeerLink {
   }
 
   #dial(): Channel {
-    const { urls, headers, tls, silence } = this.options;
+    const { urls, headers, tls, idleTimeout } = this.options;
     const url = urls[this.#url++ % urls.length]!;
     const address: Address = addressOf(url);
     return connect(address, {
       tls: url.startsWith("https:") ? (tls ?? {}) : undefined,
       headers,
       maxReceiveSize: MAX_MESSAGE,
-      connectTimeout: Math.max(silence, 1000),
+      connectTimeout: Math.max(idleTimeout, 1000),
       backoff: { initial: 50, max: 1000 },
-      keepalive: { interval: silence, timeout: silence, withoutStreams: true },
+      keepalive: { interval: idleTimeout, timeout: idleTimeout, withoutStreams: true },
     });
   }
 
   #stream(): void {
     this.#streaming = true;
     const started = performance.now();
-    const over = new AbortController();
+    const controller = new AbortController();
     const ended = (error?: RpcError) => {
-      over.abort();
+      controller.abort();
       this.#requests = undefined;
       this.#full = false;
       this.#probe.stop();
@@ -147,10 +143,10 @@ export class PeerLink {
       this.#queue = [];
       this.#bytes = 0;
       if (this.#closed) return;
-      if (error) this.#tell(error);
+      if (error) this.#reportError(error);
       this.failures++;
       this.options.unreachable();
-      // Another URL may lead to the member; and no more than one attempt at a time.
+      // Try the next URL.
       if (this.options.urls.length > 1) {
         this.#channel.close();
         this.#channel = this.#dial();
@@ -163,26 +159,26 @@ export class PeerLink {
     };
     const requests = openRequests(this.#channel, Raft.method.send, ended);
     const connected = () => {
-      if (over.signal.aborted || this.#closed) return;
+      if (controller.signal.aborted || this.#closed) return;
       this.#connectedAt = performance.now();
       this.#requests = requests;
       this.#probe.start();
       this.stopping = false;
-      if (this.#said.size > 0) logger("etcd").info("Reconnected to peer", { peer: this.options.id.toString(16) });
-      this.#said.clear();
+      if (this.#loggedErrors.size > 0) logger("etcd").info("Reconnected to peer", { peer: this.options.id.toString(16) });
+      this.#loggedErrors.clear();
       this.flush();
     };
     const noConnection = () => {
-      // The call ends too, and tells why.
+      // `ended` receives the error.
     };
-    this.#channel.ready(over.signal).then(connected, noConnection);
+    this.#channel.ready(controller.signal).then(connected, noConnection);
   }
 
-  #tell(error: RpcError): void {
+  #reportError(error: RpcError): void {
     this.options.refused(error);
-    if (this.#said.size >= MOST_SAID || this.#said.has(error.message)) return;
-    this.#said.add(error.message);
-    // Nobody has to look after one that has said that it stops.
+    if (this.#loggedErrors.size >= MAX_LOGGED_ERRORS || this.#loggedErrors.has(error.message)) return;
+    this.#loggedErrors.add(error.message);
+    // An announced shutdown needs no warning.
     if (this.stopping) return logger("etcd").info("Peer shut down", { peer: this.options.id.toString(16) }, 1);
     logger("etcd").warn("Failed to reach peer", {
       peer: this.options.id.toString(16),

@@ -1,16 +1,16 @@
-/** Milliseconds between two questions; etcd's. */
+/** In milliseconds, as in etcd. */
 const INTERVAL = 5000;
 
-/** Asks every so often, and tells how long each answer took; what fails is told by nobody. */
+/** Measures a peer's round-trip time periodically. Failures are ignored. */
 export class Probe {
-  readonly #ask: () => Promise<unknown>;
-  readonly #answered: (seconds: number) => void;
+  readonly #ping: () => Promise<unknown>;
+  readonly #onRoundTrip: (seconds: number) => void;
   #timer: ReturnType<typeof setTimeout> | undefined;
-  #asking = false;
+  #inflight = false;
 
-  constructor(ask: () => Promise<unknown>, answered: (seconds: number) => void) {
-    this.#ask = ask;
-    this.#answered = answered;
+  constructor(ping: () => Promise<unknown>, answered: (seconds: number) => void) {
+    this.#ping = ping;
+    this.#onRoundTrip = answered;
   }
 
   start(): void {
@@ -25,15 +25,14 @@ export class Probe {
   }
 
   async #once(): Promise<void> {
-    // One that takes longer than the interval is not asked again meanwhile.
-    if (this.#asking) return;
-    this.#asking = true;
+    if (this.#inflight) return;
+    this.#inflight = true;
     const start = performance.now();
-    const answered = await this.#ask().then(
+    const answered = await this.#ping().then(
       () => true,
       () => false,
     );
-    this.#asking = false;
-    if (answered) this.#answered((performance.now() - start) / 1000);
+    this.#inflight = false;
+    if (answered) this.#onRoundTrip((performance.now() - start) / 1000);
   }
 }

@@ -1,14 +1,14 @@
-// What a member answers the others on its peer port.
+// Serves the Raft and Peer services on the peer port.
 import { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
 import { Raft } from "../../rpc/gen/kubun/store/raft_pb.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { createRpcServer, type RpcListener, raw, service } from "../../rpc/server.ts";
-import { inSlices } from "../backend/slices.ts";
+import { runCooperatively } from "../backend/slices.ts";
 import type { RaftConsensus } from "../consensus/driver.ts";
 import type { MemberChange } from "../membership/operations.ts";
 import { listenAt } from "../model/listen-error.ts";
 import type { MemberMetrics } from "../model/metrics.ts";
-import { rejected } from "../model/rejected.ts";
+import { logRejectedConnection } from "../model/rejected.ts";
 import { rpcError } from "../model/rpc-errors.ts";
 import { VERSION } from "../model/version.ts";
 import { decodeMessages } from "../raft/wire.ts";
@@ -29,9 +29,9 @@ export interface PeerHost {
   /** Where received snapshots are written. */
   readonly snapshotDir: string;
   holdHistory(): Promise<Disposable>;
-  /** Changes who the members are, as the leader. Rejects with Refused. */
+  /** Changes the membership on the leader. Rejects with Refused. */
   changeMembers(change: MemberChange): Promise<{ id: bigint; index: number }>;
-  /** Seconds that the lease was given again, as the leader; 0 if there is none. Rejects with Refused. */
+  /** Resolves with the new TTL in seconds, or 0 if the lease is gone. Rejects with Refused. */
   renewAsLeader(id: bigint): Promise<number>;
   /** Seconds left, as the leader; -1 if there is none. Throws Refused. */
   remainingAsLeader(id: bigint): number;
@@ -49,8 +49,8 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
     checkCertificate(context, allowed);
     return checkIdentity(context, host.identity, (id) => host.state.membership.wasRemoved(id));
   };
-  /** Runs a handler of a call that names its cluster. */
-  const known = async <T>(context: HandlerContext, run: (from: bigint) => T | Promise<T>): Promise<T> => {
+  /** Runs a handler after checking the caller's certificate and identity. */
+  const authenticated = async <T>(context: HandlerContext, run: (from: bigint) => T | Promise<T>): Promise<T> => {
     const from = check(context);
     try {
       return await run(from);
@@ -84,7 +84,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
       };
     }),
     installSnapshot: (chunks, context) =>
-      known(context, async (from) => {
+      authenticated(context, async (from) => {
         const { metrics } = host;
         const { save, fsync } = metrics.received;
         const receive = () => receiveSnapshot(host.snapshotDir, host.identity, chunks, fsync);
@@ -93,7 +93,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
       }),
   });
   const peer = service(Peer, {
-    // Who wants to join doesn't know the cluster's id yet.
+    // A joining member does not know the cluster ID yet.
     describe: (_, context) => {
       checkCertificate(context, allowed);
       const { membership, index } = host.state;
@@ -112,32 +112,38 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
       };
     },
     changeMembers: ({ kind, id, peerUrls }, context) =>
-      known(context, async () => {
+      authenticated(context, async () => {
         const done = await host.changeMembers({ kind: kinds[kind]!, id, peerUrls });
         return { id: done.id, index: BigInt(done.index) };
       }),
-    renewLease: ({ id }, context) => known(context, async () => ({ ttl: BigInt(await host.renewAsLeader(id)) })),
+    renewLease: ({ id }, context) => authenticated(context, async () => ({ ttl: BigInt(await host.renewAsLeader(id)) })),
     reportNoSpace: (_, context) =>
-      known(context, async () => {
+      authenticated(context, async () => {
         await host.noSpaceAt(check(context));
         return {};
       }),
     reportStopping: (_, context) =>
-      known(context, () => {
+      authenticated(context, () => {
         host.stoppingAt(check(context));
         return {};
       }),
-    leaseTimeToLive: ({ id }, context) => known(context, () => ({ ttl: BigInt(host.remainingAsLeader(id)) })),
+    leaseTimeToLive: ({ id }, context) => authenticated(context, () => ({ ttl: BigInt(host.remainingAsLeader(id)) })),
     hashKV: ({ revision }, context) =>
-      known(context, async () => {
+      authenticated(context, async () => {
         const { hashKv } = await import("../backend/hash.ts");
         using _hold = await host.holdHistory();
-        const hash = await inSlices(hashKv(host.state.mvcc, Number(revision)));
+        const hash = await runCooperatively(hashKv(host.state.mvcc, Number(revision)));
         return { hash: hash.hash, compactRevision: BigInt(hash.compactRevision), revision: BigInt(hash.revision) };
       }),
   });
-  // Members ask each other for signs of life as often as their timeouts need.
+  // Peers may ping as often as their timeouts require.
   const pings = { minInterval: 0, withoutStreams: true };
-  const server = createRpcServer({ services: [raft, peer], tls, pings, maxReceiveSize: MAX_MESSAGE, handshakeFailed: rejected });
+  const server = createRpcServer({
+    services: [raft, peer],
+    tls,
+    pings,
+    maxReceiveSize: MAX_MESSAGE,
+    handshakeFailed: logRejectedConnection,
+  });
   return listenAt(server, "peer", listen);
 }

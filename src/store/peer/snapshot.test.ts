@@ -1,4 +1,4 @@
-// Snapshots on their way between members: one after the other, and two leaders' at once.
+// Tests snapshot transfers between members.
 import { expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -25,7 +25,7 @@ const metaOf = (index: number): SnapshotMeta => ({
   configuration: { voters: [1n, 2n], outgoing: [], learners: [], learnersNext: [], autoLeave: false },
 });
 
-/** What a leader sends of a file, chunk by chunk. */
+/** Returns the chunks that a leader sends for a file. */
 async function sent(path: string, from: bigint, meta: SnapshotMeta): Promise<SnapshotChunk[]> {
   const all: SnapshotChunk[] = [];
   const raft = {
@@ -40,7 +40,7 @@ async function sent(path: string, from: bigint, meta: SnapshotMeta): Promise<Sna
 
 const { fsync } = new MemberMetrics().received;
 
-test("two leaders' snapshots that come in at the same time are each what was sent", async () => {
+test("concurrent snapshots from two leaders both arrive intact", async () => {
   using own = temporary();
   using leader = temporary();
   const contents = [1, 2].map((n) => new Uint8Array(3 * CHUNK + n).fill(n));
@@ -51,7 +51,7 @@ test("two leaders' snapshots that come in at the same time are each what was sen
       return await sent(path, BigInt(3 + i), metaOf(10 + i));
     }),
   );
-  // Chunk by chunk in turn: the second begins while the first is half there.
+  // Interleave the two streams' chunks.
   const gates = streams.map(() => Promise.withResolvers<void>());
   const received = streams.map((stream, i) => {
     async function* paced() {
@@ -80,7 +80,7 @@ test("two leaders' snapshots that come in at the same time are each what was sen
   expect(readdirSync(own.dir)).toHaveLength(2);
 });
 
-test("what does not arrive whole leaves nothing behind", async () => {
+test("an incomplete snapshot leaves no file behind", async () => {
   using own = temporary();
   const path = join(own.dir, "leader's");
   writeFileSync(path, new Uint8Array(CHUNK + 1));

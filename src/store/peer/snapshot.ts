@@ -1,6 +1,5 @@
-// A snapshot's way to a member that is too far behind: the file, in chunks, and
-// what it stands for in front. The receiver writes it aside; it is used only
-// once it is there in full and Raft asks for it.
+// Streams a snapshot to a member that is too far behind: its metadata first, and then the file in chunks. The receiver
+// writes a temporary file, which is only installed once it is complete and Raft accepts it.
 import { closeSync, openSync, readSync, renameSync, rmSync, writeSync } from "node:fs";
 import { fdatasync } from "../../platform/durable.ts";
 import type { Histogram } from "../../platform/metrics.ts";
@@ -29,7 +28,7 @@ export async function sendSnapshot(
   { clusterId, memberId, to, term }: Identity & { to: bigint; term: number },
 ): Promise<void> {
   const { path, meta } = await source.snapshot();
-  // Open, it stays readable when a newer one takes its place.
+  // An open file stays readable if a newer snapshot replaces it.
   const fd = openSync(path, "r");
   async function* chunks() {
     const head = { clusterId, from: memberId, to, term: BigInt(term), meta: fromBinary(SnapshotMetaSchema, encodeMeta(meta)) };
@@ -53,7 +52,7 @@ export async function sendSnapshot(
   }
 }
 
-/** Receives one into `dir`; returns the message to step. Throws RpcError for what isn't whole. */
+/** Receives a snapshot into `dir`, and returns the message for Raft. Throws RpcError if it is incomplete or corrupt. */
 export async function receiveSnapshot(
   dir: string,
   own: Identity,

@@ -1,4 +1,4 @@
-// The other members, as this one reaches them and is reached by them.
+// Manages the connections to all peers, like etcd's rafthttp.Transport.
 
 import { logger } from "../../platform/log.ts";
 import type { Peer } from "../../rpc/gen/kubun/store/member_pb.ts";
@@ -18,9 +18,9 @@ export interface PeerOptions {
   /** Where the other members reach this one. */
   readonly listen: readonly Address[];
   readonly tls?: TlsServerOptions;
-  /** What this member shows the others, and which of them it trusts. */
+  /** The client certificate and trusted CAs for connections to peers. */
   readonly clientTls?: TlsClientOptions;
-  /** What the members' certificates have to say; anything by default. */
+  /** The names that peer certificates must have. Any are allowed by default. */
   readonly allowed?: AllowedCertificates;
 }
 
@@ -29,53 +29,49 @@ export interface TransportEvents extends SnapshotSource {
   /** There is no connection to the leader. */
   unsent(message: Propose): void;
   snapshotSent(id: bigint, ok: boolean): void;
-  /** Another says that this member is none any more. */
+  /** A peer reports that this member was removed. */
   removed(by: bigint): void;
-  /** Whether the state says that it was a member, and is none any more. */
   wasRemoved(id: bigint): boolean;
 }
 
-/** Milliseconds for the word that this member is about to stop. */
-const TELL = 1000;
-/** Who does not hear of it notices when it is gone. */
-const unheard = (error: unknown) => logger("etcd").info("Failed to notify peer of this member's shutdown", { error: String(error) }, 2);
+/** In milliseconds. */
+const ANNOUNCE_TIMEOUT = 1000;
+/** This is harmless: the peer notices when the connection closes. */
+const logAnnounceFailure = (error: unknown) =>
+  logger("etcd").info("Failed to notify peer of this member's shutdown", { error: String(error) }, 2);
 
 export class Transport implements Network {
   readonly #identity: Identity;
   #tls: TlsClientOptions | undefined;
-  readonly #silence: number;
+  readonly #idleTimeout: number;
   readonly #events: TransportEvents;
   readonly #metrics: PeerMetrics;
   readonly #links = new Map<bigint, PeerLink>();
-  /**
-   * Where those who spoke to this one are reached. Who was away, or has an older snapshot, knows of a newer member,
-   * such as the leader, only once it has answered it.
-   */
+  /** The URLs of peers that have called. An outdated member must reply to a leader that is not in its membership yet. */
   readonly #callers = new Map<bigint, readonly string[]>();
   readonly #sending = new Set<bigint>();
   #members: readonly ClusterMember[] = [];
   #module: typeof import("./link.ts") | undefined;
   #loading: Promise<void> | undefined;
   #closed = false;
-  /** That this member will stop. */
-  #told = false;
+  #hasAnnouncedStop = false;
   listeners: RpcListener[] = [];
 
-  /** @param silence milliseconds after which a connection without an answer is given up */
-  constructor(identity: Identity, tls: TlsClientOptions | undefined, silence: number, events: TransportEvents, metrics: PeerMetrics) {
+  /** @param idleTimeout milliseconds after which an unresponsive connection is closed */
+  constructor(identity: Identity, tls: TlsClientOptions | undefined, idleTimeout: number, events: TransportEvents, metrics: PeerMetrics) {
     this.#identity = identity;
     this.#tls = tls && { ...tls };
-    this.#silence = silence;
+    this.#idleTimeout = idleTimeout;
     this.#events = events;
     this.#metrics = metrics;
   }
 
-  /** Connects to who is a member now, or has spoken to this one and was not removed, and to nobody else. */
+  /** Connects to the current members and to callers that were not removed, and closes all other links. */
   configure(members: readonly ClusterMember[]): void {
     this.#members = members;
     for (const id of this.#callers.keys()) if (this.#events.wasRemoved(id)) this.#callers.delete(id);
     if (this.#module) return this.#connect(this.#module);
-    // A member that is alone loads nothing of this.
+    // A single member does not load the link module.
     if (this.#callers.size === 0 && members.every((m) => m.id === this.#identity.memberId)) return;
     this.#loading ??= import("./link.ts").then((module) => {
       this.#module = module;
@@ -83,7 +79,7 @@ export class Transport implements Network {
     });
   }
 
-  /** For a member that started alone: what it presents to the members that are added from now on, and which it trusts. */
+  /** Sets the TLS options for new links, when a single-member cluster is about to grow. */
   useClientTls(tls: TlsClientOptions | undefined): void {
     this.#tls = tls && { ...tls };
   }
@@ -95,7 +91,7 @@ export class Transport implements Network {
     await Promise.all(this.listeners.map((l) => l.useCertificate(pair)));
   }
 
-  /** A member speaks to this one, and says where it is reached itself. */
+  /** Records a caller's peer URLs. */
   calledBy(id: bigint, urls: readonly string[]): void {
     if (this.#closed || id === this.#identity.memberId || urls.length === 0) return;
     this.#callers.set(id, urls);
@@ -110,7 +106,7 @@ export class Transport implements Network {
     for (const [id, link] of this.#links) {
       if (wanted.get(id)?.join() === link.options.urls.join()) continue;
       this.#links.delete(id);
-      // What is under way, such as the word that it was removed, may still arrive.
+      // Let in-flight messages arrive, such as the one that commits its removal.
       setTimeout(() => link.close(), 1000).unref();
     }
     for (const [id, urls] of wanted) if (!this.#links.has(id)) this.#links.set(id, this.#link(module, id, urls));
@@ -141,21 +137,21 @@ export class Transport implements Network {
     if (link) link.stopping = true;
   }
 
-  /** Tells the others that this member is about to stop; they need not answer. Idempotent. */
-  tellStopping(): void {
-    if (this.#told) return;
-    this.#told = true;
+  /** Announces this member's shutdown, without waiting for responses. Idempotent. */
+  announceStop(): void {
+    if (this.#hasAnnouncedStop) return;
+    this.#hasAnnouncedStop = true;
     for (const link of this.#links.values()) {
-      if (link.connectedSince !== undefined) link.peer.reportStopping({}, { timeout: TELL }).catch(unheard);
+      if (link.connectedSince !== undefined) link.peer.reportStopping({}, { timeout: ANNOUNCE_TIMEOUT }).catch(logAnnounceFailure);
     }
   }
 
-  /** Tells a member that this one, which was removed, is about to stop; `removed` says whether it knows. */
-  takeLeave(id: bigint): void {
+  /** Announces this removed member's shutdown to a peer. The `removed` event fires if the peer knows of the removal. */
+  probeRemoval(id: bigint): void {
     const peer = this.#links.get(id)?.peer;
-    peer?.reportStopping({}, { timeout: TELL }).catch((error: RpcError) => {
+    peer?.reportStopping({}, { timeout: ANNOUNCE_TIMEOUT }).catch((error: RpcError) => {
       if (error.message === REMOVED) this.#events.removed(id);
-      else unheard(error);
+      else logAnnounceFailure(error);
     });
   }
 
@@ -169,7 +165,7 @@ export class Transport implements Network {
     return this.#links;
   }
 
-  /** What a member answers; undefined if it is none. */
+  /** Returns a client for a member, or undefined if there is no link to it. */
   peer(id: bigint): Client<typeof Peer> | undefined {
     return this.#links.get(id)?.peer;
   }
@@ -186,10 +182,10 @@ export class Transport implements Network {
       id,
       urls,
       tls: this.#tls,
-      silence: this.#silence,
+      idleTimeout: this.#idleTimeout,
       headers: identityHeaders(this.#identity, id, this.#members.find((m) => m.id === this.#identity.memberId)?.peerUrls),
       unreachable: () => this.#events.unreachable(id),
-      roundTrip: (seconds) => this.#metrics.answered(id, seconds),
+      roundTrip: (seconds) => this.#metrics.observeRoundTrip(id, seconds),
       refused: (error: RpcError) => {
         if (error.message === REMOVED) this.#events.removed(id);
       },

@@ -1,6 +1,6 @@
 import type { Address } from "../../rpc/model/types.ts";
 
-/** Where a URL of flags and members leads. Throws TypeError for what is none. */
+/** Converts a client or peer URL to an address. Throws TypeError if it is invalid. */
 export function addressOf(url: string): Address {
   const unix = /^unixs?:\/\/(.+)$/.exec(url);
   if (unix) return { unix: unix[1]! };

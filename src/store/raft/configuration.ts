@@ -1,24 +1,22 @@
-// Configurations, and how a conf change turns one into the next. Which is in
-// effect is a function of the committed log: of its base, and the conf changes
-// committed since.
+// Applies and encodes conf changes. A conf change takes effect when it is committed.
 
 import type { Configuration, SnapshotMeta } from "./entry.ts";
 import type { ConfChange, MemberChange, StoredState } from "./types.ts";
 
-export const nobody: Configuration = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false };
+export const emptyConfiguration: Configuration = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-/** A position that members of a new cluster start at, so that only a member that knows nothing is at index 0. */
+/** A new cluster starts here, so only a joining member is at index 0. */
 const bootstrapEntry = { index: 1, term: 1 } as const;
 
-/** The start of each member of a new cluster; all have to name the same voters. */
+/** Returns the initial state of a new cluster's member. All members must pass the same voters. */
 export function bootstrap(voters: readonly bigint[]): StoredState {
-  const base: SnapshotMeta = { ...bootstrapEntry, configuration: { ...nobody, voters: sorted(voters) } };
+  const base: SnapshotMeta = { ...bootstrapEntry, configuration: { ...emptyConfiguration, voters: sorted(voters) } };
   return { hardState: { term: bootstrapEntry.term, vote: 0n, commit: bootstrapEntry.index }, base, entries: [] };
 }
 
-/** The start of a member that an existing cluster has added. */
+/** Returns the initial state of a member that joins an existing cluster. */
 export function joining(): StoredState {
-  return { hardState: { term: 0, vote: 0n, commit: 0 }, base: { index: 0, term: 0, configuration: nobody }, entries: [] };
+  return { hardState: { term: 0, vote: 0n, commit: 0 }, base: { index: 0, term: 0, configuration: emptyConfiguration }, entries: [] };
 }
 
 export const isJoint = (c: Configuration): boolean => c.outgoing.length > 0;
@@ -28,7 +26,7 @@ export const isVoter = (c: Configuration, id: bigint): boolean => c.voters.inclu
 
 export const isLearner = (c: Configuration, id: bigint): boolean => c.learners.includes(id);
 
-/** Everybody who gets the log, each once. */
+/** Returns all voters and learners. */
 export const membersOf = (c: Configuration): bigint[] => sorted([...c.voters, ...c.outgoing, ...c.learners]);
 
 /**
@@ -36,8 +34,8 @@ export const membersOf = (c: Configuration): bigint[] => sorted([...c.voters, ..
  *
  * @throws RangeError for a change that this configuration can't take
  */
-export function changed(before: Configuration, change: ConfChange): Configuration {
-  if (change.changes.length === 0) return left(before);
+export function applyConfChange(before: Configuration, change: ConfChange): Configuration {
+  if (change.changes.length === 0) return leaveJoint(before);
   if (isJoint(before)) throw new RangeError("a joint change is under way");
   const voters = new Set(before.voters);
   const learners = new Set(before.learners);
@@ -54,8 +52,8 @@ export function changed(before: Configuration, change: ConfChange): Configuratio
   }
   if (voters.size === 0) throw new RangeError("the last voter can't be removed");
   const joint = change.transition !== "auto" || !overlaps(before.voters, voters);
-  if (!joint) return { ...nobody, voters: sorted(voters), learners: sorted(learners) };
-  // Who still votes in the old half can't be a learner yet.
+  if (!joint) return { ...emptyConfiguration, voters: sorted(voters), learners: sorted(learners) };
+  // An outgoing voter only becomes a learner when the joint configuration ends.
   for (const id of before.voters) if (learners.delete(id)) learnersNext.add(id);
   return {
     voters: sorted(voters),
@@ -66,12 +64,12 @@ export function changed(before: Configuration, change: ConfChange): Configuratio
   };
 }
 
-function left(before: Configuration): Configuration {
+function leaveJoint(before: Configuration): Configuration {
   if (!isJoint(before)) throw new RangeError("no joint change is under way");
-  return { ...nobody, voters: before.voters, learners: sorted([...before.learners, ...before.learnersNext]) };
+  return { ...emptyConfiguration, voters: before.voters, learners: sorted([...before.learners, ...before.learnersNext]) };
 }
 
-/** Whether any majority of the one has a member of any majority of the other: they differ by one voter at most. */
+/** Whether all majorities of the two sets intersect, which holds if they differ by at most one voter. */
 function overlaps(before: readonly bigint[], after: ReadonlySet<bigint>): boolean {
   const kept = before.filter((id) => after.has(id)).length;
   return before.length - kept + (after.size - kept) <= 1;
@@ -100,7 +98,7 @@ export function encodeConfChange({ changes, transition, context }: ConfChange): 
   return bytes;
 }
 
-/** Throws RangeError on bytes that no version up to this one wrote. */
+/** Throws RangeError on invalid bytes. */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   const view = new DataView(data.buffer, data.byteOffset, data.byteLength);
   if (view.getUint8(0) !== VERSION) throw new RangeError(`a conf change has encoding ${view.getUint8(0)}, not ${VERSION}`);

@@ -1,23 +1,22 @@
-// What the disk was given and what it holds for good. Writes are numbered, so
-// that a suffix that was overwritten, and then written again, does not count
-// as durable when the first of the three writes is.
+// Tracks which entries have been submitted to the disk, and which are durable. Writes are numbered, so that completing
+// an old write does not mark entries as durable that were replaced since.
 
 export class Disk {
   #write = 0;
   #done = 0;
-  /** Up to where the log was given to the disk, and is there for good. */
-  #given: number;
+  /** The last submitted index, and the last durable one. */
+  #submitted: number;
   #durable: number;
   /** Writes under way, and up to which index each makes the log durable. */
   #pending: { write: number; index: number }[] = [];
 
   constructor(index: number) {
-    this.#given = index;
+    this.#submitted = index;
     this.#durable = index;
   }
 
-  get given(): number {
-    return this.#given;
+  get submitted(): number {
+    return this.#submitted;
   }
 
   get durable(): number {
@@ -34,18 +33,18 @@ export class Disk {
     return this.#done;
   }
 
-  /** Numbers a write that brings the log to this index. */
-  give(index: number): number {
-    this.#given = index;
+  /** Registers a write up to this index, and returns its number. */
+  submit(index: number): number {
+    this.#submitted = index;
     this.#pending.push({ write: ++this.#write, index });
     return this.#write;
   }
 
-  /** The log has other entries from this index on than those given. */
+  /** Records that the entries from this index on were replaced. */
   replaced(from: number): void {
     const kept = from - 1;
-    if (this.#given <= kept) return;
-    this.#given = kept;
+    if (this.#submitted <= kept) return;
+    this.#submitted = kept;
     this.#durable = Math.min(this.#durable, kept);
     for (const p of this.#pending) p.index = Math.min(p.index, kept);
   }

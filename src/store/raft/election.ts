@@ -1,25 +1,25 @@
-// How a member answers who asks for its vote.
+// Handles vote and pre-vote requests.
 import { isVoter } from "./configuration.ts";
 import type { Message, Vote } from "./messages.ts";
 import type { Node } from "./node.ts";
 
 export const isVoteRequest = (m: Message): m is Vote => m.type === "vote" || m.type === "preVote";
 
-export function answerVote(node: Node, m: Vote): void {
+export function handleVoteRequest(node: Node, m: Vote): void {
   const pre = m.type === "preVote";
   if (m.term < node.term) {
-    // A candidate that is behind learns the term; a pre-candidate needs it to ask for one that counts.
+    // The rejection carries the current term, which the outdated sender needs.
     refuse(node, m);
     return;
   }
-  // Who hears from a leader does not help to depose it (section 4.2.3 of Ongaro's dissertation), unless it wants that itself.
-  if (!m.transfer && node.isLed) return;
-  if (!pre && m.term > node.term) node.follow(m.term, 0n);
-  const free = pre && m.term > node.term ? true : node.vote === m.from || (node.vote === 0n && node.leader === 0n);
-  const complete = node.log.isBehindOrSame(m.lastIndex, m.lastTerm);
-  if (!free || !complete) {
+  // Ignore the request while there is an active leader (section 4.2.3 of Ongaro's dissertation), except for a leadership transfer.
+  if (!m.transfer && node.inLease) return;
+  if (!pre && m.term > node.term) node.becomeFollower(m.term, 0n);
+  const canVote = pre && m.term > node.term ? true : node.vote === m.from || (node.vote === 0n && node.leader === 0n);
+  const isUpToDate = node.log.isUpToDate(m.lastIndex, m.lastTerm);
+  if (!canVote || !isUpToDate) {
     refuse(node, m);
-    if (!complete) help(node);
+    if (!isUpToDate) campaignIfRemoved(node);
     return;
   }
   if (!pre) node.setVote(m.from);
@@ -32,10 +32,9 @@ function refuse(node: Node, m: Vote): void {
 }
 
 /**
- * A member that knows that it has no vote any more, asked for it by one that
- * does not know that yet and lacks entries: together they could wait for ever.
- * So it leads them, not counting itself, until they know.
+ * Prevents a deadlock: the candidate still counts this removed voter, but lacks the entries to get its vote. So this
+ * member campaigns, without counting itself, and leads until the others know of its removal.
  */
-function help(node: Node): void {
-  if (!isVoter(node.configuration, node.id) && node.role.name === "follower") node.preElect();
+function campaignIfRemoved(node: Node): void {
+  if (!isVoter(node.configuration, node.id) && node.role.name === "follower") node.becomePreCandidate();
 }

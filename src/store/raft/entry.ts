@@ -1,4 +1,4 @@
-// What the log and messages are made of.
+// The basic types of the log and of messages.
 
 /** A position in the log, as entries have it. */
 export interface Position {
@@ -11,18 +11,18 @@ export const EntryType = { normal: 0, confChange: 1, empty: 2 } as const;
 export type EntryType = (typeof EntryType)[keyof typeof EntryType];
 
 export interface Entry extends Position {
-  /** `empty` is what a leader begins its term with; nothing to apply. */
+  /** A leader begins its term with an `empty` entry. */
   readonly type: EntryType;
-  /** Opaque to Raft, but for `confChange`: decodeConfChange. */
+  /** Opaque to Raft, except for conf changes (decodeConfChange). */
   readonly data: Uint8Array;
 }
 
-/** Who takes part. Ids are in ascending order. */
+/** The cluster's members, like etcd's ConfState. IDs are in ascending order. */
 export interface Configuration {
   readonly voters: readonly bigint[];
   /** The voters before, while a joint change is under way: both majorities are needed. Empty otherwise. */
   readonly outgoing: readonly bigint[];
-  /** Get the log, and have no vote. */
+  /** Learners receive the log, but do not vote. */
   readonly learners: readonly bigint[];
   /** Voters of `outgoing` that become learners when the joint change ends. */
   readonly learnersNext: readonly bigint[];
@@ -36,21 +36,19 @@ export interface SnapshotMeta extends Position {
 }
 
 /**
- * `quorum`: the leader asks a majority whether it still is the leader; right
- * under any clocks. `lease`: it answers from what a majority promised with its
- * last answers to heartbeats, if that still holds; right as long as no other
- * clock is faster than the leader's by more than `maxClockDrift`. Falls back to
- * `quorum`.
+ * `quorum` (etcd's ReadOnlySafe) confirms leadership with a majority, and is correct with any clocks. `lease`
+ * (ReadOnlyLeaseBased) relies on recent heartbeat responses, and needs clock drift within `maxClockDrift`. It falls
+ * back to `quorum`.
  */
 export type ReadMode = "quorum" | "lease";
 
-/** Why a proposal was not taken. Nothing of it is in the log, nor will be. */
+/** Why a proposal was dropped. It is guaranteed never to enter the log. */
 export type Refusal =
-  /** None is known; try again when there is. */
+  /** Retry once a leader is known. */
   | "no-leader"
   /** Leadership is being handed over; try again. */
   | "transferring"
-  /** More would be uncommitted than is allowed. */
+  /** `maxUncommittedBytes` would be exceeded. */
   | "too-much-uncommitted"
   /** A change of the configuration is under way, or the leader has not committed an entry of its term yet. */
   | "change-pending"

@@ -1,4 +1,4 @@
-// Takes what the leader sends: entries, its commit index, snapshots.
+// The follower role: it accepts entries, commit indexes and snapshots from the leader.
 
 import type { Append, Heartbeat, InstallSnapshot, Message } from "./messages.ts";
 import { MemberRole } from "./role.ts";
@@ -12,45 +12,45 @@ export class Follower extends MemberRole {
     switch (m.type) {
       case "append":
         node.heardFrom(m.from);
-        node.known(m.commit);
+        node.notePeerCommit(m.commit);
         this.#append(m);
         break;
       case "snapshot":
         node.heardFrom(m.from);
-        node.known(m.meta.index);
+        node.notePeerCommit(m.meta.index);
         this.#restore(m);
         break;
       case "heartbeat":
         node.heardFrom(m.from);
-        // The leader tells no more than it knows to be here.
+        // The leader caps the commit index at this follower's match index.
         node.commitTo(Math.min(m.commit, node.log.last));
-        this.#answer(m);
+        this.#respondToHeartbeat(m);
         break;
       case "timeoutNow":
         if (m.from === node.leader) node.campaign(true);
     }
   }
 
-  #answer({ from: to, round, sentAt }: Heartbeat): void {
+  #respondToHeartbeat({ from: to, round, sentAt }: Heartbeat): void {
     const { id: from, term, promise } = this.node;
     this.node.send({ type: "heartbeatResponse", from, to, term, round, sentAt, promise });
   }
 
   #append(m: Append): void {
     const { log, commit } = this.node;
-    // All of this is committed here already; what follows it is the leader's to find out.
-    if (m.prevIndex < commit) return this.#confirm(m.from, commit);
+    // The message is outdated. Acknowledging the commit index lets the leader continue from there.
+    if (m.prevIndex < commit) return this.#acknowledge(m.from, commit);
     if (!log.has({ index: m.prevIndex, term: m.prevTerm })) return this.#reject(m);
     const first = log.merge(m.entries, commit);
     if (first !== undefined) this.node.disk.replaced(first);
     const last = m.prevIndex + m.entries.length;
     this.node.commitTo(Math.min(m.commit, last));
-    this.#confirm(m.from, last);
+    this.#acknowledge(m.from, last);
   }
 
   #reject(m: Append): void {
     const { id, term, log } = this.node;
-    const hint = log.lastAgreeing(m.prevIndex, m.prevTerm);
+    const hint = log.findConflictByTerm(m.prevIndex, m.prevTerm);
     this.node.send({
       type: "appendResponse",
       from: id,
@@ -66,14 +66,14 @@ export class Follower extends MemberRole {
   #restore({ from, meta }: InstallSnapshot): void {
     const { node } = this;
     if (meta.index > node.commit) {
-      // What the log has up to there is what the snapshot has.
+      // No install is needed if the log already has the snapshot's last entry.
       if (node.log.has(meta)) node.commitTo(meta.index);
       else node.restore(meta);
     }
-    this.#confirm(from, node.commit);
+    this.#acknowledge(from, node.commit);
   }
 
-  #confirm(to: bigint, index: number): void {
+  #acknowledge(to: bigint, index: number): void {
     const { id, term } = this.node;
     this.node.send({ type: "appendResponse", from: id, to, term, index, rejected: false, hintIndex: 0, hintTerm: 0 });
   }

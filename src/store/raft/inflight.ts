@@ -2,20 +2,20 @@
 // ring that grows with use.
 
 export class Inflight {
-  readonly #most: number;
-  readonly #mostBytes: number;
+  readonly #maxCount: number;
+  readonly #maxBytes: number;
   #indexes: Float64Array;
   #sizes: Float64Array;
   #start = 0;
   #count = 0;
   #bytes = 0;
 
-  constructor(most: number, mostBytes: number) {
-    this.#most = most;
-    this.#mostBytes = mostBytes;
-    const room = Math.min(most, 8);
-    this.#indexes = new Float64Array(room);
-    this.#sizes = new Float64Array(room);
+  constructor(maxCount: number, maxBytes: number) {
+    this.#maxCount = maxCount;
+    this.#maxBytes = maxBytes;
+    const capacity = Math.min(maxCount, 8);
+    this.#indexes = new Float64Array(capacity);
+    this.#sizes = new Float64Array(capacity);
   }
 
   get count(): number {
@@ -27,7 +27,7 @@ export class Inflight {
   }
 
   get full(): boolean {
-    return this.#count >= this.#most || this.#bytes >= this.#mostBytes;
+    return this.#count >= this.#maxCount || this.#bytes >= this.#maxBytes;
   }
 
   add(lastIndex: number, bytes: number): void {
@@ -38,7 +38,7 @@ export class Inflight {
     this.#bytes += bytes;
   }
 
-  /** Those whose last index is at most this one have arrived. */
+  /** Frees the appends that end at or before this index. */
   freeTo(index: number): void {
     while (this.#count > 0 && this.#indexes[this.#start]! <= index) {
       this.#bytes -= this.#sizes[this.#start]!;

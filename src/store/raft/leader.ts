@@ -1,6 +1,5 @@
-// Takes proposals, brings the followers' logs to agree with its own, and
-// commits what a majority holds.
-import { changed, decodeConfChange, encodeConfChange, isJoint, isVoter } from "./configuration.ts";
+// The leader role: it appends proposals, replicates the log, and commits what a majority has stored.
+import { applyConfChange, decodeConfChange, encodeConfChange, isJoint, isVoter } from "./configuration.ts";
 import { EntryType, type ReadMode } from "./entry.ts";
 import { bytesOf } from "./log.ts";
 import type { AppendResponse, HeartbeatResponse, Message } from "./messages.ts";
@@ -13,38 +12,38 @@ import { Tracker } from "./tracker.ts";
 import type { Proposed, Role } from "./types.ts";
 
 const noData = new Uint8Array(0);
-/** What ends a joint configuration. */
-const leave = encodeConfChange({ changes: [], transition: "auto", context: noData });
+/** The empty conf change, which ends a joint configuration. */
+const leaveJoint = encodeConfChange({ changes: [], transition: "auto", context: noData });
 
 export class Leader extends MemberRole {
   readonly name: Role = "leader";
   readonly tracker: Tracker;
   readonly #replication: Replication;
   readonly #reads = new Reads();
-  /** The last entry that may be a conf change: another is taken when it is committed. */
-  #lastConfChange: number;
+  /** The last entry that may be a conf change. No other is accepted until it is committed. */
+  #pendingConfIndex: number;
   /** Bytes of entries that are not committed. */
   #uncommitted = 0;
   #sinceHeartbeat = 0;
-  /** To whom leadership is being handed, 0n if to nobody. */
+  /** The target of a leadership transfer, or 0n. */
   #transferee = 0n;
   /**
-   * The entry that ends a leadership without a vote. Who has it durably has with
-   * it that the change before is committed: once a majority does, it can go on alone.
+   * A leader that is no longer a voter appends an empty entry, and steps down when that commits. A majority has then
+   * durably recorded that the conf change is committed.
    */
-  #farewell: number | undefined;
-  /** Once somebody was told to campaign at any time, what the others promised protects no reads any more. */
-  #leaseGiven = false;
+  #stepDownIndex: number | undefined;
+  /** Set once TimeoutNow was sent. Its receiver may campaign at any time, so lease reads are unsafe. */
+  #leaseRevoked = false;
 
   constructor(node: Node) {
     super(node);
     this.tracker = new Tracker(node.options, node.configuration, node.log.last + 1);
     this.#replication = new Replication(node);
-    this.#lastConfChange = node.log.last;
+    this.#pendingConfIndex = node.log.last;
     for (let i = node.commit + 1; i <= node.log.last; i++) this.#uncommitted += bytesOf(node.log.at(i));
     // Entries of earlier terms are committed along with one of its own (section 5.4.2 of the Raft paper).
     this.#append(EntryType.empty, noData);
-    if (!isVoter(node.configuration, node.id)) this.#farewell = node.log.last;
+    if (!isVoter(node.configuration, node.id)) this.#stepDownIndex = node.log.last;
   }
 
   override tick(): void {
@@ -54,7 +53,7 @@ export class Leader extends MemberRole {
       node.elapsed = 0;
       this.#transferee = 0n;
       if (!this.tracker.checkQuorum()) {
-        node.follow(node.term, 0n);
+        node.becomeFollower(node.term, 0n);
         return;
       }
     }
@@ -66,14 +65,14 @@ export class Leader extends MemberRole {
     if (follower && m.term === this.node.term) follower.active = true;
     switch (m.type) {
       case "appendResponse":
-        if (follower) this.#appended(follower, m);
+        if (follower) this.#handleAppendResponse(follower, m);
         break;
       case "heartbeatResponse":
-        if (follower) this.#answered(follower, m);
+        if (follower) this.#handleHeartbeatResponse(follower, m);
     }
   }
 
-  override passedOn(m: Message): void {
+  override stepForwarded(m: Message): void {
     switch (m.type) {
       case "propose": {
         const proposed = this.propose(m.kind, m.datas);
@@ -97,7 +96,7 @@ export class Leader extends MemberRole {
     }
     let bytes = 0;
     for (const data of datas) bytes += data.length;
-    // One proposal is taken however large, or it never would be.
+    // An oversized proposal is accepted if nothing is uncommitted, or it could never succeed.
     if (this.#uncommitted > 0 && this.#uncommitted + bytes > options.maxUncommittedBytes) return { refused: "too-much-uncommitted" };
     const at = { index: log.last + 1, term };
     for (const data of datas) this.#append(kind, data);
@@ -119,24 +118,24 @@ export class Leader extends MemberRole {
     if (!follower || !node.configuration.voters.includes(target)) return false;
     if (this.#transferee === target) return true;
     this.#transferee = target;
-    // It has an election timeout to get there.
+    // The transfer must complete within an election timeout.
     node.elapsed = 0;
-    this.#handOver(follower);
+    this.#maybeSendTimeoutNow(follower);
     return true;
   }
 
   override durable(): void {
-    this.#advance();
+    this.#maybeCommit();
   }
 
   override configured(): void {
     const { node, tracker } = this;
     for (const gone of tracker.configure(node.configuration, node.log.last + 1)) this.#replication.dismiss(gone);
     if (this.#transferee !== 0n && !node.configuration.voters.includes(this.#transferee)) this.#transferee = 0n;
-    this.#farewell = undefined;
+    this.#stepDownIndex = undefined;
     if (isVoter(node.configuration, node.id)) return;
     this.#append(EntryType.empty, noData);
-    this.#farewell = node.log.last;
+    this.#stepDownIndex = node.log.last;
   }
 
   override flush(): void {
@@ -146,12 +145,10 @@ export class Leader extends MemberRole {
       this.#confirmReads();
     }
     for (const p of this.tracker.all()) this.#replication.send(p);
-    if (this.#farewell !== undefined && this.node.commit >= this.#farewell) this.#abdicate();
+    if (this.#stepDownIndex !== undefined && this.node.commit >= this.#stepDownIndex) this.#stepDown();
   }
 
-  /**
-   * Takes back entries that were never durable nor sent. False if somebody may have them.
-   */
+  /** Removes entries that were neither durable nor sent. Returns false if a follower may have them. */
   retract(from: number): boolean {
     const { node } = this;
     const { log, disk, term } = node;
@@ -162,7 +159,7 @@ export class Leader extends MemberRole {
     disk.replaced(from);
     // The write that failed may have been the one with the term.
     node.unsaved = true;
-    this.#lastConfChange = Math.min(this.#lastConfChange, log.last);
+    this.#pendingConfIndex = Math.min(this.#pendingConfIndex, log.last);
     if (log.lastTerm !== term) this.#append(EntryType.empty, noData);
     return true;
   }
@@ -179,7 +176,7 @@ export class Leader extends MemberRole {
 
   reportUnreachable(id: bigint): void {
     const p = this.tracker.get(id);
-    // What is under way is likely lost.
+    // In-flight appends are probably lost.
     if (p?.state === "replicate") p.probe(p.match + 1);
   }
 
@@ -187,7 +184,7 @@ export class Leader extends MemberRole {
     const p = this.tracker.get(id);
     if (p?.state !== "snapshot") return;
     p.probe(ok ? Math.max(p.match, p.pendingSnapshot) + 1 : p.match + 1);
-    // Its own confirmation, or its next heartbeat, tells when to go on.
+    // Pause until the follower acknowledges the snapshot or a heartbeat.
     p.probing = true;
   }
 
@@ -200,19 +197,19 @@ export class Leader extends MemberRole {
     const entry = { index: log.last + 1, term, type, data };
     log.append(entry);
     this.#uncommitted += bytesOf(entry);
-    if (type === EntryType.confChange) this.#lastConfChange = entry.index;
+    if (type === EntryType.confChange) this.#pendingConfIndex = entry.index;
   }
 
   #refuseChange(datas: readonly Uint8Array[]): "change-pending" | "invalid-change" | undefined {
     const { commit, configuration } = this.node;
-    if (commit < this.#lastConfChange || !this.#hasCommittedInTerm) return "change-pending";
-    // It goes soon. Those it leads do not count it, nor ask it, and could not find out that a further change is committed if it fell.
-    if (this.#farewell !== undefined) return "change-pending";
+    if (commit < this.#pendingConfIndex || !this.#hasCommittedInTerm) return "change-pending";
+    // This leader is about to step down. If it crashed, the others could not learn that a further change was committed.
+    if (this.#stepDownIndex !== undefined) return "change-pending";
     if (datas.length !== 1) return "invalid-change";
     try {
       const change = decodeConfChange(datas[0]!);
       if (isJoint(configuration) && change.changes.length > 0) return "change-pending";
-      changed(configuration, change);
+      applyConfChange(configuration, change);
       return undefined;
     } catch (error) {
       if (error instanceof RangeError) return "invalid-change";
@@ -220,40 +217,40 @@ export class Leader extends MemberRole {
     }
   }
 
-  #appended(p: Progress, m: AppendResponse): void {
+  #handleAppendResponse(p: Progress, m: AppendResponse): void {
     if (m.rejected) {
-      p.rejected(m.index, this.node.log.lastAgreeing(m.hintIndex, m.hintTerm).index);
+      p.rejected(m.index, this.node.log.findConflictByTerm(m.hintIndex, m.hintTerm).index);
       return;
     }
-    const news = p.acknowledged(m.index);
+    const advanced = p.acknowledged(m.index);
     if (p.state === "probe") p.replicate();
-    // It may have got the state from somewhere else, or an older snapshot that will do.
+    // The follower may have caught up otherwise, for example from an older snapshot.
     else if (p.state === "snapshot" && p.match >= this.node.log.base.index) p.replicate();
-    if (news) this.#advance();
-    if (p.id === this.#transferee) this.#handOver(p);
+    if (advanced) this.#maybeCommit();
+    if (p.id === this.#transferee) this.#maybeSendTimeoutNow(p);
   }
 
-  #answered(p: Progress, m: HeartbeatResponse): void {
+  #handleHeartbeatResponse(p: Progress, m: HeartbeatResponse): void {
     p.probing = false;
-    p.nudge = p.match < this.node.log.last;
+    p.needsResend = p.match < this.node.log.last;
     p.promisedUntil = Math.max(p.promisedUntil, m.sentAt + m.promise * (1 - this.node.options.maxClockDrift));
     p.round = Math.max(p.round, m.round);
     this.#confirmReads();
   }
 
   /** Commits what a majority holds durably, if that is of this term (figure 8 of the Raft paper). */
-  #advance(): void {
+  #maybeCommit(): void {
     const { node } = this;
     const { log, disk } = node;
     for (;;) {
-      const index = this.tracker.agreed(disk.durable, (p) => p.match);
+      const index = this.tracker.quorumValue(disk.durable, (p) => p.match);
       if (index <= node.commit || log.termAt(index) !== node.term) break;
       for (let i = node.commit + 1; i <= index; i++) this.#uncommitted -= bytesOf(log.at(i));
       node.commitTo(index);
     }
     const { configuration } = node;
-    if (configuration.autoLeave && isJoint(configuration) && node.commit >= this.#lastConfChange && this.#hasCommittedInTerm) {
-      this.#append(EntryType.confChange, leave);
+    if (configuration.autoLeave && isJoint(configuration) && node.commit >= this.#pendingConfIndex && this.#hasCommittedInTerm) {
+      this.#append(EntryType.confChange, leaveJoint);
     }
   }
 
@@ -268,40 +265,40 @@ export class Leader extends MemberRole {
   }
 
   #read({ from, context, mode }: ReadRequest): void {
-    if (mode === "lease" && this.#hasCommittedInTerm && this.#holdsLease) this.#answer({ from, context, mode }, this.node.commit);
+    if (mode === "lease" && this.#hasCommittedInTerm && this.#holdsLease) this.#respondToRead({ from, context, mode }, this.node.commit);
     else this.#reads.add({ from, context, mode });
   }
 
   get #holdsLease(): boolean {
-    // Without a vote it has no part in what keeps others from leading: the last voter does so at once, when it starts.
-    if (this.#leaseGiven || this.#farewell !== undefined) return false;
-    return this.node.options.clock() < this.tracker.agreed(Infinity, (p) => p.promisedUntil);
+    // A non-voting leader holds no lease: a single remaining voter becomes the leader as soon as it restarts.
+    if (this.#leaseRevoked || this.#stepDownIndex !== undefined) return false;
+    return this.node.options.clock() < this.tracker.quorumValue(Infinity, (p) => p.promisedUntil);
   }
 
   #confirmReads(): void {
-    const round = this.tracker.agreed(Infinity, (p) => p.round);
+    const round = this.tracker.quorumValue(Infinity, (p) => p.round);
     const confirmed = this.#reads.confirmed(round);
-    if (confirmed) for (const request of confirmed.requests) this.#answer(request, confirmed.index);
+    if (confirmed) for (const request of confirmed.requests) this.#respondToRead(request, confirmed.index);
   }
 
-  #answer({ from, context }: ReadRequest, index: number): void {
+  #respondToRead({ from, context }: ReadRequest, index: number): void {
     const { node } = this;
     if (from === node.id) node.reads.push({ context, index });
     else node.send({ type: "readIndexResponse", from: node.id, to: from, term: 0, context, index });
   }
 
-  #handOver({ id: to, match }: Progress): void {
+  #maybeSendTimeoutNow({ id: to, match }: Progress): void {
     const { id, term, log } = this.node;
     if (match < log.last) return;
-    this.#leaseGiven = true;
+    this.#leaseRevoked = true;
     this.node.send({ type: "timeoutNow", from: id, to, term });
   }
 
-  /** A leader that a change left without a vote lets the best of the others go on at once. */
-  #abdicate(): void {
-    this.node.known(this.node.commit);
+  /** Steps down after losing its vote, and makes the most up-to-date voter campaign immediately. */
+  #stepDown(): void {
+    this.node.notePeerCommit(this.node.commit);
     const successor = this.tracker.mostAdvanced();
     if (successor) this.node.send({ type: "timeoutNow", from: this.node.id, to: successor.id, term: this.node.term });
-    this.node.follow(this.node.term, 0n);
+    this.node.becomeFollower(this.node.term, 0n);
   }
 }

@@ -1,4 +1,4 @@
-// The log and the disk against models that keep everything.
+// Checks Log and Disk against simple models.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { Disk } from "./disk.ts";
@@ -7,7 +7,7 @@ import { Inflight } from "./inflight.ts";
 import { bytesOf, Log } from "./log.ts";
 
 const entry = (index: number, term: number): Entry => ({ index, term, type: EntryType.normal, data: new Uint8Array(term) });
-/** Terms that never fall. */
+/** Non-decreasing terms. */
 const terms = fc.array(fc.nat(2), { maxLength: 12 }).map((steps) => {
   let term = 1;
   return steps.map((step) => (term += step));
@@ -19,11 +19,11 @@ const logOf = (list: readonly number[]) =>
   );
 const termsOf = (log: Log) => Array.from({ length: log.last - log.base.index }, (_, i) => log.termAt(log.base.index + 1 + i));
 
-test("a follower that merges a leader's entries has the leader's log up to there, and keeps what agrees", () => {
+test("merging a leader's entries yields the leader's log, and keeps matching entries", () => {
   fc.assert(
     fc.property(terms, terms, fc.nat(), fc.nat(), (own, leaders, at, count) => {
       const log = logOf(own);
-      // The leader's log agrees with ours as long as their terms do, and no longer: log matching.
+      // By log matching, the logs agree exactly as far as their terms do.
       const same = leaders.findIndex((t, i) => own[i] !== t);
       const agree = same < 0 ? Math.min(leaders.length, own.length) : same;
       const prev = at % (agree + 1);
@@ -42,13 +42,13 @@ test("a follower that merges a leader's entries has the leader's log up to there
   );
 });
 
-test("a committed entry is never taken back", () => {
+test("a committed entry is never truncated", () => {
   const log = logOf([1, 1, 2]);
   expect(() => log.merge([entry(2, 3)], 2)).toThrow("contradicts entry 2");
   expect(termsOf(log)).toEqual([1, 1, 2]);
 });
 
-test("two logs are found to part within as many tries as there are terms", () => {
+test("finding where two logs diverge takes at most one probe per term", () => {
   fc.assert(
     fc.property(terms, terms, (mine, theirs) => {
       const [leader, follower] = [logOf(mine), logOf(theirs)];
@@ -57,10 +57,10 @@ test("two logs are found to part within as many tries as there are terms", () =>
       let prev = leader.last;
       let tries = 0;
       while (!follower.has({ index: prev, term: leader.termAt(prev)! })) {
-        const hint = follower.lastAgreeing(prev, leader.termAt(prev)!);
-        const next = leader.lastAgreeing(hint.index, hint.term).index;
+        const hint = follower.findConflictByTerm(prev, leader.termAt(prev)!);
+        const next = leader.findConflictByTerm(hint.index, hint.term).index;
         expect(next).toBeLessThan(prev);
-        // What is skipped does not agree.
+        // No matching entry is skipped.
         expect(next).toBeGreaterThanOrEqual(agree);
         prev = next;
         tries++;
@@ -92,7 +92,7 @@ test("a slice is bounded in bytes, but has one entry at the least", () => {
   expect(log.slice(2, 3).map((e) => e.index)).toEqual([2, 3]);
 });
 
-test("what counts as durable is on the disk whenever a crash comes", () => {
+test("entries that count as durable survive any crash", () => {
   const step = fc.oneof(
     fc.record({ do: fc.constant("append" as const), n: fc.integer({ min: 1, max: 3 }) }),
     fc.record({ do: fc.constant("replace" as const), back: fc.integer({ min: 1, max: 4 }) }),
@@ -102,7 +102,7 @@ test("what counts as durable is on the disk whenever a crash comes", () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const disk = new Disk(0);
-      // Every entry is a number of its own, so that one that was replaced and came again is another.
+      // Entries are unique numbers, so a rewritten entry differs from the original.
       let unique = 0;
       const log: number[] = [];
       const writes: { write: number; from: number; values: number[] }[] = [];
@@ -114,15 +114,15 @@ test("what counts as durable is on the disk whenever a crash comes", () => {
           log.length = from - 1;
           disk.replaced(from);
           log.push(++unique);
-        } else if (s.do === "give" && log.length > disk.given) {
-          const from = disk.given + 1;
-          writes.push({ from, values: log.slice(from - 1), write: disk.give(log.length) });
+        } else if (s.do === "give" && log.length > disk.submitted) {
+          const from = disk.submitted + 1;
+          writes.push({ from, values: log.slice(from - 1), write: disk.submit(log.length) });
         } else if (s.do === "finish" && writes.length > 0) {
           const { write, from, values } = writes.shift()!;
           onDisk.splice(from - 1, Infinity, ...values);
           disk.finish(write);
         }
-        // However many of the writes under way a crash leaves: what counts as durable is there, and is the log's.
+        // Durable entries must match the log, however many pending writes survive the crash.
         for (let left = 0; left <= writes.length; left++) {
           const after = [...onDisk];
           for (const w of writes.slice(0, left)) after.splice(w.from - 1, Infinity, ...w.values);
@@ -136,11 +136,11 @@ test("what counts as durable is on the disk whenever a crash comes", () => {
 
 test("a suffix that was overwritten and written again is durable with the last write, not with the first", () => {
   const disk = new Disk(5);
-  const first = disk.give(8);
+  const first = disk.submit(8);
   disk.replaced(6);
-  const second = disk.give(6);
+  const second = disk.submit(6);
   disk.replaced(6);
-  const third = disk.give(8);
+  const third = disk.submit(8);
   disk.finish(first);
   expect(disk.durable).toBe(5);
   disk.finish(second);
@@ -149,7 +149,7 @@ test("a suffix that was overwritten and written again is durable with the last w
   expect(disk.durable).toBe(8);
 });
 
-test("what is under way is counted in messages and bytes, however long the ring has turned", () => {
+test("in-flight messages and bytes are counted correctly when the ring wraps", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.nat(3), fc.nat(100)), { maxLength: 200 }), (steps) => {
       const inflight = new Inflight(40, 2000);

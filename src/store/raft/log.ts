@@ -1,9 +1,7 @@
-// The log in memory: a base, which stands for all that a snapshot or the state
-// machine holds, and the entries behind it. Indexes have no gaps, terms never
-// fall.
+// The in-memory log: a base position, which the state machine has applied, and the entries after it.
 import type { Entry, Position } from "./entry.ts";
 
-/** What an entry counts for besides its data, so that many empty ones are bounded too. */
+/** The per-entry overhead in bytes, so that limits also bound empty entries. */
 const OVERHEAD = 32;
 
 export const bytesOf = (entry: Entry): number => entry.data.length + OVERHEAD;
@@ -40,7 +38,7 @@ export class Log {
     return this.#bytes;
   }
 
-  /** Undefined for what is before the base or behind the end. */
+  /** Returns undefined for an index before the base or after the end. */
   termAt(index: number): number | undefined {
     const at = index - this.#base.index - 1;
     if (at < 0) return at === -1 ? this.#base.term : undefined;
@@ -58,8 +56,8 @@ export class Log {
     return entry;
   }
 
-  /** Whether a log that ends there has all that this one may have committed (section 5.4.1 of the Raft paper). */
-  isBehindOrSame(lastIndex: number, lastTerm: number): boolean {
+  /** Whether a log with this last entry is at least as up-to-date as this one (section 5.4.1 of the Raft paper). */
+  isUpToDate(lastIndex: number, lastTerm: number): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.last);
   }
 
@@ -69,13 +67,11 @@ export class Log {
   }
 
   /**
-   * Takes a leader's entries, which follow a position that this log has. What
-   * contradicts them goes; what is here already stays, for a late message must
-   * not cut off what a newer one brought.
+   * Appends a leader's entries, and truncates conflicting ones. Matching entries stay, because a delayed message must
+   * not remove newer entries.
    *
-   * @param commit what can't be contradicted any more
-   * @returns the first index that is new, undefined if none is
-   * @throws RangeError if a committed entry would go: two leaders in one term, or another cluster's
+   * @returns the first new index, or undefined if there is none
+   * @throws RangeError if a committed entry conflicts
    */
   merge(entries: readonly Entry[], commit: number): number | undefined {
     const known = entries.findIndex((e) => !this.has(e));
@@ -106,11 +102,8 @@ export class Log {
     return this.#entries.slice(start, n);
   }
 
-  /**
-   * The last index, at most the given one, whose term is at most the given
-   * term: behind it, a log that has that term there can't agree with this one.
-   */
-  lastAgreeing(index: number, term: number): Position {
+  /** Returns the last position with at most this index and term. A log with that term at that index cannot match after it. */
+  findConflictByTerm(index: number, term: number): Position {
     let at = Math.min(index, this.last);
     for (; at > this.#base.index; at--) {
       const own = this.termAt(at)!;
@@ -129,7 +122,7 @@ export class Log {
     this.#base = { index, term };
   }
 
-  /** Starts anew behind a snapshot. */
+  /** Empties the log after a snapshot. */
   reset(base: Position): void {
     this.#base = { index: base.index, term: base.term };
     this.#entries = [];

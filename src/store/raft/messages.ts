@@ -1,16 +1,16 @@
-// What members tell each other.
+// Raft's messages.
 import type { Entry, EntryType, ReadMode, Refusal, SnapshotMeta } from "./entry.ts";
 
 interface Envelope {
   readonly from: bigint;
   readonly to: bigint;
-  /** The sender's; in a pre-vote, the term that it would campaign for. 0 in what a member only passes on to the leader. */
+  /** The sender's term, or in a pre-vote the term that it would campaign for. It is 0 in messages that are forwarded to the leader. */
   readonly term: number;
 }
 
 export interface Append extends Envelope {
   readonly type: "append";
-  /** What has to stand before `entries`. */
+  /** The position of the entry before `entries`. */
   readonly prevIndex: number;
   readonly prevTerm: number;
   readonly commit: number;
@@ -19,7 +19,7 @@ export interface Append extends Envelope {
 
 export interface AppendResponse extends Envelope {
   readonly type: "appendResponse";
-  /** The follower's log is durable and the leader's up to here; if rejected, the `prevIndex` that did not fit. */
+  /** The follower's durable match index, or the `prevIndex` that it rejected. */
   readonly index: number;
   readonly rejected: boolean;
   /** If rejected: the last position of the follower at which both may still agree. */
@@ -30,9 +30,9 @@ export interface AppendResponse extends Envelope {
 export interface Heartbeat extends Envelope {
   readonly type: "heartbeat";
   readonly commit: number;
-  /** The newest round of reads that an answer confirms. */
+  /** The latest ReadIndex round, which the response confirms. */
   readonly round: number;
-  /** The leader's clock when it sent this, to be returned: milliseconds that mean nothing to others. */
+  /** The leader's clock in milliseconds. The response echoes it. */
   readonly sentAt: number;
 }
 
@@ -40,7 +40,7 @@ export interface HeartbeatResponse extends Envelope {
   readonly type: "heartbeatResponse";
   readonly round: number;
   readonly sentAt: number;
-  /** Milliseconds on the sender's clock for which it gives nobody else a vote; 0 promises nothing. */
+  /** For this many milliseconds, the sender will not vote for another member. */
   readonly promise: number;
 }
 
@@ -48,7 +48,7 @@ export interface Vote extends Envelope {
   readonly type: "vote" | "preVote";
   readonly lastIndex: number;
   readonly lastTerm: number;
-  /** The leader asked for this election, so that nobody need protect it. */
+  /** Set for a leadership transfer, which overrides the leader's lease. */
   readonly transfer: boolean;
 }
 
@@ -62,7 +62,7 @@ export interface InstallSnapshot extends Envelope {
   readonly meta: SnapshotMeta;
 }
 
-/** The leader's word to its successor: campaign now. */
+/** Makes the target of a leadership transfer campaign immediately. */
 export interface TimeoutNow extends Envelope {
   readonly type: "timeoutNow";
 }
@@ -72,11 +72,11 @@ export interface Propose extends Envelope {
   readonly type: "propose";
   readonly kind: typeof EntryType.normal | typeof EntryType.confChange;
   readonly datas: readonly Uint8Array[];
-  /** The sender's number of it, to be returned with a refusal. */
+  /** Identifies the proposal in a ProposeRefused. */
   readonly context: number;
 }
 
-/** Whoever was asked to propose did not: nothing of it is in the log, nor will be. */
+/** A forwarded proposal was dropped, and will never enter the log. */
 export interface ProposeRefused extends Envelope {
   readonly type: "proposeRefused";
   readonly context: number;

@@ -1,29 +1,28 @@
-// What a member is, whatever its role: its term and vote, its log, the
-// configuration in effect, and how roles follow each other.
-import { changed, decodeConfChange, isVoter, membersOf } from "./configuration.ts";
+// The state that all roles share (term, vote, log and configuration), and the transitions between roles.
+import { applyConfChange, decodeConfChange, isVoter, membersOf } from "./configuration.ts";
 import { Disk } from "./disk.ts";
 import { type Configuration, type Entry, EntryType, type ReadMode, type SnapshotMeta } from "./entry.ts";
 import { Log } from "./log.ts";
 import type { Message } from "./messages.ts";
 import type { Options } from "./options.ts";
 import { Outbox } from "./outbox.ts";
-import { outcome } from "./quorum.ts";
+import { voteResult } from "./quorum.ts";
 import type { Proposed, Read, RefusedProposal, Role, StoredState } from "./types.ts";
 
 export type ProposalKind = typeof EntryType.normal | typeof EntryType.confChange;
 
-/** What a member does with its inputs as one of the roles. */
+/** The behaviour of a follower, candidate or leader. */
 export interface RoleState {
   readonly name: Role;
-  /** Takes a message that is of the member's own term. */
+  /** Handles a message of the current term. */
   step(message: Message): void;
-  /** Takes what a member passed on to the leader that it knew. */
-  passedOn(message: Message): void;
+  /** Handles a message that was forwarded to the presumed leader. */
+  stepForwarded(message: Message): void;
   tick(): void;
   propose(kind: ProposalKind, datas: readonly Uint8Array[]): Proposed;
   readIndex(context: number, mode: ReadMode): boolean;
   transferLeader(target: bigint): boolean;
-  /** Sends what the inputs since the last Ready add up to. */
+  /** Sends the messages that result from the inputs since the last Ready. */
   flush(): void;
   /** More of the log is durable here. */
   durable(): void;
@@ -31,10 +30,10 @@ export interface RoleState {
   configured(): void;
 }
 
-/** Begins a role. Nodes are told of them, because each role knows its node. */
+/** Role constructors. They are injected to avoid an import cycle. */
 export interface Roles {
   follower(node: Node): RoleState;
-  candidate(node: Node, asks: "preVote" | "vote", transfer: boolean): RoleState;
+  candidate(node: Node, voteType: "preVote" | "vote", transfer: boolean): RoleState;
   leader(node: Node): RoleState;
 }
 
@@ -50,7 +49,6 @@ export class Node {
   /** 0n while none is known. */
   leader = 0n;
   commit: number;
-  /** What the state machine has taken. */
   applied: number;
   configuration: Configuration;
   role: RoleState;
@@ -58,25 +56,24 @@ export class Node {
   elapsed = 0;
   timeout = 0;
   /**
-   * When a leader spoke last, on this member's clock. Until an election timeout
-   * has passed since, no other gets a vote: that is what a leader's lease stands
-   * on. So a new term does not reset it, and a restarted member, which can't
-   * know, counts from its start. Ticks would not do: they may come in a burst.
+   * When a leader was last heard from. No vote is granted for an election timeout afterwards, which makes leader leases
+   * safe. So a new term does not reset it, and a restarted member counts from its start. It uses the clock, because
+   * ticks can come in bursts.
    */
   #heardAt: number;
   reads: Read[] = [];
-  /** Proposals that were passed on in vain. */
+  /** Forwarded proposals that were dropped. */
   refused: RefusedProposal[] = [];
   #context: number;
-  /** Up to where the others are known to know what is committed. */
-  #toldUpTo = 0;
+  /** The highest commit index that other members are known to have. */
+  #peerCommit = 0;
   /** Received, and to be installed. */
   snapshot: SnapshotMeta | undefined;
-  /** Term, vote, or that a configuration is committed, is not what the disk was given. */
+  /** Whether the term, the vote or the commit of a conf change still has to be written. */
   unsaved = false;
-  /** The write that has them. */
+  /** The number of the write that contains them. */
   #savedBy = 0;
-  /** The configurations in effect from an index on, down to that of the base of the log. */
+  /** The configurations since the log's base, by the index at which each took effect. */
   #configurations: { index: number; configuration: Configuration }[];
 
   constructor(options: Options, stored: StoredState, roles: Roles) {
@@ -84,7 +81,7 @@ export class Node {
     this.id = options.id;
     this.options = options;
     this.#roles = roles;
-    // Then a crash came when a received snapshot was in place, and the log had not begun anew: it is an older leader's.
+    // After a crash between installing a snapshot and resetting the log, the entries are an older leader's.
     const stale = entries.length > 0 && entries[0]!.term < base.term;
     this.log = new Log(base, stale ? [] : entries);
     this.disk = new Disk(this.log.last);
@@ -97,40 +94,39 @@ export class Node {
     this.commit = base.index;
     this.applied = stored.applied ?? base.index;
     this.role = this.#roles.follower(this);
-    // Not where an earlier life began.
+    // A random start avoids reusing contexts after a restart.
     this.#context = Math.floor(options.random() * 2 ** 48);
     this.commitTo(Math.min(Math.max(hardState.commit, this.applied), this.log.last));
     this.unsaved = false;
     this.#setTimer();
-    // Nobody else could win, and nobody has to be asked.
-    if (this.#isAlone) this.#become(this.term + 1, this.id, () => this.lead());
+    // A single voter needs no election.
+    if (this.#isSingleVoter) this.#become(this.term + 1, this.id, () => this.becomeLeader());
   }
 
-  /** Sends when term and vote are on the disk, and a confirmation when what it confirms is. */
+  /** Holds a message until the term and vote are durable, and an acknowledgement until its entries are. */
   send(message: Message): void {
     let write = this.unsaved ? this.disk.write + 1 : this.#savedBy;
     if (message.type === "appendResponse" && !message.rejected && message.index > this.disk.durable) {
-      write = Math.max(write, this.log.last > this.disk.given ? this.disk.write + 1 : this.disk.write);
+      write = Math.max(write, this.log.last > this.disk.submitted ? this.disk.write + 1 : this.disk.write);
     }
     this.outbox.send(message, write);
   }
 
-  /** Whether term, vote, and that the configuration is committed, are on the disk. */
+  /** Whether the term, the vote and the commit of the last conf change are durable. */
   get isSaved(): boolean {
     return !this.unsaved && this.#savedBy <= this.disk.done;
   }
 
-  /** Whether it is no member, and others know that for good: a leader that knows, or those whom this one led. */
+  /** Whether this member was removed, and the others are known to have committed that. */
   get isDismissed(): boolean {
-    return this.#toldUpTo >= this.configuredAt && !membersOf(this.configuration).includes(this.id);
+    return this.#peerCommit >= this.configuredAt && !membersOf(this.configuration).includes(this.id);
   }
 
-  /** Others know what is committed up to here. */
-  known(commit: number): void {
-    this.#toldUpTo = Math.max(this.#toldUpTo, commit);
+  notePeerCommit(commit: number): void {
+    this.#peerCommit = Math.max(this.#peerCommit, commit);
   }
 
-  /** From where on the configuration is in effect. */
+  /** The index at which the current configuration took effect. */
   get configuredAt(): number {
     return this.#configurations.at(-1)!.index;
   }
@@ -142,55 +138,54 @@ export class Node {
     this.#savedBy = write;
   }
 
-  /** A number of what is passed on that nothing before had. */
+  /** Returns a unique ID for a forwarded proposal. */
   nextContext(): number {
     return ++this.#context;
   }
 
-  /** Becomes a follower, in this term or a newer one. */
-  follow(term: number, leader: bigint): void {
+  becomeFollower(term: number, leader: bigint): void {
     this.#become(term, term === this.term ? this.vote : 0n, () => {
       this.leader = leader;
       this.role = this.#roles.follower(this);
     });
   }
 
-  /** Asks whether it would win, before it disturbs anybody with a new term; if the leader asked for it, it need not. */
+  /** Starts with a pre-vote, except in a leadership transfer. */
   campaign(transfer = false): void {
     if (!isVoter(this.configuration, this.id)) {
-      if (this.role.name !== "follower") this.follow(this.term, 0n);
-    } else if (this.#isAlone) this.#become(this.term + 1, this.id, () => this.lead());
-    else if (transfer) this.elect(true);
-    else this.preElect();
+      if (this.role.name !== "follower") this.becomeFollower(this.term, 0n);
+    } else if (this.#isSingleVoter) this.#become(this.term + 1, this.id, () => this.becomeLeader());
+    else if (transfer) this.becomeCandidate(true);
+    else this.becomePreCandidate();
   }
 
-  /** Asks who would vote for it, in this term still. */
-  preElect(): void {
+  /** Starts a pre-vote, which does not change the term. */
+  becomePreCandidate(): void {
     this.#become(this.term, this.vote, () => {
       this.role = this.#roles.candidate(this, "preVote", false);
     });
   }
 
-  /** Asks for the votes of a new term. */
-  elect(transfer: boolean): void {
+  /** Starts an election in a new term. */
+  becomeCandidate(transfer: boolean): void {
     this.#become(this.term + 1, this.id, () => {
       this.role = this.#roles.candidate(this, "vote", transfer);
     });
   }
 
-  lead(): void {
+  becomeLeader(): void {
     this.leader = this.id;
     this.elapsed = 0;
     this.role = this.#roles.leader(this);
   }
 
-  /** Milliseconds for which who hears from a leader gives no other a vote. */
+  /** The milliseconds after hearing from a leader during which no vote is granted. */
   get promise(): number {
     return this.options.electionTicks * this.options.tickMillis;
   }
 
-  /** Whether it leads, or has heard from a leader so lately that this one may hold a lease. */
-  get isLed(): boolean {
+  /** Whether this is the leader, or a leader may still hold a lease. */
+  get inLease(): boolean {
     return this.role.name === "leader" || this.options.clock() - this.#heardAt < this.promise;
   }
 
@@ -207,14 +202,14 @@ export class Node {
     }
   }
 
-  /** Starts anew from a snapshot that was received. */
+  /** Resets the log to a received snapshot. */
   restore(meta: SnapshotMeta): void {
     this.log.reset(meta);
     this.disk.replaced(1);
     this.commit = meta.index;
     this.snapshot = meta;
     this.#configurations = [];
-    this.#inEffect(meta.index, meta.configuration);
+    this.#switchToConfig(meta.index, meta.configuration);
   }
 
   compact(index: number): void {
@@ -231,9 +226,9 @@ export class Node {
   }
 
   /** Whether its own vote is a majority. */
-  get #isAlone(): boolean {
+  get #isSingleVoter(): boolean {
     const { id, configuration } = this;
-    return isVoter(configuration, id) && outcome(configuration, (other) => (other === id ? true : undefined)) === "won";
+    return isVoter(configuration, id) && voteResult(configuration, (other) => (other === id ? true : undefined)) === "won";
   }
 
   #become(term: number, vote: bigint, begin: () => void): void {
@@ -258,12 +253,12 @@ export class Node {
   }
 
   #configure(entry: Entry): void {
-    // Who is removed may go for good once it hears of it, so nobody is told before this member can't forget it.
+    // A removed member may shut down as soon as it learns of this, so the commit must be durable before any message is sent.
     this.unsaved = true;
-    this.#inEffect(entry.index, changed(this.configuration, decodeConfChange(entry.data)));
+    this.#switchToConfig(entry.index, applyConfChange(this.configuration, decodeConfChange(entry.data)));
   }
 
-  #inEffect(index: number, configuration: Configuration): void {
+  #switchToConfig(index: number, configuration: Configuration): void {
     this.configuration = configuration;
     this.#configurations.push({ index, configuration });
     this.role.configured();

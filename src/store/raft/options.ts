@@ -3,22 +3,22 @@ import type { RaftConfig } from "./types.ts";
 
 export type Options = Required<RaftConfig>;
 
-const MI_B = 1024 * 1024;
+const MIB = 1024 * 1024;
 
 const defaults = {
   heartbeatTicks: 1,
   electionTicks: 10,
   tickMillis: 100,
   maxClockDrift: 0.1,
-  maxMessageBytes: MI_B / 2,
+  maxMessageBytes: MIB / 2,
   maxInflight: 256,
-  maxInflightBytes: 64 * MI_B,
-  maxUncommittedBytes: 256 * MI_B,
+  maxInflightBytes: 64 * MIB,
+  maxUncommittedBytes: 256 * MIB,
   catchUpEntries: 5000,
-  catchUpBytes: 64 * MI_B,
+  catchUpBytes: 64 * MIB,
 };
 
-/** Throws RangeError for what can't work. */
+/** Throws RangeError for an invalid configuration. */
 export function optionsOf(config: RaftConfig): Options {
   const options: Options = { ...defaults, ...config };
   if (config.id === 0n) throw new RangeError("0 is no member's id");

@@ -1,5 +1,4 @@
-// Messages on their way out, and those that wait for the disk: a member says
-// nothing that it could have forgotten after a crash.
+// Outgoing messages. Each is held until the state that it depends on is durable.
 import type { Disk } from "./disk.ts";
 import type { Message } from "./messages.ts";
 
@@ -18,7 +17,7 @@ export class Outbox {
     else this.#held.push({ message, write });
   }
 
-  /** Lets go of what waited for writes that are done now. */
+  /** Releases the messages whose writes have completed. */
   release(): void {
     const held = this.#held;
     let n = 0;

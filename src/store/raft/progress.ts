@@ -1,8 +1,8 @@
-// What a leader knows of a follower, and how eagerly it sends to it.
+// The leader's view of one follower, like etcd's tracker.Progress.
 //
-//   probe      where the logs part is not known yet: one append at a time
-//   replicate  appends follow each other without waiting, up to a limit
-//   snapshot   what it needs is no longer in the log: nothing, until it has the state
+//   probe      the match index is unknown, so one append is sent at a time
+//   replicate  appends are pipelined, up to a limit
+//   snapshot   the entries that it needs are compacted, so appends are paused
 import { Inflight } from "./inflight.ts";
 
 export type ProgressState = "probe" | "replicate" | "snapshot";
@@ -11,25 +11,24 @@ export class Progress {
   readonly id: bigint;
   /** Its log is known to agree with ours, and to be durable, up to here. */
   match = 0;
-  /** What is sent next. */
+  /** The next index to send. */
   next: number;
   state: ProgressState = "probe";
   readonly inflight: Inflight;
-  /** Commit index that it was told last. */
-  toldCommit = 0;
-  /** Of the snapshot that it is being sent. */
+  sentCommit = 0;
+  /** The index of the snapshot being sent. */
   pendingSnapshot = 0;
   /** Heard from since quorum was checked last; a new member has the benefit of the doubt. */
   active = true;
-  /** Was so at that check: right after it, nobody can have been heard from. */
+  /** The value of `active` before the last quorum check reset it. */
   wasActive = false;
   /** An answer to the last probe is outstanding. */
   probing = false;
-  /** Something is to be sent even if nothing seems to be missing: an earlier message may be lost. */
-  nudge = false;
+  /** Send an append even if it is empty, because an earlier one may be lost. */
+  needsResend = false;
   /** Newest round of reads that it confirmed. */
   round = 0;
-  /** Until when it gives nobody else a vote, on our clock: counted from when the heartbeat that it answered was sent. */
+  /** Until this time on the leader's clock, the follower votes for nobody else. It counts from when the heartbeat was sent. */
   promisedUntil = Number.NEGATIVE_INFINITY;
 
   constructor(id: bigint, next: number, maxInflight: number, maxInflightBytes: number) {
@@ -67,25 +66,25 @@ export class Progress {
     }
   }
 
-  /** It has the log up to here. Returns whether that is news. */
+  /** Records an acknowledgement, and returns whether the match index advanced. */
   acknowledged(index: number): boolean {
-    const news = index > this.match;
-    if (news) this.match = index;
+    const advanced = index > this.match;
+    if (advanced) this.match = index;
     this.next = Math.max(this.next, index + 1);
     if (this.state === "replicate") this.inflight.freeTo(index);
-    return news;
+    return advanced;
   }
 
   /**
-   * It does not have what should stand before an append.
+   * Handles a rejected append.
    *
-   * @param prev the index that did not fit
-   * @param agreeing the last index at which both may agree
-   * @returns false if the answer is an old one
+   * @param prev the rejected index
+   * @param agreeing the last index at which the logs may match
+   * @returns false if the rejection is stale
    */
   rejected(prev: number, agreeing: number): boolean {
     if (this.state === "snapshot" || prev <= this.match) return false;
-    // A probe's answer is to the last probe, or to something older.
+    // While probing, only a rejection of the latest probe counts.
     if (this.state === "probe" && prev !== this.next - 1) return false;
     this.probe(Math.max(Math.min(prev, agreeing + 1), this.match + 1));
     return true;
@@ -94,7 +93,7 @@ export class Progress {
   #enter(state: ProgressState): void {
     this.state = state;
     this.probing = false;
-    this.nudge = false;
+    this.needsResend = false;
     this.pendingSnapshot = 0;
     this.inflight.clear();
   }

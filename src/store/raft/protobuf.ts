@@ -1,5 +1,4 @@
-// Just enough of protobuf's encoding for Raft's messages, of which there may be
-// a hundred thousand entries a second: no objects between the core's and the bytes.
+// A minimal protobuf writer for Raft's messages. It creates no intermediate objects, because there may be 100 000 entries per second.
 
 const VARINT = 0;
 const FIXED64 = 1;
@@ -28,7 +27,7 @@ export class Writer {
   /** A safe integer that is not negative; 0 is not written, being the default. */
   uint(field: number, n: number): void {
     if (n === 0) return;
-    this.#room(20);
+    this.#ensureCapacity(20);
     this.#varint((field << 3) | VARINT);
     this.#varint(n);
   }
@@ -39,7 +38,7 @@ export class Writer {
 
   fixed64(field: number, n: bigint): void {
     if (n === 0n) return;
-    this.#room(16);
+    this.#ensureCapacity(16);
     this.#varint((field << 3) | FIXED64);
     this.#view.setBigUint64(this.#at, n, true);
     this.#at += 8;
@@ -47,7 +46,7 @@ export class Writer {
 
   double(field: number, n: number): void {
     if (n === 0) return;
-    this.#room(16);
+    this.#ensureCapacity(16);
     this.#varint((field << 3) | FIXED64);
     this.#view.setFloat64(this.#at, n, true);
     this.#at += 8;
@@ -56,7 +55,7 @@ export class Writer {
   /** @param repeated an element of a list, which is written also when it is empty */
   bytes(field: number, b: Uint8Array, repeated = false): void {
     if (b.length === 0 && !repeated) return;
-    this.#room(20 + b.length);
+    this.#ensureCapacity(20 + b.length);
     this.#varint((field << 3) | BYTES);
     this.#varint(b.length);
     this.#bytes.set(b, this.#at);
@@ -65,7 +64,7 @@ export class Writer {
 
   packedFixed64(field: number, ids: readonly bigint[]): void {
     if (ids.length === 0) return;
-    this.#room(20 + ids.length * 8);
+    this.#ensureCapacity(20 + ids.length * 8);
     this.#varint((field << 3) | BYTES);
     this.#varint(ids.length * 8);
     for (const id of ids) {
@@ -74,21 +73,21 @@ export class Writer {
     }
   }
 
-  /** The start of a message within whose length is known. */
+  /** Starts a nested message of a known length. */
   head(field: number, length: number): void {
-    this.#room(20);
+    this.#ensureCapacity(20);
     this.#varint((field << 3) | BYTES);
     this.#varint(length);
   }
 
-  /** A message within; its length is put before it once it is known. */
+  /** Writes a nested message, and inserts its length afterwards. */
   message(field: number, write: () => void): void {
-    this.#room(20);
+    this.#ensureCapacity(20);
     this.#varint((field << 3) | BYTES);
     const start = this.#at;
     write();
     const length = this.#at - start;
-    this.#room(8);
+    this.#ensureCapacity(8);
     const head = varintBytes(length);
     this.#bytes.copyWithin(start + head, start, this.#at);
     this.#at = start;
@@ -98,13 +97,13 @@ export class Writer {
 
   #varint(n: number): void {
     let rest = n;
-    // Up to 32 bits, shifts do.
+    // Shifts only work up to 32 bits.
     if (n <= 0x7fff_ffff) for (; rest >= 0x80; rest >>>= 7) this.#bytes[this.#at++] = (rest & 0x7f) | 0x80;
     else for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.#bytes[this.#at++] = (rest % 0x80) | 0x80;
     this.#bytes[this.#at++] = rest;
   }
 
-  #room(n: number): void {
+  #ensureCapacity(n: number): void {
     if (this.#at + n <= this.#bytes.length) return;
     const before = this.#bytes;
     this.#resize(Math.max(before.length * 2, this.#at + n));

@@ -1,12 +1,11 @@
-// Majorities. A commit index, a confirmed round of reads and a lease are one
-// question: how far has a majority come? In a joint configuration, a majority
-// of both halves.
+// Computes the value that a majority has reached, for commit indexes, ReadIndex rounds and leases. A joint
+// configuration needs a majority of both halves.
 import type { Configuration } from "./entry.ts";
 
 const scratch: number[] = [];
 
-/** The largest value that a majority of the members has reached; Infinity if there are none, who hinder nobody. */
-export function reached(members: readonly bigint[], progressOf: (id: bigint) => number): number {
+/** Returns the largest value that a majority has reached, or Infinity without members. */
+export function majorityValue(members: readonly bigint[], progressOf: (id: bigint) => number): number {
   const n = members.length;
   if (n === 0) return Infinity;
   if (n === 1) return progressOf(members[0]!);
@@ -20,21 +19,21 @@ export function reached(members: readonly bigint[], progressOf: (id: bigint) => 
   return scratch[n >> 1]!;
 }
 
-/** The same for a configuration, joint or not. */
-export function agreed(configuration: Configuration, progressOf: (id: bigint) => number): number {
+/** Like majorityValue(), for a configuration that may be joint. */
+export function quorumValue(configuration: Configuration, progressOf: (id: bigint) => number): number {
   const { voters, outgoing } = configuration;
-  const incoming = reached(voters, progressOf);
-  return outgoing.length === 0 ? incoming : Math.min(incoming, reached(outgoing, progressOf));
+  const incoming = majorityValue(voters, progressOf);
+  return outgoing.length === 0 ? incoming : Math.min(incoming, majorityValue(outgoing, progressOf));
 }
 
-export type Outcome = "won" | "lost" | "open";
+export type VoteResult = "won" | "lost" | "open";
 
-/** How a vote stands; `voteOf` is undefined for who has not voted yet. */
-export function outcome(configuration: Configuration, voteOf: (id: bigint) => boolean | undefined): Outcome {
-  // Yes counts as 2, an open vote as 1: a majority at 2 has won, one that can't reach 1 has lost.
+/** `voteOf` returns undefined for a member that has not voted yet. */
+export function voteResult(configuration: Configuration, voteOf: (id: bigint) => boolean | undefined): VoteResult {
+  // Count a granted vote as 2, a missing one as 1 and a rejection as 0. The majority's value is then the result.
   const value = (id: bigint) => {
     const vote = voteOf(id);
     return vote === undefined ? 1 : vote ? 2 : 0;
   };
-  return (["lost", "open", "won"] as const)[Math.min(agreed(configuration, value), 2)]!;
+  return (["lost", "open", "won"] as const)[Math.min(quorumValue(configuration, value), 2)]!;
 }

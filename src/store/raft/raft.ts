@@ -1,10 +1,9 @@
-// The consensus algorithm of one member (Ongaro and Ousterhout, "In Search of
-// an Understandable Consensus Algorithm"), as events in and effects out.
-// types.ts tells how it is driven.
+// One member's Raft state machine, like etcd's RawNode (Ongaro and Ousterhout, "In Search of an Understandable
+// Consensus Algorithm"). It does no I/O. types.ts explains how to drive it.
 
 import { Candidate } from "./candidate.ts";
 import { encodeConfChange } from "./configuration.ts";
-import { answerVote, isVoteRequest } from "./election.ts";
+import { handleVoteRequest, isVoteRequest } from "./election.ts";
 import { type Configuration, type Entry, EntryType, type ReadMode, type SnapshotMeta } from "./entry.ts";
 import { Follower } from "./follower.ts";
 import { Leader } from "./leader.ts";
@@ -32,24 +31,24 @@ const noneRefused: readonly RefusedProposal[] = [];
 
 const roles: Roles = {
   follower: (node) => new Follower(node),
-  candidate: (node, asks, transfer) => new Candidate(node, asks, transfer),
+  candidate: (node, voteType, transfer) => new Candidate(node, voteType, transfer),
   leader: (node) => new Leader(node),
 };
 
 export class Raft implements RaftCore {
   readonly #node: Node;
-  /** Up to where committed entries were handed out. */
-  #handed: number;
-  #toldStatus: Status;
-  #toldConfiguration: Configuration;
+  /** The last committed entry that a Ready has returned. */
+  #applying: number;
+  #prevStatus: Status;
+  #prevConfiguration: Configuration;
   #savedCommit: number;
 
   constructor(config: RaftConfig, stored: StoredState) {
     this.#node = new Node(optionsOf(config), stored, roles);
-    this.#handed = this.#node.applied;
+    this.#applying = this.#node.applied;
     this.#savedCommit = stored.hardState.commit;
-    this.#toldStatus = { role: "follower", term: stored.hardState.term, leader: 0n };
-    this.#toldConfiguration = this.#node.configuration;
+    this.#prevStatus = { role: "follower", term: stored.hardState.term, leader: 0n };
+    this.#prevConfiguration = this.#node.configuration;
   }
 
   get id(): bigint {
@@ -87,16 +86,16 @@ export class Raft implements RaftCore {
 
   step(m: Message): void {
     const node = this.#node;
-    // What is passed on to a leader, and its answers, are of no term.
+    // Forwarded requests and their responses have no term.
     if (m.type === "readIndexResponse") node.reads.push({ context: m.context, index: m.index });
     else if (m.type === "proposeRefused") node.refused.push({ context: m.context, refusal: m.refusal });
-    else if (m.term === 0) node.role.passedOn(m);
-    else if (isVoteRequest(m)) answerVote(node, m);
-    else if (m.term < node.term) this.#answerOutdated(m);
+    else if (m.term === 0) node.role.stepForwarded(m);
+    else if (isVoteRequest(m)) handleVoteRequest(node, m);
+    else if (m.term < node.term) this.#respondToStaleLeader(m);
     else {
-      // A promise to vote names the term that the election would have; all else says that it has begun.
+      // A granted pre-vote carries a future term. Any other higher term has really begun.
       if (m.term > node.term && !(m.type === "preVoteResponse" && m.granted)) {
-        node.follow(m.term, isFromLeader(m) ? m.from : 0n);
+        node.becomeFollower(m.term, isFromLeader(m) ? m.from : 0n);
       }
       node.role.step(m);
     }
@@ -119,8 +118,8 @@ export class Raft implements RaftCore {
   }
 
   campaign(): void {
-    // Its own vote is bound by what it promised the leader, too.
-    if (!this.#node.isLed) this.#node.campaign();
+    // The leader's lease also forbids voting for oneself.
+    if (!this.#node.inLease) this.#node.campaign();
   }
 
   reportUnreachable(id: bigint): void {
@@ -140,7 +139,7 @@ export class Raft implements RaftCore {
 
   appliedTo(index: number): void {
     const node = this.#node;
-    if (index > this.#handed) throw new RangeError(`entry ${index} can't be applied, those up to ${this.#handed} were handed out`);
+    if (index > this.#applying) throw new RangeError(`entry ${index} can't be applied, those up to ${this.#applying} were handed out`);
     node.applied = Math.max(node.applied, index);
     this.#trim();
   }
@@ -166,7 +165,7 @@ export class Raft implements RaftCore {
     const hardState = this.#unsaved(entries.length > 0 || snapshot !== undefined);
     let write: number | undefined;
     if (hardState || entries.length > 0 || snapshot) {
-      write = node.disk.give(node.log.last);
+      write = node.disk.submit(node.log.last);
       node.saved(write);
     }
     const messages = node.outbox.take();
@@ -176,11 +175,11 @@ export class Raft implements RaftCore {
     const refused = node.refused.length > 0 ? node.refused : noneRefused;
     if (refused.length > 0) node.refused = [];
     const status = this.#newStatus();
-    const configuration = node.configuration === this.#toldConfiguration ? undefined : node.configuration;
-    this.#toldConfiguration = node.configuration;
+    const configuration = node.configuration === this.#prevConfiguration ? undefined : node.configuration;
+    this.#prevConfiguration = node.configuration;
     const effects = messages.length + committed.length + reads.length + refused.length;
-    const something = write !== undefined || effects > 0 || status || configuration;
-    return something ? { messages, write, snapshot, hardState, entries, committed, reads, refused, status, configuration } : undefined;
+    const hasReady = write !== undefined || effects > 0 || status || configuration;
+    return hasReady ? { messages, write, snapshot, hardState, entries, committed, reads, refused, status, configuration } : undefined;
   }
 
   get #leader(): Leader | undefined {
@@ -190,11 +189,14 @@ export class Raft implements RaftCore {
 
   #unwritten(): readonly Entry[] {
     const { log, disk } = this.#node;
-    const from = Math.max(disk.given, log.base.index) + 1;
+    const from = Math.max(disk.submitted, log.base.index) + 1;
     return from <= log.last ? log.slice(from, log.last) : noEntries;
   }
 
-  /** A commit index alone is not worth a write, but goes along with one: who holds a conf change has to know that the one before is committed. */
+  /**
+   * The commit index does not cause a write, but is included in any. A member that stores a conf change must know that
+   * the previous one is committed.
+   */
   #unsaved(writes: boolean): HardState | undefined {
     const { term, vote, commit, unsaved } = this.#node;
     if (!unsaved && !(writes && commit !== this.#savedCommit)) return undefined;
@@ -204,26 +206,26 @@ export class Raft implements RaftCore {
 
   #committed(snapshot: SnapshotMeta | undefined): readonly Entry[] {
     const { log, commit, disk, isSaved, configuredAt } = this.#node;
-    if (snapshot) this.#handed = snapshot.index;
+    if (snapshot) this.#applying = snapshot.index;
     let to = Math.min(commit, disk.durable);
-    // Whoever sees a change applied may rely on it, such as by shutting down the member that it removes.
-    if (!isSaved && configuredAt > this.#handed) to = Math.min(to, configuredAt - 1);
-    if (to <= this.#handed) return noEntries;
-    const entries = log.slice(this.#handed + 1, to);
-    this.#handed = to;
+    // Apply a conf change only once its commit is durable, because an observer may then shut down the removed member.
+    if (!isSaved && configuredAt > this.#applying) to = Math.min(to, configuredAt - 1);
+    if (to <= this.#applying) return noEntries;
+    const entries = log.slice(this.#applying + 1, to);
+    this.#applying = to;
     return entries;
   }
 
   #newStatus(): Status | undefined {
     const { role, term, leader } = this.#node;
-    const told = this.#toldStatus;
-    if (told.term === term && told.leader === leader && told.role === role.name) return undefined;
-    this.#toldStatus = this.status;
-    return this.#toldStatus;
+    const previous = this.#prevStatus;
+    if (previous.term === term && previous.leader === leader && previous.role === role.name) return undefined;
+    this.#prevStatus = this.status;
+    return this.#prevStatus;
   }
 
-  /** A leader of an older term that has not heard learns from any answer; without one, a member that is ahead could never be followed. */
-  #answerOutdated(m: Message): void {
+  /** Sends the current term to an outdated leader. Otherwise a member with a higher term could never rejoin. */
+  #respondToStaleLeader(m: Message): void {
     const { id, term } = this.#node;
     if (!isFromLeader(m)) return;
     this.#node.send({ type: "heartbeatResponse", from: id, to: m.from, term, round: 0, sentAt: 0, promise: 0 });
@@ -240,7 +242,7 @@ export class Raft implements RaftCore {
     }
     let to = Math.min(applied - options.catchUpEntries, (leader?.neededFrom() ?? Infinity) - 1);
     if (log.bytes > options.catchUpBytes) {
-      // More than is due, so that it is not done again for each entry.
+      // Trim below the limit, so that this does not run for every entry.
       let bytes = log.bytes - options.catchUpBytes * 0.75;
       for (let i = log.base.index + 1; i <= applied && bytes > 0; i++) {
         bytes -= bytesOf(log.at(i));

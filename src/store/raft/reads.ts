@@ -1,7 +1,5 @@
-// Reads that a leader was asked for and has not answered. It may answer one
-// with its commit index once it knows that nobody else led when the read was
-// asked for: a majority confirms that in a round of heartbeats, or promised it
-// with the answers to recent ones (section 6.4 of Ongaro's dissertation).
+// The leader's pending ReadIndex requests. A round of heartbeats confirms that it was still the leader when they
+// arrived (section 6.4 of Ongaro's dissertation).
 import type { ReadMode } from "./entry.ts";
 
 export interface ReadRequest {
@@ -13,7 +11,7 @@ export interface ReadRequest {
 export class Reads {
   /** Waiting for the next round. Reads that come during a round share the next. */
   #waiting: ReadRequest[] = [];
-  #asked: ReadRequest[] = [];
+  #inflight: ReadRequest[] = [];
   #index = 0;
   #round = 0;
 
@@ -28,28 +26,27 @@ export class Reads {
 
   /** Whether a round is wanted, and none is under way. */
   get due(): boolean {
-    return this.#asked.length === 0 && this.#waiting.length > 0;
+    return this.#inflight.length === 0 && this.#waiting.length > 0;
   }
 
-  /** All that wait, to be answered at once. */
   takeWaiting(): ReadRequest[] {
     const waiting = this.#waiting;
     this.#waiting = [];
     return waiting;
   }
 
-  /** @param commit what its reads are answered with */
+  /** @param commit the read index of this round */
   startRound(commit: number): void {
     this.#round++;
     this.#index = commit;
-    this.#asked = this.takeWaiting();
+    this.#inflight = this.takeWaiting();
   }
 
-  /** A majority has confirmed this round. Returns what is answered by that, and with which index. */
+  /** Returns the requests that are confirmed by a majority's acknowledgement of this round. */
   confirmed(round: number): { index: number; requests: ReadRequest[] } | undefined {
-    if (round < this.#round || this.#asked.length === 0) return undefined;
-    const requests = this.#asked;
-    this.#asked = [];
+    if (round < this.#round || this.#inflight.length === 0) return undefined;
+    const requests = this.#inflight;
+    this.#inflight = [];
     return { index: this.#index, requests };
   }
 }

@@ -1,4 +1,4 @@
-// What a leader sends to each follower so that their logs come to agree.
+// Sends appends and snapshots to followers.
 
 import type { Entry } from "./entry.ts";
 import { bytesOf } from "./log.ts";
@@ -14,26 +14,26 @@ export class Replication {
     this.#node = node;
   }
 
-  /** Sends what a follower has not been sent, as far as it may be. */
+  /** Sends a follower's missing entries, within the flow control limits. */
   send(p: Progress): void {
     const { log, options, commit } = this.#node;
     while (!p.paused && this.#isInLog(p)) {
       const entries = log.last >= p.next ? log.slice(p.next, log.last, options.maxMessageBytes) : none;
-      if (entries.length === 0 && p.state === "replicate" && p.toldCommit >= commit && !p.nudge) return;
+      if (entries.length === 0 && p.state === "replicate" && p.sentCommit >= commit && !p.needsResend) return;
       this.#append(p, entries);
       if (entries.length === 0) return;
     }
-    if (p.state !== "snapshot" && !this.#isInLog(p) && (!p.paused || p.nudge)) this.#snapshot(p);
-    // No room for entries, and yet none of those under way may arrive.
-    else if (p.state === "replicate" && p.nudge) this.#append(p, none);
+    if (p.state !== "snapshot" && !this.#isInLog(p) && (!p.paused || p.needsResend)) this.#snapshot(p);
+    // The window is full, but all in-flight appends may be lost.
+    else if (p.state === "replicate" && p.needsResend) this.#append(p, none);
   }
 
-  /** Tells a member that is one no more what it may not know: that the change is committed. */
+  /** Sends a removed member the commit index of its removal. */
   dismiss(p: Progress): void {
     if (p.state === "replicate" && this.#isInLog(p)) this.#append(p, none);
   }
 
-  /** Whether the log has what stands before the next entry. Who has nothing has no configuration either, which no log begins with. */
+  /** Whether the log has the entry before `next`. An empty follower always needs a snapshot, for the initial configuration. */
   #isInLog(p: Progress): boolean {
     return p.next > Math.max(this.#node.log.base.index, 1);
   }
@@ -43,8 +43,8 @@ export class Replication {
     const prevIndex = p.next - 1;
     const prevTerm = log.termAt(prevIndex)!;
     this.#node.send({ type: "append", from: id, to: p.id, term, prevIndex, prevTerm, commit, entries });
-    p.nudge = false;
-    p.toldCommit = commit;
+    p.needsResend = false;
+    p.sentCommit = commit;
     let bytes = 0;
     for (const e of entries) bytes += bytesOf(e);
     p.sent(prevIndex + entries.length, entries.length, bytes);
@@ -52,7 +52,7 @@ export class Replication {
 
   #snapshot(p: Progress): void {
     const { id, term, applied } = this.#node;
-    // Nobody would take it.
+    // Don't send a snapshot to an inactive follower.
     if (!p.active) return;
     const meta = this.#node.metaAt(applied);
     if (!meta) return;

@@ -1,5 +1,4 @@
-// What each role does with the same inputs. Whoever does not lead passes on to
-// the leader what only it can answer.
+// The base class of the roles. By default, requests are forwarded to the leader.
 
 import type { ReadMode, Refusal } from "./entry.ts";
 import type { Message, Propose } from "./messages.ts";
@@ -16,8 +15,8 @@ export abstract class MemberRole implements RoleState {
 
   abstract step(message: Message): void;
 
-  /** Who does not lead refuses what would have an effect if it were asked again. */
-  passedOn(m: Message): void {
+  /** A non-leader rejects forwarded proposals explicitly, so that the sender can retry safely. */
+  stepForwarded(m: Message): void {
     if (m.type === "propose") this.refuse(m, "no-leader");
   }
 
@@ -27,8 +26,8 @@ export abstract class MemberRole implements RoleState {
 
   tick(): void {
     const { node } = this;
-    // Its own vote is promised, too.
-    if (++node.elapsed < node.timeout || node.isLed) return;
+    // The leader's lease also forbids voting for oneself.
+    if (++node.elapsed < node.timeout || node.inLease) return;
     node.elapsed = 0;
     node.campaign();
   }

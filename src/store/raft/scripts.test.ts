@@ -1,5 +1,4 @@
-// The scripts of testdata/: what goes in, and beneath it what must come of it.
-// `KUBUN_REWRITE=1 bun test` writes down what does come of it instead.
+// Runs the data-driven scripts in testdata/. `KUBUN_REWRITE=1 bun test` updates their expected output.
 import { expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +8,7 @@ const dir = join(import.meta.dirname, "testdata");
 const names = readdirSync(dir).filter((name) => name.endsWith(".txt"));
 
 for (const name of names) {
-  test(`the script ${name} comes out as it says`, () => {
+  test(`the script ${name} has the expected output`, () => {
     const path = join(dir, name);
     const script = readFileSync(path, "utf8");
     const outcome = rewrite(script);

@@ -1,8 +1,8 @@
-// The followers of a leader, as the configuration has them.
+// Tracks the progress of all followers, like etcd's ProgressTracker.
 import { isLearner, membersOf } from "./configuration.ts";
 import type { Configuration } from "./entry.ts";
 import { Progress } from "./progress.ts";
-import { agreed } from "./quorum.ts";
+import { quorumValue } from "./quorum.ts";
 import type { FollowerStatus } from "./types.ts";
 
 export interface TrackerOptions {
@@ -35,10 +35,10 @@ export class Tracker {
   }
 
   /**
-   * Follows another configuration.
+   * Switches to a new configuration.
    *
-   * @param next what a new member is sent first
-   * @returns those that are members no more
+   * @param next the first index to send to new members
+   * @returns the removed followers
    */
   configure(configuration: Configuration, next: number): Progress[] {
     this.#configuration = configuration;
@@ -52,15 +52,15 @@ export class Tracker {
     return gone;
   }
 
-  /** How far a majority has come, where this member itself is at `own`. */
-  agreed(own: number, of: (p: Progress) => number): number {
+  /** Returns the value that a majority has reached, counting `own` for this member. */
+  quorumValue(own: number, of: (p: Progress) => number): number {
     const { id: self } = this.#options;
-    return agreed(this.#configuration, (id) => (id === self ? own : of(this.#all.get(id)!)));
+    return quorumValue(this.#configuration, (id) => (id === self ? own : of(this.#all.get(id)!)));
   }
 
   /** Whether a majority was heard from since the last call. */
   checkQuorum(): boolean {
-    const heard = this.agreed(1, (p) => (p.active ? 1 : 0)) >= 1;
+    const heard = this.quorumValue(1, (p) => (p.active ? 1 : 0)) >= 1;
     for (const p of this.#all.values()) {
       p.wasActive = p.active;
       p.active = false;

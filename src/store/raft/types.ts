@@ -1,82 +1,52 @@
-// What goes into Raft and what comes out of it: the seam between the core,
-// which decides, and a shell, which owns the disk, the network and the clock.
-//
-// How a shell drives it
+// The interface between the Raft core, which does no I/O, and its driver, which owns the disk, the network and the clock.
 //
 //   const raft = new Raft(config, stored);
-//   for (;;) { an input; for (let r = raft.ready(); r; r = raft.ready()) carry out r }
+//   for (;;) { give an input; for (let r = raft.ready(); r; r = raft.ready()) process r }
 //
-// Inputs never fail half-way and never call back. `ready()` hands out, once,
-// all that they brought about; the shell carries it out in this order:
+// Inputs never fail halfway and never call back. `ready()` returns their effects once. The driver processes them in this order:
 //
-// 1. `messages` may be sent at once, also before anything of this Ready is on
-//    the disk (what has to wait for the disk, Raft holds back itself), and also
-//    while the leader's own fdatasync runs. They may get lost, doubled (but for
-//    `propose`, which would be two proposals) and out of order; per peer in order
-//    is faster. An input that takes long to deliver
-//    is better dropped: everything is repeated when it matters.
-// 2. If there is `write`, the disk has something to take, in the order of the
-//    writes: `snapshot` (the state was received in full: put it in place and
-//    start the log anew behind it), then `hardState` and `entries`, which
-//    belong into one atomic frame. `entries[0].index` may be at or below what
-//    the log has: then everything from there on is replaced. A log that only
-//    appends does that by writing the entry again, for a reader takes an index
-//    that goes back as "forget what you have from here on". When all writes up
-//    to this one are durable: `raft.durable(write)`. Several writes may be
-//    under way, or share one fdatasync: `durable` of the last says it of all.
-// 3. `committed` entries are applied in order, then `raft.appliedTo(index)`.
-//    They are on this member's disk already, so a state machine never is ahead
-//    of its log. A conf change has had its effect on Raft by then. A leader that
-//    a change leaves without a vote goes on leading until the others can do
-//    without it, and if it falls before, they may need its vote, to find out what
-//    is committed: a member shuts down when it is `dismissed`. Who left without
-//    that has to be started again if the others find no leader.
-// 4. `reads`: the read `context` may be answered once the applied index has
-//    reached `index`. Reads asked for and not answered when `status` changes
-//    are forgotten: ask again.
-// 5. `refused`: of a proposal that was forwarded nothing is in the log, nor will
-//    be. It may be proposed again, best when `status` changes or after a while:
-//    at once it would go the same way, to a member that does not lead any more,
-//    or that has no room. A forwarded `propose` that the transport can't send may
-//    be treated alike; one that it may have sent, never.
-// 6. `status` and `configuration` are told when they have changed. Peers of a
-//    configuration that the shell has no connection to are unreachable for now.
+// 1. `messages` can be sent immediately, even during the leader's own fdatasync: Raft holds back those that depend on
+// the disk. They may be lost, reordered or duplicated, except that a duplicated `propose` is two proposals. Dropping a
+// message is better than delaying it for long.
 //
-// Start and crash recovery. The shell reads its newest snapshot and its log
-// back, replays the entries up to `hardState.commit` if it wants to (saying so
-// with `applied`), and hands over what is left: `base` names the position before
-// `entries[0]`, with the configuration as of there. A member of a new cluster
-// starts from `bootstrap(voters)`, the same on every one of them; a member that
-// joins an existing one from `joining()`, and learns everything from a snapshot.
-// What the shell read back it has to sync before it starts, for a log that a
-// killed process wrote may not be on the disk yet; and it has to remember the
-// base that it started from, as it does a snapshot.
+// 2. If `write` is set, persist `snapshot` (install it and reset the log), and then `hardState` and `entries` in one
+// atomic frame. An entry replaces all existing ones from its index on, so an append-only log can simply write it again.
+// Writes must stay in order, but several may share an fdatasync. Call `raft.durable(write)` when all up to this one are
+// durable.
 //
-// A single voter is leader as soon as it starts, commits when `durable` is told,
-// and keeps no applied entry in memory while nobody follows it. One that a change
-// leaves as the only voter is not yet: it needs ticks until it leads, and then has
-// entries of earlier terms that it may not know to be committed. Only from then on,
-// when it has applied what it had, is its state as of now all that was acknowledged.
+// 3. Apply `committed` in order, and call `raft.appliedTo(index)`. These entries are already durable here, and conf
+// changes have already taken effect in Raft. A removed member should only shut down once it is `dismissed`, because the
+// others may need its vote to learn what is committed. If it stopped earlier and they elect no leader, it must be
+// restarted.
 //
-// Snapshots. A `snapshot` message says that the peer has to have the state as of
-// `meta.index` or later: the sender's transport takes its state machine as it is
-// now, at index i, streams it together with `raft.metaAt(i)`, and tells how it
-// went with `reportSnapshot`. The receiver steps the message, with that meta,
-// once it has all bytes; only if `ready().snapshot` names it, it is installed.
+// 4. Each of `reads` can be served once its `index` is applied. Pending reads are dropped when `status` changes, and must be retried.
 //
-// Leases. `readIndex(context, "lease")` is answered in the same Ready if the
-// leader holds one, on a follower after a single way there and back; without one
-// it is a `quorum` read. The shell gives `clock`, and treats both alike: a read
-// is answered once `reads` names it and its index is applied. It must not answer
-// later reads from an earlier answer, nor keep a time of its own. Who answers a
-// heartbeat promises to give nobody else a vote for an election timeout of its
-// own, on its own clock, and says how long that is; the leader counts it from
-// when it SENT that heartbeat, less `maxClockDrift`, on its clock. So no tick,
-// no delay and no stopped process makes a lease last too long: who was stopped
-// finds on its clock that the lease has run out. What it takes: clocks that run
-// on meanwhile (CLOCK_MONOTONIC, which performance.now() is, does so while a
-// process is stopped, not while the machine sleeps), and that a member is not
-// started again with a shorter election timeout before the old one has passed.
+// 5. `refused` lists forwarded proposals that will never enter the log. Retry them after a status change or a delay,
+// because an immediate retry would fail the same way. A `propose` that the transport could not send can be retried too,
+// but never one that it may have sent.
+//
+// 6. `status` and `configuration` are set when they have changed. Members without a connection count as unreachable.
+//
+// Startup. The driver loads its newest snapshot and its log, may replay entries up to `hardState.commit` (and set
+// `applied`), and passes in the rest. `base` is the position and configuration before `entries[0]`. Members of a new
+// cluster start from the same `bootstrap(voters)`. A joining member starts from `joining()`, and receives a snapshot.
+// The driver must persist the base, and must sync what it has read, because a killed process's writes may not be
+// durable yet.
+//
+// A single voter is the leader from its start, commits on `durable`, and keeps no applied entries unless it has
+// learners. A follower that becomes the only voter needs ticks to be elected. Its state only includes all acknowledged
+// writes once it has applied the entries of earlier terms.
+//
+// Snapshots. A `snapshot` message means that the peer needs the state at `meta.index` or later. The transport streams
+// the state at some index i with `raft.metaAt(i)`, and then calls `reportSnapshot`. The receiver steps the message once
+// it has all bytes, and only installs the snapshot if `ready().snapshot` names it.
+//
+// Leases. If the leader holds a lease, `readIndex(context, "lease")` completes in the same Ready, or after one round
+// trip on a follower. Otherwise it is a `quorum` read. The driver treats both alike, and must not reuse a read index
+// for later reads. A heartbeat response promises not to vote for another member for the sender's election timeout. The
+// leader counts that from when it SENT the heartbeat, reduced by `maxClockDrift`, so ticks, delays and pauses cannot
+// extend a lease. This needs a clock that keeps running (CLOCK_MONOTONIC does while a process is stopped, but not while
+// the machine sleeps). A member must also not restart with a shorter election timeout before the old one has passed.
 
 import type { Configuration, Entry, Position, ReadMode, Refusal, SnapshotMeta } from "./entry.ts";
 import type { Message } from "./messages.ts";
@@ -101,11 +71,11 @@ export interface ConfChange {
    */
   readonly changes: readonly MemberChange[];
   /**
-   * `auto`: a joint configuration only if it takes one, which ends by itself.
-   * `joint`: one that ends by itself. `explicit`: one that an empty change ends.
+   * `auto` uses a joint configuration only if needed, and `joint` always. Both leave it automatically. `explicit` waits
+   * for an empty change.
    */
   readonly transition: "auto" | "joint" | "explicit";
-  /** For whoever applies it, such as the member's name and URLs. */
+  /** Application data, such as the member's name and URLs. */
   readonly context: Uint8Array;
 }
 
@@ -125,7 +95,7 @@ export interface Read {
 
 /** A proposal that was forwarded, and that the other member did not take. */
 export interface RefusedProposal {
-  /** As `propose` gave it. */
+  /** The context that `propose` returned. */
   readonly context: number;
   readonly refusal: Refusal;
 }
@@ -147,22 +117,19 @@ export interface Ready {
 
 export interface RaftConfig {
   readonly id: bigint;
-  /** Uniform in [0, 1): where election timeouts come from. */
+  /** Returns a uniform number in [0, 1), for election timeouts. */
   readonly random: () => number;
-  /**
-   * Milliseconds of a clock that is never set, and goes on while the process is
-   * stopped: what leases stand on. Read at the call, not once for a turn.
-   */
+  /** A monotonic clock in milliseconds, for leases. It must not be cached, and must keep running while the process is stopped. */
   readonly clock: () => number;
-  /** By how much the clock of another member may be faster, at the most: a lease holds for that much less. Default 0.1, a tenth. */
+  /** The fraction by which another member's clock may be faster. Leases are shortened by it. Default 0.1. */
   readonly maxClockDrift?: number;
   /** Ticks between heartbeats. Default 1. */
   readonly heartbeatTicks?: number;
-  /** Least ticks without a leader before a campaign; a timeout is between this and twice this. Default 10. */
+  /** The election timeout is random between this many ticks and twice as many. Default 10. */
   readonly electionTicks?: number;
   /** Milliseconds from one tick to the next. Default 100. */
   readonly tickMillis?: number;
-  /** Most bytes of entries in a message. Default 512 KiB; one entry is sent however large. */
+  /** The maximum size of a message's entries. A larger entry is sent alone. Default 512 KiB. */
   readonly maxMessageBytes?: number;
   /** Appends that may be under way to a follower. Default 256. */
   readonly maxInflight?: number;
@@ -172,7 +139,7 @@ export interface RaftConfig {
   readonly maxUncommittedBytes?: number;
   /** Applied entries kept in memory for followers that are behind. Default 5 000. */
   readonly catchUpEntries?: number;
-  /** And their bytes. Default 64 MiB. */
+  /** The size limit of those entries. Default 64 MiB. */
   readonly catchUpBytes?: number;
 }
 
@@ -186,10 +153,7 @@ export interface StoredState {
   readonly applied?: number;
 }
 
-/**
- * Where a proposal stands in the log; `forwarded` to the leader, nobody knows,
- * nor whether it will: if that one refuses it, `ready().refused` names `context`.
- */
+/** A forwarded proposal has no known position. If the leader drops it, `ready().refused` has its `context`. */
 export type Proposed = { readonly at: Position } | { readonly forwarded: bigint; readonly context: number } | { readonly refused: Refusal };
 
 /** What is known of a member, on the leader. */
@@ -211,15 +175,15 @@ export interface RaftCore {
   readonly configuration: Configuration;
   readonly commit: number;
   readonly lastIndex: number;
-  /** Whether this is a member no more, and nobody needs it to find that out. Not told in a Ready: it may come with any input. */
+  /** Whether this member was removed, and the others no longer need it. It can change with any input, without a Ready. */
   readonly dismissed: boolean;
   /** Members other than this one, known to the leader; empty on others. */
   readonly followers: readonly FollowerStatus[];
 
-  /** `tickMillis` have passed, roughly: late ticks, lost ones and bursts of them delay or provoke elections, and harm nothing else. */
+  /** Called about every `tickMillis`. Late, lost or bursty ticks can delay or trigger elections, but do not affect safety. */
   tick(): void;
   step(message: Message): void;
-  /** All of them, in order and next to each other, or none. */
+  /** Appends all entries consecutively, or none. */
   propose(datas: readonly Uint8Array[]): Proposed;
   proposeConfChange(change: ConfChange): Proposed;
   /**
@@ -229,27 +193,27 @@ export interface RaftCore {
    * @returns false if no leader is known
    */
   readIndex(context: number, mode: ReadMode): boolean;
-  /** Starts to hand leadership to a voter, given up after an election timeout. False if no leader is known, or the target is none. */
+  /**
+   * Starts a leadership transfer, which is abandoned after an election timeout. Returns false without a leader, or if
+   * the target is no voter.
+   */
   transferLeader(target: bigint): boolean;
-  /** Campaigns now, as if a longer time had passed; not while it hears from a leader, who may hold a lease. */
+  /** Campaigns immediately, unless a leader may hold a lease. */
   campaign(): void;
   /** Messages to the member are known to get lost. */
   reportUnreachable(id: bigint): void;
   /** How sending a snapshot ended. */
   reportSnapshot(id: bigint, ok: boolean): void;
-  /** All writes up to this one are on the disk for good. */
+  /** Reports that all writes up to this one are durable. */
   durable(write: number): void;
   /** The state machine has applied all up to here. */
   appliedTo(index: number): void;
   /** Forgets entries up to here (at most the applied ones); appliedTo does so by itself when there are many. */
   compact(index: number): void;
-  /** What a snapshot of the state as of an applied index is to say; undefined if the entry is no longer known. */
+  /** Returns the snapshot metadata for an applied index, or undefined if the entry was compacted. */
   metaAt(index: number): SnapshotMeta | undefined;
-  /**
-   * Takes back the entries from this index on, which the disk refused and which
-   * will not be made durable. Only a leader that nobody follows can; false if not.
-   */
+  /** Removes the entries from this index on after a failed write. Returns false unless this is a leader without followers. */
   retract(from: number): boolean;
-  /** All since the last call; undefined if there is nothing. */
+  /** Returns the effects since the last call, or undefined if there are none. */
   ready(): Ready | undefined;
 }

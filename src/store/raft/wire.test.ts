@@ -120,11 +120,11 @@ test("messages are read back as they were written, by this codec and by the gene
   );
 });
 
-test("what a snapshot says of itself is read back as it was written", () => {
+test("snapshot metadata round-trips", () => {
   fc.assert(fc.property(meta, (m) => expect(decodeMeta(encodeMeta(m))).toEqual(m)));
 });
 
-test("bytes that are cut or flipped are refused or read as something else, never as a crash of another kind", () => {
+test("truncated or corrupted bytes either decode or throw WireError", () => {
   fc.assert(
     fc.property(fc.array(message, { minLength: 1, maxLength: 3 }), fc.nat(), fc.nat(255), (messages, at, flip) => {
       const bytes = encodeMessages(messages);

@@ -41,7 +41,7 @@ export function encodeMeta(meta: SnapshotMeta): Uint8Array {
   return writer.take();
 }
 
-/** Throws WireError on bytes that are none. */
+/** Throws WireError on invalid bytes. */
 export function decodeMeta(bytes: Uint8Array): SnapshotMeta {
   return readMeta(new Reader(bytes));
 }
@@ -64,7 +64,7 @@ const bodyFields = {
   proposeRefused: 16,
 } as const;
 
-/** By their numbers; what a later version says, which this one can't know, is like the first. */
+/** Indexed by enum value. Unknown values are read as the first. */
 const refusals: readonly Refusal[] = ["no-leader", "transferring", "too-much-uncommitted", "change-pending", "invalid-change"];
 
 function writeMessage(w: Writer, m: Message): void {
@@ -137,10 +137,10 @@ function writeBody(w: Writer, m: Message): void {
   }
 }
 
-/** Bytes of a field with this number, or of the head of one with so many bytes. */
+/** The size of a varint field with this value, which is also that of a length prefix with its tag. */
 const fieldBytes = (n: number): number => (n === 0 ? 0 : 1 + varintBytes(n));
 
-/** Its length comes first, so that nothing has to be moved: there are many. */
+/** Computes the length first, to avoid moving the bytes of every entry. */
 function writeEntry(w: Writer, e: Entry): void {
   const size = e.data.length;
   w.head(4, fieldBytes(e.index) + fieldBytes(e.term) + fieldBytes(e.type) + fieldBytes(size) + size);
@@ -187,7 +187,7 @@ interface Head {
   term: number;
 }
 
-/** The numbers and flags of a body by field, which is all that most bodies are. */
+/** Reads a body that only has varint fields, indexed by field number. */
 function readNumbers(r: Reader): number[] {
   const numbers = [0, 0, 0, 0, 0];
   for (let field = r.next(); field !== 0; field = r.next()) {

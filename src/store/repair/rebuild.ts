@@ -47,7 +47,7 @@ export async function rebuild(
   const cluster = clusterOfOne(own?.name || "default", own?.peerUrls);
   state.membership.restore(cluster.membership);
   const snapDir = join(dataDir, "snap");
-  state.pass(Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1, old.term + 1);
+  state.advance(Math.max(old.index, ...namesIn(snapDir).map((name) => snapshotIdOf(name)?.index ?? 0)) + 1, old.term + 1);
   await writeStateSnapshot(dataDir, state);
   // The log's directory may be a mount point, so its files are replaced and not the directory.
   const fresh = join(walDir, "repairing");
@@ -63,7 +63,7 @@ export async function rebuild(
 }
 
 /** Leaves the directory without data, like that of a member that is yet to join. */
-export function empty(dataDir: string): void {
+export function clearDataDir(dataDir: string): void {
   for (const name of ["wal", "snap"]) rmSync(join(dataDir, name), { recursive: true, force: true });
   syncDirectory(dataDir);
 }

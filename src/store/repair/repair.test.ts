@@ -64,7 +64,7 @@ async function repair(dir: string): Promise<string> {
   return describeLosses(salvaged).join("\n");
 }
 
-test("a damaged log names the ways on, and a repair loses only the damaged write", async () => {
+test("a damaged log's error suggests recovery steps, and a repair loses only the damaged write", async () => {
   const dir = await stopped(async (client) => {
     for (const name of ["before", "updated", "deleted", "contended"]) await write(client, name, "1");
     await write(client, "hit", "DAMAGED");
@@ -120,7 +120,7 @@ async function withSnapshot(): Promise<string> {
   return dir;
 }
 
-test("a damaged snapshot loses one chunk, but for what the log has written since", async () => {
+test("a damaged snapshot loses one chunk, except for keys that the log has written since", async () => {
   const dir = await withSnapshot();
   flip(fileIn(dir, "snap"), "{v1600}");
   await expect(contents(dir)).rejects.toThrow("kubun etcd repair");

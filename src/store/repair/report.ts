@@ -1,4 +1,4 @@
-// What a repair has lost, for people.
+// Describes the data that a repair has lost.
 import { currentVersions } from "../backup/create.ts";
 import type { Salvaged } from "./salvage.ts";
 

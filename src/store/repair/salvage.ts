@@ -57,7 +57,7 @@ async function load(snapshot: ScannedSnapshot): Promise<{ state: StateMachine; h
   const state = stateOf(live, revision, whole.lessor.all());
   state.auth.restore(whole.auth.dump());
   state.membership.restore(whole.membership.state());
-  state.pass(snapshot.index, snapshot.term);
+  state.advance(snapshot.index, snapshot.term);
   return { state, headLost };
 }
 
@@ -78,10 +78,10 @@ function apply(state: StateMachine, entry: Entry, afterGap: AfterGap | undefined
     else if (entry.type === EntryType.confChange) state.membership.apply(decodeConfChange(entry.data));
     else if (entry.type === EntryType.normal) applyCommand(state, entry, afterGap);
   } catch (error) {
-    // Refused then, refused now.
+    // The command failed the same way when it was first applied.
     if (!(error instanceof Refused)) throw error;
   }
-  state.pass(entry.index, entry.term);
+  state.advance(entry.index, entry.term);
 }
 
 /** The caller makes sure that no process writes to the directory. Throws for files of a newer version. */

@@ -8,7 +8,7 @@ import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { restoreSnapshot } from "../backup/restore.ts";
 import { Store } from "../mod.ts";
-import { bytes, DENIED, EMPTY, failure, Served } from "../testing/served.ts";
+import { bytes, DENIED, EMPTY, failure, TestServer } from "../testing/served.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-auth-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -27,7 +27,7 @@ async function etcdctl(endpoint: string, args: readonly string[], input = ""): P
     stderr: "pipe",
   });
   const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
-  // The client's own log is beside its last line.
+  // Ignore the client's log lines.
   return {
     out,
     error: err
@@ -38,10 +38,7 @@ async function etcdctl(endpoint: string, args: readonly string[], input = ""): P
   };
 }
 
-/**
- * Commands in words. A line may go on with "<" and what the command reads;
- * after "~" only whether and how it fails is compared.
- */
+/** One command per line. "<" precedes its standard input. With "~", only the error is compared. */
 const script = `
 auth enable
 user add root:pw
@@ -193,7 +190,7 @@ describe.skipIf(lacks("etcdctl", "etcd"))("side by side with a real etcd", () =>
     const differences: unknown[] = [];
     for (const { line, args, input } of steps) {
       const [ours, theirs] = await Promise.all([etcdctl(store.address!, args, input), etcdctl(etcd.endpoint, args, input)]);
-      // What etcd 3.4 left out of its table of codes, as later ones say it.
+      // etcd 3.4 has no code for this error. Use the message of later releases.
       theirs.error = theirs.error.replace("rpc error: code = Unknown desc = auth: permission", "etcdserver: permission");
       if (line.startsWith("~")) ours.out = theirs.out = "";
       if (!Bun.deepEquals(ours, theirs)) differences.push({ line, ours, theirs });
@@ -212,7 +209,7 @@ test.skipIf(lacks("etcdctl", "etcd"))(
       string,
     ];
     {
-      await using s = await Served.start();
+      await using s = await TestServer.start();
       await s.users();
       expect(await etcdctl(s.store.address!, ["snapshot", "save", out, "--user", "root:pw"])).toMatchObject({ code: 0 });
     }
@@ -232,7 +229,7 @@ test.skipIf(lacks("etcdctl", "etcd"))(
       ...{ dataDir: here, name: "default", skipHashCheck: false },
       ...{ initialCluster: `default=${peer}`, initialClusterToken: "back", initialAdvertisePeerUrls: [peer] },
     });
-    await using s = await Served.start({ dataDir: here });
+    await using s = await TestServer.start({ dataDir: here });
     const carol = await s.token("carol", "cpw");
     expect(Buffer.from((await s.kv.range({ key: bytes("a1") }, carol)).kvs[0]!.value).toString()).toBe("x");
     expect(await failure(s.kv.range({ key: bytes("x") }, await s.token("alice", "apw")))).toBe(DENIED);

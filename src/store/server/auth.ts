@@ -5,9 +5,9 @@ import { Auth } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { hashPassword, isHash, verifyPassword } from "../auth/password.ts";
-import type { Access, AuthChange, Author, Permission } from "../auth/types.ts";
+import type { Access, AuthChange, AuthInfo, Permission } from "../auth/types.ts";
 import { ROOT } from "../auth/types.ts";
-import { answering } from "../model/rpc-errors.ts";
+import { withRpcErrors } from "../model/rpc-errors.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { keyText } from "../mvcc/key.ts";
 import { header, type ServerContext } from "./context.ts";
@@ -23,10 +23,10 @@ const typeOf: Record<Access, Permission_Type> = {
   readwrite: Permission_Type.READWRITE,
 };
 
-/** What the role root is shown with, whose rights are not a list. */
+/** The permission that is reported for the root role. */
 const everything: Permission = { access: "readwrite", key: "", end: "\0" };
 
-/** @throws Refused for a kind of access that there is not */
+/** @throws Refused for an unknown permission type */
 function permissionOf(m: PermissionMessage): Permission {
   const access = accessOf[m.permType];
   if (!access) throw new Refused("permission-not-given");
@@ -40,43 +40,43 @@ const permissionMessage = (p: Permission) => ({
 });
 
 export function authService(context: ServerContext) {
-  const { member, gate } = context;
+  const { member, authenticator } = context;
 
   const change = (call: HandlerContext, make: () => AuthChange | Promise<AuthChange>) =>
-    answering(async () => {
-      // Who may not do it can't make this member hash passwords either.
-      if (gate.on) await gate.as(call, requireRoot);
+    withRpcErrors(async () => {
+      // Check first, so that unauthorized callers cannot make this member hash passwords.
+      if (authenticator.enabled) await authenticator.runAs(call, requireRoot);
       const what = await make();
-      const { revision } = await gate.as(call, (by) => member.propose({ type: "auth", by, change: what }));
+      const { revision } = await authenticator.runAs(call, (by) => member.propose({ type: "auth", by, change: what }));
       return { header: header(context, revision) };
     });
 
-  /** A member that is behind looks again once it has caught up. */
-  async function requireRoot(by: Author): Promise<void> {
-    const allowed = () => !gate.on || member.state.auth.isRoot(by.user);
+  /** Checks again after a read barrier, because this member may be behind. */
+  async function requireRoot(by: AuthInfo): Promise<void> {
+    const allowed = () => !authenticator.enabled || member.state.auth.isRoot(by.user);
     if (allowed()) return;
     await member.consensus.readBarrier();
     if (!allowed()) member.state.auth.requireRoot(by);
   }
 
-  /** Asks what the state holds, as of every change acknowledged before. */
+  /** Runs a linearizable read of the auth state. */
   const read = <T>(call: HandlerContext, allowed: (user: string) => boolean, answer: () => T) =>
-    answering(() =>
-      gate.as(call, async (by) => {
+    withRpcErrors(() =>
+      authenticator.runAs(call, async (by) => {
         await member.consensus.readBarrier();
-        if (gate.on && !allowed(by.user)) member.state.auth.requireRoot(by);
+        if (authenticator.enabled && !allowed(by.user)) member.state.auth.requireRoot(by);
         return { header: header(context), ...answer() };
       }),
     );
 
-  /** The hash to keep: of the password, or one that a client made itself. */
+  /** Hashes the password, or validates the client's own hash. */
   async function hashOf({ password, hashedPassword }: { password: string; hashedPassword: string }): Promise<string> {
     if (password === "" && hashedPassword !== "") {
       const given = Buffer.from(hashedPassword, "base64").toString("latin1");
       if (!isHash(given)) throw new RpcError(Code.InvalidArgument, "etcdserver: the hashed password is not one of bcrypt");
       return given;
     }
-    const hash = await hashPassword(password, gate.bcryptCost);
+    const hash = await hashPassword(password, authenticator.bcryptCost);
     if (hash === undefined) throw new RpcError(Code.Unknown, "bcrypt: password length exceeds 72 bytes");
     return hash;
   }
@@ -86,21 +86,21 @@ export function authService(context: ServerContext) {
     authDisable: (_, call) => change(call, () => ({ do: "disable" })),
 
     authStatus: () =>
-      answering(async () => {
+      withRpcErrors(async () => {
         await member.consensus.readBarrier();
         const { enabled, revision } = member.state.auth;
         return { header: header(context), enabled, authRevision: BigInt(revision) };
       }),
 
     authenticate: ({ name, password }) =>
-      answering(async () => {
+      withRpcErrors(async () => {
         await member.consensus.readBarrier();
         for (;;) {
           const { auth } = member.state;
           const { revision } = auth;
           if (!(await verifyPassword(password, auth.mayAuthenticate(name).password))) throw new Refused("auth-failed");
-          const token = await gate.issue(name);
-          // Else the password that was checked may have been changed since.
+          const token = await authenticator.issue(name);
+          // Retry if the password may have changed during the check.
           if (member.state.auth.revision === revision) return { header: header(context), token };
         }
       }),

@@ -1,10 +1,10 @@
-// The Cluster service: who the members are, and changing that.
+// The Cluster service, which lists and changes members.
 import { Cluster } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import type { ClusterMember } from "../membership/members.ts";
 import type { MemberChange } from "../membership/operations.ts";
 import { checkUnique, peerUrlsOf } from "../membership/operations.ts";
-import { answering } from "../model/rpc-errors.ts";
+import { withRpcErrors } from "../model/rpc-errors.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { header, type ServerContext } from "./context.ts";
 
@@ -18,7 +18,7 @@ export function clusterService(context: ServerContext) {
     clientURLs: [...m.clientUrls],
     isLearner: membership.isLearner(m.id),
   });
-  // Nothing of this has to do with revisions, so etcd tells none.
+  // etcd reports no revision in these responses.
   const head = () => header(context, 0);
   const members = () => membership.members.map(message);
   const change = async (kind: MemberChange["kind"], id: bigint, peerUrls: readonly string[] = []) => {
@@ -28,16 +28,16 @@ export function clusterService(context: ServerContext) {
 
   return service(Cluster, {
     memberAdd: (r) =>
-      answering(async () => {
+      withRpcErrors(async () => {
         const peerURLs = peerUrlsOf(r.peerURLs);
         const { id, ...answer } = await change(r.isLearner ? "addLearner" : "add", 0n, peerURLs);
         const added = { ID: id, name: "", peerURLs, clientURLs: [], isLearner: r.isLearner };
         return { ...answer, member: added };
       }),
-    memberRemove: (r) => answering(() => change("remove", r.ID)),
-    memberPromote: (r) => answering(() => change("promote", r.ID)),
+    memberRemove: (r) => withRpcErrors(() => change("remove", r.ID)),
+    memberPromote: (r) => withRpcErrors(() => change("promote", r.ID)),
     memberUpdate: (r) =>
-      answering(async () => {
+      withRpcErrors(async () => {
         const peerUrls = peerUrlsOf(r.peerURLs);
         await member.consensus.readBarrier();
         if (!membership.get(r.ID)) throw new Refused("member-not-found");
@@ -46,7 +46,7 @@ export function clusterService(context: ServerContext) {
         return { header: head(), members: members() };
       }),
     memberList: (r) =>
-      answering(async () => {
+      withRpcErrors(async () => {
         if (r.linearizable) await member.consensus.readBarrier();
         return { header: head(), members: members() };
       }),

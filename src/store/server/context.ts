@@ -1,35 +1,34 @@
 // What every service of the server needs.
 import type { Member } from "../member/member.ts";
 import { ResponseHeader } from "../wire/responses.ts";
-import type { Gate } from "./gate.ts";
+import type { Authenticator } from "./authenticator.ts";
 
 export interface ServerContext {
   readonly member: Member;
-  /** Who calls, and whether that matters. */
-  readonly gate: Gate;
+  readonly authenticator: Authenticator;
   /** The member's name in member lists. */
   readonly name: string;
-  /** URLs that clients are told. */
+  /** The advertised client URLs. */
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
-  /** Milliseconds after which a watch without events tells progress, where asked to. */
+  /** The interval of watch progress notifications, in milliseconds. */
   readonly progressInterval: number;
-  /** Most bytes of events in a message of a watch that takes fragments. */
+  /** The size at which watch responses are fragmented. */
   readonly fragmentBytes: number;
-  /** Most operations in a branch of a transaction. */
+  /** The maximum number of operations per transaction branch. */
   readonly maxTxnOps: number;
 }
 
-let made: { header: ResponseHeader; clusterId: bigint; memberId: bigint } | undefined;
+let cached: { header: ResponseHeader; clusterId: bigint; memberId: bigint } | undefined;
 
-/** The header of answers that are written by hand. */
+/** Returns the header for responses that wire/ encodes. */
 export function wireHeader({ member }: ServerContext): ResponseHeader {
   const { clusterId, memberId } = member.identity;
   const { term } = member.consensus;
-  if (made?.header.term !== term || made.memberId !== memberId || made.clusterId !== clusterId) {
-    made = { header: new ResponseHeader(clusterId, memberId, term), clusterId, memberId };
+  if (cached?.header.term !== term || cached.memberId !== memberId || cached.clusterId !== clusterId) {
+    cached = { header: new ResponseHeader(clusterId, memberId, term), clusterId, memberId };
   }
-  return made.header;
+  return cached.header;
 }
 
 /** A response header. */

@@ -1,20 +1,19 @@
-// The same random requests by the same users to ours and to Debian's etcd: who
-// may do what, when tokens end, and what is said of users, roles and permissions.
+// Sends the same random auth requests to the store and to Debian's etcd, and compares the responses.
 import { describe, expect, test } from "bun:test";
 import { createClient } from "../../rpc/client.ts";
 import { Auth } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
 import { AuthSteps } from "../testing/auth-steps.ts";
-import { plain, Sides, seedsOf } from "../testing/sides.ts";
+import { plain, StorePair, seedsOf } from "../testing/store-pair.ts";
 
 const STEPS = 400;
 const TOKEN = /^[a-zA-Z]{16}\.\d+$/;
 
-describe.skipIf(lacks("etcd"))("whoever asks for whatever, ours answers as Debian's etcd does,", () => {
+describe.skipIf(lacks("etcd"))("responses match Debian's etcd for every user and request,", () => {
   for (const seed of seedsOf(1, 2)) {
     test(`seed ${seed}`, async () => {
-      await using sides = await Sides.start([], { auth: { bcryptCost: 4 } });
+      await using sides = await StorePair.start([], { auth: { bcryptCost: 4 } });
       const { auth } = sides.ours.store.member.state;
       const steps = new AuthSteps(new Random(seed));
       const tokens = new Map<string, [string, string]>([["bad", ["bad.1", "bad.1"]]]);
@@ -31,7 +30,7 @@ describe.skipIf(lacks("etcd"))("whoever asks for whatever, ours answers as Debia
         const step = steps.next(on, good);
         const given: [string, string] = ["", ""];
         await sides.same(`seed ${seed}, ${step.what}, auth ${on ? "on" : "off"}`, async (channel, side) => {
-          // Without auth, 3.4 looks at tokens all the same.
+          // etcd 3.4 validates tokens even while auth is disabled.
           const token = on ? tokens.get(step.as)?.[side] : undefined;
           const answer = plain(await step.ask(channel, token ? { headers: { token } } : {})) as { token?: string };
           if (step.authenticates === undefined) return answer;
@@ -40,7 +39,7 @@ describe.skipIf(lacks("etcd"))("whoever asks for whatever, ours answers as Debia
         });
         if (given[0]) tokens.set(step.authenticates!, given);
       }
-      // Else it tells nothing.
+      // The test is only meaningful if auth was often enabled.
       expect(enabled).toBeGreaterThan(STEPS / 10);
     }, 60_000);
   }

@@ -1,24 +1,23 @@
-// Members with URLs of all kinds, alarms, hashes, leases and requests at the
-// limit of their size: ours answers as Debian's etcd does.
+// Compares member URLs, alarms, hashes, leases and request size limits with Debian's etcd.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { Auth, Cluster, KV, Lease, Maintenance, type Member } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { bytes } from "../testing/served.ts";
-import { outcome, Sides } from "../testing/sides.ts";
+import { outcome, StorePair } from "../testing/store-pair.ts";
 
 const flags = ["--election-timeout", "2000"];
 
 describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
-  let sides: Sides;
+  let sides: StorePair;
   beforeAll(async () => {
-    sides = await Sides.start(flags, { electionTimeout: 2000 });
+    sides = await StorePair.start(flags, { electionTimeout: 2000 });
   });
   afterAll(() => sides?.[Symbol.asyncDispose]());
 
   const added = (m: Member | undefined) => m && { ...m, ID: undefined };
-  /** A learner with these URLs comes and goes. */
-  const comeAndGo = async (channel: Channel, peerURLs: string[]) => {
+  /** Adds and removes a learner with these URLs. */
+  const addAndRemove = async (channel: Channel, peerURLs: string[]) => {
     const cluster = createClient(Cluster, channel);
     const { member, members } = await cluster.memberAdd({ peerURLs, isLearner: true });
     await cluster.memberRemove({ ID: member!.ID });
@@ -43,7 +42,7 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
     none: [],
   };
   for (const [what, urls] of Object.entries(URLS)) {
-    test(`to a member with URLs ${what}`, () => sides.same(what, (channel) => comeAndGo(channel, urls)));
+    test(`to a member with URLs ${what}`, () => sides.same(what, (channel) => addAndRemove(channel, urls)));
   }
 
   test("to alarms raised twice, listed and cleared", async () => {
@@ -51,7 +50,7 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
       [1, 1, 0, 2, 0, 2].flatMap((action) => [5n, 6n].map((memberID) => ({ alarm, action, memberID }))),
     );
     for (const step of steps) {
-      // An alarm of no kind ends an etcd.
+      // An alarm of type NONE crashes etcd.
       if (step.alarm === 0 && step.action === 1) continue;
       await sides.same(
         JSON.stringify(step, (_, v) => String(v)),
@@ -69,7 +68,7 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
   test("to requests about as large as they may be", async () => {
     const limit = 1.5 * 1024 * 1024;
     const key = bytes("k");
-    // Within 34 bytes of the limit etcd's answer depends on the length of a number of its own.
+    // Within 34 bytes of the limit, etcd's result depends on the length of an internal ID.
     for (const size of [limit - 40, limit - 14, limit, limit + 1]) {
       const value = new Uint8Array(size);
       await sides.same(`put ${size}`, (channel) => createClient(KV, channel).put({ key, value }));
@@ -78,7 +77,7 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
     }
   });
 
-  test("to hashes of revisions that there are, and that there are not", async () => {
+  test("to hashes of existing and missing revisions", async () => {
     await sides.both(async (channel) => {
       const { header } = await createClient(KV, channel).put({ key: bytes("k"), value: bytes("v") });
       await createClient(KV, channel).compact({ revision: header!.revision - 1n, physical: true });
@@ -86,7 +85,7 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
     });
     const now = (await createClient(KV, sides.channels[0]).range({ key: bytes("k") })).header!.revision;
     for (const revision of [0n, 1n, now - 1n, now, now + 1n]) {
-      // 3.4 does not say of which revision.
+      // etcd 3.4 does not return the hash revision.
       await sides.same(`${revision}`, async (channel) => ({
         ...(await createClient(Maintenance, channel).hashKV({ revision })),
         hashRevision: 0n,
@@ -94,7 +93,7 @@ describe.skipIf(lacks("etcd"))("ours answers as Debian's etcd does", () => {
     }
   });
 
-  test("but takes no permission of a kind that there is not", async () => {
+  test("but rejects an unknown permission type", async () => {
     const [, ours] = sides.channels;
     const auth = createClient(Auth, ours);
     await auth.roleAdd({ name: "r" });

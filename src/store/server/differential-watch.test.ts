@@ -1,14 +1,12 @@
-// The same random steps on one watch stream of ours and one of Debian's etcd:
-// watches with every option and ids of their own come and go while keys change,
-// and every answer has to be the same.
+// Runs the same random watch requests and writes on the store and on Debian's etcd, and compares the responses.
 import { describe, expect, spyOn, test } from "bun:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
-import { bytes, Served } from "../testing/served.ts";
-import { plain, Sides, seedsOf } from "../testing/sides.ts";
-import { type WatchAsk, WatchStream } from "../testing/watch-stream.ts";
+import { bytes, TestServer } from "../testing/served.ts";
+import { plain, StorePair, seedsOf } from "../testing/store-pair.ts";
+import { type WatchRequestInit, WatchStream } from "../testing/watch-stream.ts";
 
 const STEPS = 150;
 const keys = ["a", "aa", "ab", "b", "c"];
@@ -16,7 +14,7 @@ const ids = [0n, 0n, 0n, 1n, 2n, 3n, 50n, 51n, -1n, -2n, 777n];
 
 type Step = (stream: WatchStream) => Promise<unknown>;
 
-/** The newest revision, as the answers tell it. */
+/** The latest revision in the responses. */
 interface Now {
   revision: number;
 }
@@ -25,7 +23,7 @@ function create(random: Random, { revision }: Now): { what: unknown; step: Step 
   const key = random.chance(0.05) ? "" : random.pick(keys);
   const value = {
     key: bytes(key),
-    // From the first key on is what tells that all else was told.
+    // A range from the first key would include the barrier key.
     rangeEnd: key === "" ? bytes("") : bytes(random.pick(["", "", "b", "c", "\0", "a", "a\0"])),
     startRevision: BigInt(random.pick([0, 0, 0, revision + 1])),
     filters: random.pick([[], [], [], [0], [1], [0, 1], [1, 1], [5]]),
@@ -35,7 +33,7 @@ function create(random: Random, { revision }: Now): { what: unknown; step: Step 
     watchId: random.pick(ids),
   };
   const step: Step = async (stream) => {
-    stream.ask({ case: "createRequest", value });
+    stream.send({ case: "createRequest", value });
     await stream.until("created", (r) => r.created);
   };
   return { what: value, step };
@@ -44,10 +42,10 @@ function create(random: Random, { revision }: Now): { what: unknown; step: Step 
 function next(random: Random, now: Now, open: Set<bigint>): { what: unknown; step: Step } {
   const kind = random.weighted({ create: 10, cancel: 5, put: 12, delete: 5, txn: 4, progress: 2, nothing: 0.5, compact: 1 });
   const key = bytes(random.pick(keys));
-  const ask = (what: WatchAsk, such: Parameters<WatchStream["until"]>[1]): { what: unknown; step: Step } => ({
+  const ask = (what: WatchRequestInit, such: Parameters<WatchStream["until"]>[1]): { what: unknown; step: Step } => ({
     what,
     step: async (stream) => {
-      stream.ask(what);
+      stream.send(what);
       await stream.until(kind, such);
     },
   });
@@ -81,9 +79,9 @@ function next(random: Random, now: Now, open: Set<bigint>): { what: unknown; ste
     case "progress":
       return ask({ case: "progressRequest", value: {} }, (r) => r.watchId === -1n && !r.created);
     case "nothing":
-      return { what: kind, step: async (stream) => stream.ask({ case: undefined }) };
+      return { what: kind, step: async (stream) => stream.send({ case: undefined }) };
     case "compact": {
-      // At 0, 3.4 takes one once.
+      // etcd 3.4 accepts one compaction at revision 0.
       const revision = BigInt(Math.max(1, now.revision - random.below(3)));
       return {
         what: ["compact", revision],
@@ -93,10 +91,10 @@ function next(random: Random, now: Now, open: Set<bigint>): { what: unknown; ste
   }
 }
 
-describe.skipIf(lacks("etcd"))("however keys are watched, ours tells what Debian's etcd tells,", () => {
+describe.skipIf(lacks("etcd"))("watch responses match Debian's etcd,", () => {
   for (const seed of seedsOf(1, 2)) {
     test(`seed ${seed}`, async () => {
-      await using sides = await Sides.start();
+      await using sides = await StorePair.start();
       const streams = await sides.both((channel) => WatchStream.open(channel));
       using _theirs = streams[0];
       using _ours = streams[1];
@@ -105,7 +103,7 @@ describe.skipIf(lacks("etcd"))("however keys are watched, ours tells what Debian
       const now: Now = { revision: 1 };
       for (let i = 0; i < STEPS; i++) {
         const { what, step } = next(random, now, open);
-        const [theirs, ours] = await Promise.all(streams.map(async (s) => [plain(await step(s)), await s.told()]));
+        const [theirs, ours] = await Promise.all(streams.map(async (s) => [plain(await step(s)), await s.takeResponses()]));
         expect([seed, i, plain(what), ours]).toEqual([seed, i, plain(what), theirs]);
         for (const [name, answers] of ours![1] as [string, { watchId: string; canceled: boolean }[]][]) {
           const id = BigInt(answers[0]!.watchId);
@@ -120,32 +118,32 @@ describe.skipIf(lacks("etcd"))("however keys are watched, ours tells what Debian
 });
 
 /** A stream with a watch of many keys, and one of "a" that begins later. */
-async function withOneLater(served: Served, startRevision: bigint): Promise<WatchStream> {
+async function withOneLater(served: TestServer, startRevision: bigint): Promise<WatchStream> {
   const stream = new WatchStream(served.channel);
   for (const value of [
     { key: bytes("a"), rangeEnd: bytes("z") },
     { key: bytes("a"), startRevision },
   ]) {
-    stream.ask({ case: "createRequest", value });
+    stream.send({ case: "createRequest", value });
     await stream.until("created", (r) => r.created);
   }
-  stream.ask({ case: "progressRequest", value: {} });
+  stream.send({ case: "progressRequest", value: {} });
   return stream;
 }
 
-test("while progress waits for a watch that begins later, nothing turns round and round", async () => {
-  await using served = await Served.start();
+test("a progress request does not spin while a watch starts in the future", async () => {
+  await using served = await TestServer.start();
   using turns = spyOn(globalThis, "setImmediate");
   using _stream = await withOneLater(served, 1000n);
   for (let i = 0; i < 50; i++) await served.kv.range({ key: bytes("b") });
-  // The calls themselves take turns too.
+  // The calls themselves also use setImmediate.
   expect(turns.mock.calls.filter(([turn]) => String(turn).includes("Progress")).length).toBeLessThan(5);
 });
 
-test("progress is told once all watches have begun, and each was told of the revision that it stands for", async () => {
-  await using served = await Served.start();
+test("progress is reported once all watches have started and received that revision", async () => {
+  await using served = await TestServer.start();
   using stream = await withOneLater(served, 4n);
-  // Revision 2, of which the first is told, and 3, of which neither is.
+  // Revision 2 matches the first watch, and revision 3 matches neither.
   await served.kv.put({ key: bytes("b") });
   await stream.until("the event", (r) => r.events.length > 0);
   await served.kv.put({ key: bytes("zz") });

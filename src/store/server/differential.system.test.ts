@@ -1,7 +1,5 @@
-// The same random requests to ours and to Debian's etcd, whose answers have to
-// be the same in every field, as have errors in code and words, and events.
-// KUBUN_STORE_SEEDS=1,2,3,4711 takes one more seed: what a seed asks depends on
-// what those before it left.
+// Sends the same random requests to the store and to Debian's etcd. All responses, errors and events must match. Add a
+// seed with KUBUN_STORE_SEEDS=1,2,3,4711: each seed's requests depend on the state that the earlier ones left.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Requests as RequestStream } from "../../client/etcd-grpc-endpoints.ts";
@@ -18,9 +16,9 @@ import {
 import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { Random } from "../raft/sim/random.ts";
-import { type Known, Requests, type StoreRequest, someKeys } from "../testing/requests.ts";
-import { failure, Served } from "../testing/served.ts";
-import { plain } from "../testing/sides.ts";
+import { type KnownRevisions, Requests, type StoreRequest, someKeys } from "../testing/requests.ts";
+import { failure, TestServer } from "../testing/served.ts";
+import { plain } from "../testing/store-pair.ts";
 
 const STEPS = 1200;
 const WATCHES = 30;
@@ -46,7 +44,7 @@ async function ask(channel: Channel, request: StoreRequest): Promise<unknown> {
       return lease.leaseRevoke(request.value);
     case "leaseTimeToLive": {
       const { TTL, keys, ...rest } = await lease.leaseTimeToLive(request.value);
-      // Time goes on meanwhile; and keys come from a map.
+      // The TTL depends on timing, and the keys are unordered.
       return {
         ...rest,
         alive: TTL > 500n,
@@ -69,17 +67,17 @@ async function ask(channel: Channel, request: StoreRequest): Promise<unknown> {
   }
 }
 
-/** What the watches of one stream were told, by their ids. */
+/** The responses on one watch stream. */
 interface Seen {
   readonly created: unknown[];
-  /** By their ids: when they are is a matter of time. */
+  /** Indexed by watch ID, because their order depends on timing. */
   readonly canceled: Map<string, unknown>;
   readonly events: Map<string, unknown[]>;
 }
 
 /**
- * Runs the watches until each has seen the last that concerns it, or that what it begins with is compacted.
- * @param finish writes what is seen last; resolves with the first revision of it
+ * Runs the watches until each has seen its last event or is compacted.
+ * @param finish makes the last writes, and resolves with their first revision
  */
 async function watch(
   channel: Channel,
@@ -119,7 +117,7 @@ async function watch(
       const inside = someKeys.flatMap((k, i) => (within(k, key!, rangeEnd!) ? [i] : []));
       return BigInt(inside.length === 0 ? 0 : from + inside.at(-1)! + (filters!.includes(1) ? 0 : someKeys.length));
     };
-    // An etcd looks ten times a second for those that begin in the past.
+    // etcd syncs watchers that start in the past every 100 ms.
     const tooLate = ({ startRevision }: ReturnType<Requests["watch"]>) => startRevision! > 0n && startRevision! < compacted;
     const waiting = () => [...open].some(([id, create]) => tooLate(create) || (reached.get(id) ?? 0n) < lastOf(create));
     while (waiting()) take(await next());
@@ -131,19 +129,19 @@ async function watch(
 }
 
 function within(key: Uint8Array, start: Uint8Array, end: Uint8Array): boolean {
-  // An empty key is that of the first.
+  // An empty key means the first key.
   const from = start.length === 0 ? Uint8Array.of(0) : start;
   if (end.length === 0) return Buffer.compare(key, from) === 0;
   return Buffer.compare(key, from) >= 0 && ((end.length === 1 && end[0] === 0) || Buffer.compare(key, end) < 0);
 }
 
-describe.skipIf(lacks("etcd"))("whatever is asked, ours answers as Debian's etcd does,", () => {
+describe.skipIf(lacks("etcd"))("responses match Debian's etcd,", () => {
   let etcd: RealEtcd;
-  let served: Served;
+  let served: TestServer;
   let theirs: Channel;
-  const known: Known = { revision: 2, compacted: 2 };
+  const known: KnownRevisions = { revision: 2, compacted: 2 };
   beforeAll(async () => {
-    [etcd, served] = await Promise.all([startEtcd(), Served.start()]);
+    [etcd, served] = await Promise.all([startEtcd(), TestServer.start()]);
     theirs = connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) });
     // Before anything is compacted, an etcd takes a compaction at 0, once.
     for (const channel of [theirs, served.channel]) {
@@ -157,7 +155,7 @@ describe.skipIf(lacks("etcd"))("whatever is asked, ours answers as Debian's etcd
     await Promise.all([etcd?.[Symbol.asyncDispose](), served?.[Symbol.asyncDispose]()]);
   });
 
-  /** What one says, or fails with. */
+  /** Returns the response or the error. */
   async function answerOf(channel: Channel, request: StoreRequest): Promise<unknown> {
     let answer: unknown;
     const failed = await failure(

@@ -1,6 +1,5 @@
-// Maintenance.Downgrade: what a cluster is downgraded to is agreed on through
-// the log. From then on it says that it is of that release, and its snapshots
-// are of the kind that the release starts from.
+// Implements Maintenance.Downgrade. The target version is replicated through the log. The cluster then reports that
+// version, and writes snapshots that it can restore.
 import { DowngradeRequest_DowngradeAction as Action, type DowngradeRequest } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { Refused } from "../mvcc/errors.ts";

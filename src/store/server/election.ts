@@ -2,21 +2,21 @@
 import { Election, type LeaderKey } from "../../rpc/gen/etcd/election_pb.ts";
 import { service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
-import type { TxnAnswer, Version } from "../mvcc/types.ts";
+import type { MvccTxnResult, Version } from "../mvcc/types.ts";
 import { header, type ServerContext } from "./context.ts";
-import { entering, kvsOf, type Place, Queue, queueing, unknown } from "./queue.ts";
+import { enqueueTxn, kvsOf, Queue, type QueueEntry, unknown, withConcurrencyErrors } from "./queue.ts";
 
 export function electionService(context: ServerContext) {
   const leader = (kv: Version, revision: number) => ({ header: header(context, revision), kv: message(kv) });
 
   return service(Election, {
     campaign: (r, call) =>
-      queueing(async () => {
+      withConcurrencyErrors(async () => {
         const queue = new Queue(context, call, r.name);
         const lease = await queue.lease(r.lease);
-        const answer = await queue.write(entering(queue, lease, r.value));
+        const answer = await queue.write(enqueueTxn(queue, lease, r.value));
         const [before] = answer.succeeded ? [] : kvsOf(answer, 0);
-        const place: Place = { key: queue.keyOf(lease), lease, revision: before?.createRevision ?? answer.revision };
+        const place: QueueEntry = { key: queue.keyOf(lease), lease, revision: before?.createRevision ?? answer.revision };
         try {
           if (before && Buffer.compare(before.value, r.value) !== 0) await proclaim(queue, place, r.value);
           await queue.waitUntilFirst(place.revision - 1);
@@ -31,14 +31,14 @@ export function electionService(context: ServerContext) {
       }),
 
     proclaim: (r, call) =>
-      queueing(async () => {
+      withConcurrencyErrors(async () => {
         const { queue, place } = resumed(context, call, r.leader);
         const answer = await proclaim(queue, place, r.value);
         return { header: header(context, answer.revision) };
       }),
 
     leader: (r, call) =>
-      queueing(async () => {
+      withConcurrencyErrors(async () => {
         const queue = new Queue(context, call, r.name);
         const { revision, kvs } = await queue.read(queue.oldest);
         if (!kvs[0]) throw unknown("election: no leader");
@@ -48,7 +48,7 @@ export function electionService(context: ServerContext) {
     async *observe(r, call) {
       const queue = new Queue(context, call, r.name);
       for (;;) {
-        const found = await queueing(() => queue.read(queue.oldest));
+        const found = await withConcurrencyErrors(() => queue.read(queue.oldest));
         let kv = found.kvs[0];
         let from = found.revision + 1;
         if (!kv) {
@@ -65,7 +65,7 @@ export function electionService(context: ServerContext) {
     },
 
     resign: (r, call) =>
-      queueing(async () => {
+      withConcurrencyErrors(async () => {
         const { queue, place } = resumed(context, call, r.leader);
         const answer = await queue.write({
           compare: [{ key: place.key, op: "=", target: "createRevision", value: place.revision }],
@@ -82,12 +82,12 @@ const message = ({ key, value, createRevision, modRevision, version, lease }: Ve
   ...{ createRevision: BigInt(createRevision), modRevision: BigInt(modRevision), version: BigInt(version) },
 });
 
-function resumed(context: ServerContext, call: HandlerContext, leader: LeaderKey | undefined): { queue: Queue; place: Place } {
+function resumed(context: ServerContext, call: HandlerContext, leader: LeaderKey | undefined): { queue: Queue; place: QueueEntry } {
   if (!leader) throw unknown('"leader" field must be provided');
   return { queue: new Queue(context, call, leader.name), place: { key: leader.key, lease: leader.lease, revision: Number(leader.rev) } };
 }
 
-async function proclaim(queue: Queue, { key, lease, revision }: Place, value: Uint8Array): Promise<TxnAnswer> {
+async function proclaim(queue: Queue, { key, lease, revision }: QueueEntry, value: Uint8Array): Promise<MvccTxnResult> {
   const answer = await queue.write({
     compare: [{ key, op: "=", target: "createRevision", value: revision }],
     success: [{ type: "put", key, value, lease }],

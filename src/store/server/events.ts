@@ -1,23 +1,22 @@
-// Events as messages: written once for all watchers that are told the same.
+// Encodes watch responses once for all watchers that get the same.
 import { PreparedMessage } from "../../rpc/model/raw.ts";
 import type { Event } from "../mvcc/types.ts";
 import { eventSize, watchEvents } from "../wire/responses.ts";
 import { type ServerContext, wireHeader } from "./context.ts";
 
-/** How a watcher wants its events. */
-export interface EventForm {
+export interface EventFormat {
   readonly watchId: bigint;
   readonly prevKv: boolean;
-  /** Takes the events of one revision in several messages. */
+  /** Whether one revision's events may be split across messages. */
   readonly fragment: boolean;
 }
 
-/** What an event takes besides its own bytes. */
+/** The size of an event's tag and length. */
 const EVENT_HEAD = 6;
 
 export class EventWriter {
   readonly #context: ServerContext;
-  /** The batch that was written last, in each form asked for. */
+  /** The last batch, and its encodings by format. */
   #events: readonly Event[] | undefined;
   readonly #written: Map<bigint, readonly PreparedMessage[]>[] = [new Map(), new Map(), new Map(), new Map()];
 
@@ -25,10 +24,10 @@ export class EventWriter {
     this.#context = context;
   }
 
-  /** The messages that tell a batch, whose last revision looked at is `revision`. */
-  messages(events: readonly Event[], revision: number, form: EventForm): readonly PreparedMessage[] {
+  /** Returns the responses for a batch that ends at `revision`. */
+  messages(events: readonly Event[], revision: number, form: EventFormat): readonly PreparedMessage[] {
     if (this.#events !== events) {
-      // Watchers that share a batch get it one after the other; nothing is kept beyond.
+      // Watchers that share a batch get it consecutively, so the cache only lasts for this turn.
       if (!this.#events) queueMicrotask(() => this.#forget());
       this.#forget();
       this.#events = events;
@@ -47,9 +46,9 @@ export class EventWriter {
     for (const written of this.#written) written.clear();
   }
 
-  #write(events: readonly Event[], revision: number, form: EventForm): PreparedMessage[] {
+  #write(events: readonly Event[], revision: number, form: EventFormat): PreparedMessage[] {
     const header = wireHeader(this.#context);
-    const most = this.#context.fragmentBytes;
+    const maxBytes = this.#context.fragmentBytes;
     const messages: PreparedMessage[] = [];
     const { watchId, prevKv } = form;
     let from = 0;
@@ -61,8 +60,8 @@ export class EventWriter {
     for (const [i, e] of events.entries()) {
       const size = eventSize(e, prevKv) + EVENT_HEAD;
       const before = i > from ? events[i - 1]! : undefined;
-      if (before && bytes + size > most) {
-        // Between revisions it is simply the next message; within one, only those who asked take a part.
+      if (before && bytes + size > maxBytes) {
+        // A message can always end between revisions. Splitting a revision needs `fragment`.
         const whole = before.kv.modRevision !== e.kv.modRevision;
         if (whole || form.fragment) {
           flush(i, before.kv.modRevision, !whole);

@@ -3,7 +3,7 @@ import { expect, test } from "bun:test";
 import { connect as connectHttp2 } from "node:http2";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
-import { Served } from "../testing/served.ts";
+import { TestServer } from "../testing/served.ts";
 
 const b64 = (s: string) => Buffer.from(s).toString("base64");
 const foo = b64("foo");
@@ -11,7 +11,7 @@ const foo = b64("foo");
 interface Step {
   readonly path: string;
   readonly body?: unknown;
-  /** As it is, in place of `body`. */
+  /** A raw body, used instead of `body`. */
   readonly text?: string;
   readonly method?: string;
   readonly headers?: Record<string, string>;
@@ -22,7 +22,7 @@ interface Step {
 const step = (path: string, body: unknown = {}, more: Partial<Step> = {}): Step => ({ path, body, ...more });
 const text = (path: string, body: string): Step => ({ path, text: body });
 
-/** What a cluster has for itself, or what came after 3.4. */
+/** Fields that are specific to a cluster, or newer than etcd 3.4. */
 const own = ["cluster_id", "member_id", "raft_term"];
 const ofStatus = ["version", "dbSize", "dbSizeInUse", "leader", "raftIndex", "raftTerm", "raftAppliedIndex"];
 const header = ["header"];
@@ -94,7 +94,7 @@ const beforeAuth: readonly Step[] = [
   step("/v3/kv/put", { key: foo, value: b64("bar") }),
   step("/v3/kv/put", { key: b64("large"), value: b64("x".repeat(300_000)) }),
   step("/v3/kv/put", { key: foo, value: b64("baz"), prev_kv: true }),
-  // More than a value may have, and more than a message.
+  // These exceed the request limit and the gRPC message limit.
   ...[1_700_000, 2_600_000].map((size) => step("/v3/kv/put", { key: foo, value: b64("x".repeat(size)) })),
   step("/v3beta/kv/put", { key: b64("empty") }),
   step("/v3/kv/range", { key: b64("empty") }),
@@ -228,7 +228,7 @@ async function ask(endpoint: string, { path, body, text, method = "POST", header
   return { step: `${method} ${path} ${sent?.slice(0, 100)}`, status: response.status, type: response.headers.get("content-type"), lines };
 }
 
-/** Sends a body piece by piece: each once so many lines of the answer have come. Then it does the last, and awaits one line more. */
+/** Sends each part of a body after its number of response lines. Then it calls `last`, and awaits one more line. */
 async function converse(
   endpoint: string,
   path: string,
@@ -275,7 +275,7 @@ const tokenOf = async (endpoint: string) => {
   return ((await response.json()) as { token: string }).token;
 };
 
-/** So many lines of an answer that goes on. */
+/** Reads the first lines of a streaming response. */
 async function firstLines(endpoint: string, path: string, body: string, count: number) {
   const stop = new AbortController();
   const response = await fetch(endpoint + path, { method: "POST", body, signal: stop.signal });
@@ -303,16 +303,16 @@ test.skipIf(lacks("etcd"))(
   "the gateway answers each request with the status and the body that Debian's etcd answers",
   async () => {
     await using etcd = await startEtcd(["--bcrypt-cost", "4"]);
-    await using served = await Served.start();
+    await using served = await TestServer.start();
     const theirs = `http://${etcd.endpoint}`;
     const ours = served.store.address!;
-    // Those of one server one after the other, for they build on each other.
+    // The steps depend on each other, so they run in order.
     const all = async (endpoint: string) => {
       const answers: unknown[] = [];
       for (const s of beforeAuth.slice(0, 3)) answers.push(await ask(endpoint, s));
       for (const [count, body] of watches) {
         const { status, lines } = await firstLines(endpoint, "/v3/watch", body, count);
-        // Which of the watches of a stream is told first is nobody's promise.
+        // The order across watches is unspecified.
         answers.push({ status, lines: lines.map((line) => JSON.stringify(line)).sort() });
       }
       for (const s of beforeAuth.slice(3)) answers.push(await ask(endpoint, s));
@@ -326,7 +326,7 @@ test.skipIf(lacks("etcd"))(
 );
 
 test("the gateway answers over HTTP/2, streams snapshots, and has the paths that came after 3.4", async () => {
-  await using served = await Served.start();
+  await using served = await TestServer.start();
   const endpoint = served.store.address!;
   const session = connectHttp2(endpoint);
   const answered = Promise.withResolvers<string>();
@@ -338,7 +338,7 @@ test("the gateway answers over HTTP/2, streams snapshots, and has the paths that
   expect(JSON.parse(await answered.promise)).toMatchObject({ header: { revision: "2" } });
   session.close();
 
-  // Asked like all the others, one etcd 3.4 of a hundred never answers this.
+  // This is not compared, because etcd 3.4 hangs on it once in a hundred runs.
   expect(await ask(endpoint, step("/v3/cluster/member/promote", { ID: 1 }))).toMatchObject({
     status: 404,
     type: "application/json",
@@ -365,8 +365,8 @@ test("the gateway answers over HTTP/2, streams snapshots, and has the paths that
   expect(farTooLarge).toMatchObject({ status: 429, body: expect.stringContaining('"code":8') });
 }, 30_000);
 
-test("a watch takes requests as they come, and goes on when no more do", async () => {
-  await using served = await Served.start();
+test("a watch handles streamed requests, and continues after they end", async () => {
+  await using served = await TestServer.start();
   const endpoint = served.store.address!;
   const put = () => ask(endpoint, step("/v3/kv/put", { key: foo }));
   await put();
@@ -388,8 +388,8 @@ test("a watch takes requests as they come, and goes on when no more do", async (
   ]);
 }, 30_000);
 
-test("a page of another origin may ask the gateway where --cors lets it", async () => {
-  await using served = await Served.start({ connections: { cors: ["https://a.example"] } });
+test("--cors allows cross-origin requests to the gateway", async () => {
+  await using served = await TestServer.start({ connections: { cors: ["https://a.example"] } });
   const ask = async (origin: string, init: RequestInit) => {
     const headers = { origin, "access-control-request-method": "POST", "access-control-request-headers": "authorization" };
     const response = await fetch(`${served.store.address}/v3/kv/range`, { headers, ...init });
@@ -400,8 +400,8 @@ test("a page of another origin may ask the gateway where --cors lets it", async 
   expect(await ask("https://b.example", { method: "POST", body: `{"key":"${foo}"}` })).toEqual([200, null, null]);
 }, 30_000);
 
-test("without the gateway nothing is at its paths", async () => {
-  await using served = await Served.start({ gateway: false });
+test("a disabled gateway serves none of its paths", async () => {
+  await using served = await TestServer.start({ gateway: false });
   const response = await fetch(`${served.store.address}/v3/kv/range`, { method: "POST", body: `{"key":"${foo}"}` });
   expect(response.status).toBe(404);
 }, 30_000);

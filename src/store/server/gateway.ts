@@ -8,7 +8,7 @@ const AUTH = "/etcdserverpb.Auth/";
 const ELECTION = "/v3electionpb.Election/";
 const LOCK = "/v3lockpb.Lock/";
 
-/** By what follows /v3/; some have older paths beside theirs. */
+/** Indexed by the path after /v3/. Some methods also have a legacy path. */
 const methods: Readonly<Record<string, string>> = {
   "kv/range": `${KV}Range`,
   "kv/put": `${KV}Put`,
@@ -63,7 +63,7 @@ const methods: Readonly<Record<string, string>> = {
   "lock/unlock": `${LOCK}Unlock`,
 };
 
-/** /v3beta/ is where etcd 3.3 began, and 3.4 still answers. */
+/** etcd 3.3 used /v3beta/, which 3.4 still serves. */
 const routes: ReadonlyMap<string, string> = new Map(
   ["/v3/", "/v3beta/"].flatMap((prefix) => Object.entries(methods).map(([path, method]) => [prefix + path, method] as const)),
 );

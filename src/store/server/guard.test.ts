@@ -1,4 +1,4 @@
-// What each method asks of its client while auth is on.
+// Tests each method's authorization.
 import { expect, test } from "bun:test";
 import { Requests } from "../../client/etcd-grpc-endpoints.ts";
 import { createClient } from "../../rpc/client.ts";
@@ -6,10 +6,10 @@ import { Election } from "../../rpc/gen/etcd/election_pb.ts";
 import { Lock } from "../../rpc/gen/etcd/lock_pb.ts";
 import { AlarmRequest_AlarmAction, AlarmType, Cluster, Lease, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
 import type { CallOptions } from "../../rpc/model/types.ts";
-import { bytes, DENIED, EMPTY, failure, INVALID, Served } from "../testing/served.ts";
+import { bytes, DENIED, EMPTY, failure, INVALID, TestServer } from "../testing/served.ts";
 
-test("each method asks for what etcd's does: nothing, a user, a permission, or root", async () => {
-  await using s = await Served.start();
+test("each method requires the same as in etcd: nothing, a user, a permission, or root", async () => {
+  await using s = await TestServer.start();
   const { channel } = s;
   const leaseClient = createClient(Lease, channel);
   const denied = (await leaseClient.leaseGrant({ TTL: 600n })).ID;
@@ -106,7 +106,7 @@ test("each method asks for what etcd's does: nothing, a user, a permission, or r
     const asAlice = await failure(call(alice));
     expect([name, "alice", allowed(asAlice)]).toEqual([name, "alice", asked || level === "user"]);
   }
-  // What would wait, or change who may what, not as root.
+  // Skip the calls that would block as root.
   for (const [name, , call] of cases.filter(([name]) => !["observe", "campaign", "lock"].includes(name))) {
     expect([name, "root", allowed(await failure(call(root)))]).toEqual([name, "root", true]);
   }
@@ -116,8 +116,8 @@ test("each method asks for what etcd's does: nothing, a user, a permission, or r
   expect(await failure(kv.range({ key: bytes("a") }, { headers: { authorization: alice.headers!.token! } }))).toBeUndefined();
 });
 
-test("a watch is permitted when it is made, and refused with a reason", async () => {
-  await using s = await Served.start();
+test("a watch is authorized at creation, and rejected with a reason", async () => {
+  await using s = await TestServer.start();
   await s.users();
   const alice = await s.token("alice", "apw");
   expect(await s.watch("a", "b", alice)).toEqual({ id: 0n, reason: "" });

@@ -1,5 +1,5 @@
-// What a method needs while auth is on. Those that check by themselves, for it
-// depends on keys, say so here; one that the table doesn't have is root's.
+// Authorizes methods while auth is enabled. Those marked "itself" check key permissions in their handlers. Unlisted
+// methods require root.
 import type { DescMethod } from "@bufbuild/protobuf";
 import { type AlarmRequest, AlarmRequest_AlarmAction } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { type RawListener, RawMethod } from "../../rpc/model/raw.ts";
@@ -7,7 +7,7 @@ import { methodPath, type Service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import type { Member } from "../member/member.ts";
 import { rpcError } from "../model/rpc-errors.ts";
-import type { Gate } from "./gate.ts";
+import type { Authenticator } from "./authenticator.ts";
 
 type Level = "itself" | "anybody" | "user" | "root";
 
@@ -26,7 +26,7 @@ const levels: Record<string, Level | ((request: never) => Level)> = {
   "/etcdserverpb.Cluster/MemberList": "user",
   "/etcdserverpb.Maintenance/Status": "user",
   "/etcdserverpb.Maintenance/Alarm": (r: AlarmRequest) => (r.action === AlarmRequest_AlarmAction.GET ? "user" : "root"),
-  // Whoever signs their own tokens has to know the revision.
+  // Clients that sign their own tokens need the auth revision.
   "/etcdserverpb.Auth/AuthStatus": "anybody",
   "/etcdserverpb.Auth/Authenticate": "anybody",
   "/etcdserverpb.Auth/UserGet": "itself",
@@ -41,9 +41,9 @@ const levels: Record<string, Level | ((request: never) => Level)> = {
 };
 
 /** While authentication is on, throws the RpcError for a caller who is not root, or not a user. */
-export async function admit(needed: Level, call: HandlerContext, member: Member, gate: Gate): Promise<void> {
+export async function admit(needed: Level, call: HandlerContext, member: Member, authenticator: Authenticator): Promise<void> {
   try {
-    const by = await gate.author(call);
+    const by = await authenticator.authenticate(call);
     if (needed === "root") member.state.auth.requireRoot(by);
     else member.state.auth.requireUser(by);
   } catch (error) {
@@ -53,37 +53,47 @@ export async function admit(needed: Level, call: HandlerContext, member: Member,
 
 type Handle = (request: never, call: HandlerContext) => unknown;
 
-/** The service with what its methods need put before them. */
-export function guarded(service: Service, member: Member, gate: Gate): Service {
+/** Wraps a service's methods with their authorization checks. */
+export function guarded(service: Service, member: Member, authenticator: Authenticator): Service {
   const impl: Record<string, unknown> = { ...service.impl };
   for (const method of service.desc.methods) {
     const level = levels[methodPath(method)] ?? "root";
     const handle = impl[method.localName];
     if (handle === undefined || level === "itself" || level === "anybody") continue;
     const check = (request: unknown, call: HandlerContext) =>
-      admit(typeof level === "function" ? level(request as never) : level, call, member, gate);
-    impl[method.localName] = guardedMethod(method, handle, gate, check);
+      admit(typeof level === "function" ? level(request as never) : level, call, member, authenticator);
+    impl[method.localName] = guardedMethod(method, handle, authenticator, check);
   }
   return { desc: service.desc, impl };
 }
 
-function guardedMethod(method: DescMethod, handle: unknown, gate: Gate, check: (request: unknown, call: HandlerContext) => Promise<void>) {
-  if (handle instanceof RawMethod) return guardedRaw(handle, gate, check);
+function guardedMethod(
+  method: DescMethod,
+  handle: unknown,
+  authenticator: Authenticator,
+  check: (request: unknown, call: HandlerContext) => Promise<void>,
+) {
+  if (handle instanceof RawMethod) return guardedRaw(handle, authenticator, check);
   const run = handle as Handle;
   if (method.methodKind === "unary") {
-    return (request: never, call: HandlerContext) => (gate.on ? check(request, call).then(() => run(request, call)) : run(request, call));
+    return (request: never, call: HandlerContext) =>
+      authenticator.enabled ? check(request, call).then(() => run(request, call)) : run(request, call);
   }
   if (method.methodKind !== "server_streaming") throw new Error(`${methodPath(method)} takes a stream, and has to check by itself`);
   return async function* (request: never, call: HandlerContext) {
-    if (gate.on) await check(request, call);
+    if (authenticator.enabled) await check(request, call);
     yield* run(request, call) as AsyncIterable<unknown>;
   };
 }
 
-/** For one request: it is handed on once it is known to be allowed. */
-function guardedRaw(method: RawMethod, gate: Gate, check: (request: unknown, call: HandlerContext) => Promise<void>): RawMethod {
+/** Wraps a method with a single request, which is passed on once it is authorized. */
+function guardedRaw(
+  method: RawMethod,
+  authenticator: Authenticator,
+  check: (request: unknown, call: HandlerContext) => Promise<void>,
+): RawMethod {
   return new RawMethod((call) => {
-    if (!gate.on) return method.open(call);
+    if (!authenticator.enabled) return method.open(call);
     let request: Uint8Array | undefined;
     let inner: RawListener | undefined;
     return {
@@ -103,13 +113,13 @@ function guardedRaw(method: RawMethod, gate: Gate, check: (request: unknown, cal
   });
 }
 
-/** A service whose hot methods have two forms: the one without checks while auth is off, and the other while it is on. */
-export function either(off: Service, on: Service, gate: Gate): Service {
+/** Uses the methods of `enabled` while auth is enabled, and otherwise the faster ones of `off`. */
+export function switchOnAuth(off: Service, on: Service, authenticator: Authenticator): Service {
   const impl: Record<string, unknown> = { ...off.impl };
-  for (const [name, careful] of Object.entries(on.impl)) {
+  for (const [name, checked] of Object.entries(on.impl)) {
     const fast = impl[name];
-    if (!(fast instanceof RawMethod && careful instanceof RawMethod)) throw new Error(`${name} has no two forms`);
-    impl[name] = new RawMethod((call) => (gate.on ? careful : fast).open(call));
+    if (!(fast instanceof RawMethod && checked instanceof RawMethod)) throw new Error(`${name} has no two forms`);
+    impl[name] = new RawMethod((call) => (authenticator.enabled ? checked : fast).open(call));
   }
   return { desc: off.desc, impl };
 }

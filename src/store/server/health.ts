@@ -6,7 +6,7 @@ const unavailable = { ...ok, status: 503 };
 
 const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
 
-/** Throws why reads fail. */
+/** Throws if reads fail. */
 async function read(member: Member, linearizable: boolean): Promise<void> {
   if (!member.running) throw new Error("etcdserver: server stopped");
   if (member.failure && !member.alarms.some((a) => a.kind === "nospace")) throw new Error(member.failure);
@@ -14,7 +14,7 @@ async function read(member: Member, linearizable: boolean): Promise<void> {
   member.state.mvcc.range({ key: Uint8Array.of(0x61), limit: 1 });
 }
 
-/** Of the first alarm that the query does not exclude. */
+/** Describes the first alarm that the query does not exclude. */
 function alarmed(member: Member, excluded: ReadonlySet<string>): string | undefined {
   const alarm = member.alarms.find((a) => !excluded.has(a.kind.toUpperCase()));
   return alarm && `ALARM ${alarm.kind.toUpperCase()}`;

@@ -1,4 +1,4 @@
-// Health and metrics on the client port, beside Debian's etcd.
+// Compares health and metrics on the client port with Debian's etcd.
 import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -12,10 +12,10 @@ import { Store, type StoreOptions } from "../mod.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-http-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
-let folders = 0;
+let directoryCount = 0;
 
 async function serve(options: Partial<StoreOptions> = {}) {
-  const store = new Store({ dataDir: join(dir, String(folders++)), listen: [{ host: "127.0.0.1", port: 0 }], ...options });
+  const store = new Store({ dataDir: join(dir, String(directoryCount++)), listen: [{ host: "127.0.0.1", port: 0 }], ...options });
   await store.start();
   const get = async (path: string) => {
     const response = await fetch(`${store.address}${path}`);
@@ -114,7 +114,7 @@ test.skipIf(lacks("etcd"))(
         ([family, sample]) =>
           [sample, (now.get(family)?.samples.get(sample) ?? 0) - (before[i]!.get(family)?.samples.get(sample) ?? 0)] as const,
       );
-    // What a client has got may be counted a moment later.
+    // A call may be counted shortly after its response.
     let after = await scrape();
     const deadline = performance.now() + 10_000;
     while (!Bun.deepEquals(grown(0, after[0]!), grown(1, after[1]!)) && performance.now() < deadline) after = await scrape();
@@ -156,7 +156,7 @@ test.skipIf(lacks("etcd"))(
   60_000,
 );
 
-test("/health, /livez and /readyz tell what etcd's tell, and leave out what they are asked to", async () => {
+test("/health, /livez and /readyz match etcd's, and support exclude", async () => {
   await using store = await serve();
   const healthy = { status: 200, type: TEXT, body: '{"health":"true","reason":""}\n' };
   const ok = { status: 200, type: TEXT, body: "ok\n" };
@@ -191,7 +191,7 @@ test("/health, /livez and /readyz tell what etcd's tell, and leave out what they
 }, 30_000);
 
 test.skipIf(lacks("etcd"))(
-  "what is there to be read only, or is not there, is refused as Debian's etcd refuses it",
+  "wrong methods and unknown paths are rejected as in Debian's etcd",
   async () => {
     await using store = await serve();
     await using etcd = await startEtcd();
@@ -211,7 +211,7 @@ test.skipIf(lacks("etcd"))(
   30_000,
 );
 
-test("the parser that this is checked with refuses what Prometheus refuses", () => {
+test("the test's metrics parser rejects what Prometheus rejects", () => {
   const good = '# HELP a b\n# TYPE a counter\na{x="1",y="\\""} 1\na 2.5e+06\n';
   expect(parseMetrics(good).get("a")!.samples.get("a")).toBe(2_500_000);
   const bad = [

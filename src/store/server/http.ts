@@ -1,5 +1,4 @@
-// What is answered over plain HTTP: on the client port beside the services, and
-// on --listen-metrics-urls.
+// The plain HTTP endpoints, served on the client port and on --listen-metrics-urls.
 import { type HttpServer, serveHttp } from "../../platform/runtime/serve-http.ts";
 import type { Address, TlsServerOptions } from "../../rpc/model/types.ts";
 import { serverTls } from "../../rpc/transport/tls.ts";
@@ -7,9 +6,9 @@ import { VERSION } from "../model/version.ts";
 import { health, probe } from "./health.ts";
 import { metricsText, type Scrape } from "./metrics.ts";
 
-type Answer = (scrape: Scrape, query: URLSearchParams) => Response | Promise<Response>;
+type Handler = (scrape: Scrape, query: URLSearchParams) => Response | Promise<Response>;
 
-const paths: Record<string, Answer> = {
+const paths: Record<string, Handler> = {
   "/health": ({ member }, query) => health(member, query),
   "/version": ({ member }) => {
     const { clusterVersion } = member.state;
@@ -20,16 +19,16 @@ const paths: Record<string, Answer> = {
 
 const notFound = () => new Response("404 page not found\n", { status: 404, headers: { "content-type": "text/plain; charset=utf-8" } });
 
-export async function answerHttp(scrape: Scrape, request: Request): Promise<Response> {
+export async function handleHttp(scrape: Scrape, request: Request): Promise<Response> {
   const { pathname, searchParams } = new URL(request.url);
-  const answer = paths[pathname];
-  if (answer) {
-    if (request.method === "GET") return answer(scrape, searchParams);
+  const handler = paths[pathname];
+  if (handler) {
+    if (request.method === "GET") return handler(scrape, searchParams);
     return new Response("Method Not Allowed\n", { status: 405, headers: { allow: "GET" } });
   }
   return (await probe(scrape.member, pathname, searchParams)) ?? notFound();
 }
 
-/** Serves all of it, over HTTP or HTTPS, until the server is stopped. */
+/** Starts a separate HTTP or HTTPS server for them. */
 export const serveHealth = (scrape: Scrape, address: Address, tls?: TlsServerOptions): HttpServer =>
-  serveHttp(address, (request) => answerHttp(scrape, request), tls && serverTls(tls));
+  serveHttp(address, (request) => handleHttp(scrape, request), tls && serverTls(tls));

@@ -1,4 +1,4 @@
-// Who a client is: by a simple token, a JWT, or the common name of its certificate.
+// Tests authentication by simple token, JWT and client certificate.
 import { afterAll, describe, expect, test } from "bun:test";
 import { generateKeyPairSync, type KeyObject } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { parseTokenOptions } from "../auth/options.ts";
 import { Store } from "../mod.ts";
-import { bytes, DENIED, EMPTY, failure, INVALID, OLD, Served } from "../testing/served.ts";
+import { bytes, DENIED, EMPTY, failure, INVALID, OLD, TestServer } from "../testing/served.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-identity-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -27,13 +27,13 @@ test("users, roles and tokens are there again after a restart, from the log and 
   for (const round of ["log", "snapshot"]) {
     let token: CallOptions;
     {
-      await using s = await Served.start({ dataDir });
+      await using s = await TestServer.start({ dataDir });
       if (round === "log") await s.users();
       token = await s.token("alice", "apw");
       await s.kv.put({ key: bytes("a"), value: bytes(round) }, token);
       if (round === "snapshot") await s.store.member.snapshot();
     }
-    await using s = await Served.start({ dataDir });
+    await using s = await TestServer.start({ dataDir });
     expect(await failure(s.kv.put({ key: bytes("x") }))).toBe(EMPTY);
     // A snapshot keeps no tokens: their holders authenticate again, as clients of etcd do.
     expect(await failure(s.kv.put({ key: bytes("a") }, token))).toBe(round === "log" ? undefined : INVALID);
@@ -43,7 +43,7 @@ test("users, roles and tokens are there again after a restart, from the log and 
 });
 
 test("a user may be added with the hash of a password, without one, and with an empty one", async () => {
-  await using s = await Served.start();
+  await using s = await TestServer.start();
   await s.users();
   const root = await s.token("root", "pw");
   const hash = await Bun.password.hash("secret", { algorithm: "bcrypt", cost: 4 });
@@ -66,7 +66,7 @@ describe("JWT", () => {
   const ec = generateKeyPairSync("ec", { namedCurve: "P-256" });
   const pem = (key: KeyObject, type: "pkcs1" | "pkcs8" | "sec1" | "spki") =>
     file(key.export({ format: "pem", type: type as never }) as string);
-  const withToken = (text: string) => Served.start({ auth: { bcryptCost: 4, token: parseTokenOptions(text) } });
+  const withToken = (text: string) => TestServer.start({ auth: { bcryptCost: 4, token: parseTokenOptions(text) } });
 
   const methods: [string, string][] = [
     ["RS256", `pub-key=${pem(rsa.publicKey, "spki")},priv-key=${pem(rsa.privateKey, "pkcs1")}`],
@@ -75,7 +75,7 @@ describe("JWT", () => {
     ["HS256", `priv-key=${file(Buffer.alloc(32, 7))}`],
   ];
   for (const [method, keys] of methods) {
-    test(`${method}: a token says who, as of which revision`, async () => {
+    test(`${method}: a token carries the user and the auth revision`, async () => {
       await using s = await withToken(`jwt,sign-method=${method},${keys},ttl=10m`);
       await s.users();
       const alice = await s.token("alice", "apw");
@@ -91,7 +91,7 @@ describe("JWT", () => {
       expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: `${head}.${forged}.${signature}` } }))).toBe(INVALID);
       const none = `${Buffer.from('{"alg":"none"}').toString("base64url")}.${body}.`;
       expect(await failure(s.kv.range({ key: bytes("a") }, { headers: { token: none } }))).toBe(INVALID);
-      // Any change of users and roles makes it old.
+      // Any change of users or roles invalidates it.
       await s.auth.roleAdd({ name: "another" }, await s.token("root", "pw"));
       expect(await failure(s.kv.put({ key: bytes("a") }, alice))).toBe(OLD);
       expect(await failure(s.kv.range({ key: bytes("a") }, alice))).toBe(OLD);
@@ -99,7 +99,7 @@ describe("JWT", () => {
     });
   }
 
-  test("with a public key alone it takes tokens that others signed, and gives none", async () => {
+  test("with only a public key, tokens are verified but not issued", async () => {
     await using s = await withToken(`jwt,sign-method=ES256,pub-key=${pem(ec.publicKey, "spki")}`);
     await s.users();
     expect(await failure(s.token("alice", "apw"))).toBe("Unknown: auth: token signing attempted with verify-only key");
@@ -175,7 +175,7 @@ test.skipIf(lacks("etcdctl", "etcd"))(
         const [out, err, code] = await Promise.all([new Response(child.stdout).text(), new Response(child.stderr).text(), child.exited]);
         return { who, args, out, error: err.split("\n").filter((line) => line.startsWith("Error: ")), code };
       };
-      /** Over the gateway a certificate says nothing: one that would is refused while auth is on. */
+      /** The gateway does not authenticate by certificate, and rejects one with a common name while auth is enabled. */
       const put = async (endpoint: string, who: string, key: string) => {
         const body = JSON.stringify({ key: Buffer.from(key).toString("base64") });
         const response = await fetch(`${endpoint}/v3/kv/put`, { method: "POST", body, tls: pems[who]! });
@@ -201,7 +201,7 @@ test.skipIf(lacks("etcdctl", "etcd"))(
         ["stranger", "user list"],
         ["", "get /a/1"],
         ["", "user list"],
-        // A password is more than a certificate.
+        // A password takes precedence over a certificate.
         ["stranger", "user list --user root:pw"],
         ["alice", "get /b --user root:pw"],
         ["alice", "get /a/1 --user alice:x"],

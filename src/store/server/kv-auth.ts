@@ -1,28 +1,27 @@
-// The KV service while auth is on: what is read is permitted in the turn in
-// which it is read, what is written where it is applied.
+// The KV service while auth is enabled. Reads are authorized when they run, and writes when they are applied.
 import { DeleteRangeRequestSchema, KV, PutRequestSchema, RangeRequestSchema, TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { rawUnary, service } from "../../rpc/model/service.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
-import type { Author } from "../auth/types.ts";
-import { answering } from "../model/rpc-errors.ts";
+import type { AuthInfo } from "../auth/types.ts";
+import { withRpcErrors } from "../model/rpc-errors.ts";
 import { checkDelete, checkPut, checkRange, checkTxn } from "../mvcc/check.ts";
 import { spanOf } from "../mvcc/key.ts";
 import { isReadOnly } from "../mvcc/txn.ts";
-import type { Op, OpAnswer, TxnAnswer } from "../mvcc/types.ts";
+import type { MvccOpResult, MvccTxnResult, Op } from "../mvcc/types.ts";
 import { permitTxn } from "../state/check.ts";
 import { readDeleteRequest, readPutRequest, readRangeRequest, readTxnRequest } from "../wire/requests.ts";
 import { deleteResponse, putResponse, rangeResponse, txnResponse } from "../wire/responses.ts";
 import { type ServerContext, wireHeader } from "./context.ts";
 import { decoded, deleteOf, putOf, rangeOf, txnOf } from "./messages.ts";
 
-export function permittedKv(context: ServerContext) {
-  const { member, gate } = context;
+export function authorizedKvService(context: ServerContext) {
+  const { member, authenticator } = context;
 
-  const asUser = (handle: (request: Uint8Array, run: <T>(as: (by: Author) => Promise<T>) => Promise<T>) => Promise<Uint8Array>) =>
-    rawUnary((request, call: HandlerContext) => answering(() => handle(request, (as) => gate.as(call, as))));
+  const asUser = (handle: (request: Uint8Array, run: <T>(as: (by: AuthInfo) => Promise<T>) => Promise<T>) => Promise<Uint8Array>) =>
+    rawUnary((request, call: HandlerContext) => withRpcErrors(() => handle(request, (as) => authenticator.runAs(call, as))));
 
-  const writing = (op: Op) => (by: Author) => member.propose({ type: "txn", by, compare: [], success: [op], failure: [] });
-  const first = <T extends OpAnswer["type"]>(answer: TxnAnswer) => answer.results[0] as Extract<OpAnswer, { type: T }>;
+  const writing = (op: Op) => (by: AuthInfo) => member.propose({ type: "txn", by, compare: [], success: [op], failure: [] });
+  const first = <T extends MvccOpResult["type"]>(answer: MvccTxnResult) => answer.results[0] as Extract<MvccOpResult, { type: T }>;
 
   return service(KV, {
     range: asUser(async (bytes, run) => {

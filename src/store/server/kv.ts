@@ -1,18 +1,17 @@
-// The KV service. Requests are read, and answers written, without objects of
-// protobuf-es in between (wire/), for this is the way that every write takes;
-// kv-auth.ts has the way of those that auth asks who they are.
+// The KV service. It is the hot path, so it uses the codecs in wire/ instead of protobuf-es. kv-auth.ts replaces it
+// while auth is enabled.
 import { DeleteRangeRequestSchema, KV, PutRequestSchema, RangeRequestSchema, TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { type Reply, rawReply, service } from "../../rpc/model/service.ts";
 import { anonymous } from "../auth/types.ts";
 import { ENVELOPE } from "../consensus/envelope.ts";
 import { sentRequest } from "../model/codec.ts";
 import type { Command, SentRequest } from "../model/command.ts";
-import type { Settle } from "../model/consensus.ts";
-import { answering, rpcError } from "../model/rpc-errors.ts";
+import type { ProposalCallbacks } from "../model/consensus.ts";
+import { rpcError, withRpcErrors } from "../model/rpc-errors.ts";
 import { checkDelete, checkPut, checkRange, checkTxn } from "../mvcc/check.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { isReadOnly } from "../mvcc/txn.ts";
-import type { Op, OpAnswer, RangeRequest, TxnAnswer } from "../mvcc/types.ts";
+import type { MvccOpResult, MvccTxnResult, Op, RangeRequest } from "../mvcc/types.ts";
 import { readDeleteRequest, readPutRequest, readRangeRequest, readTxnRequest } from "../wire/requests.ts";
 import { deleteResponse, putResponse, rangeResponse, txnResponse } from "../wire/responses.ts";
 import { header, type ServerContext, wireHeader } from "./context.ts";
@@ -22,10 +21,10 @@ import { rangeStream } from "./range-stream.ts";
 type Txn = Extract<Command, { type: "txn" }>;
 const nothing: readonly never[] = [];
 
-type Answer = (applied: TxnAnswer) => Uint8Array;
+type Encoder = (applied: MvccTxnResult) => Uint8Array;
 
-/** A method whose refusals become statuses. */
-const refusing = (handle: (request: Uint8Array, reply: Reply) => void) =>
+/** Creates a raw method that converts Refused to a gRPC status. */
+const rawMethod = (handle: (request: Uint8Array, reply: Reply) => void) =>
   rawReply((request, reply) => {
     try {
       handle(request, reply);
@@ -34,19 +33,19 @@ const refusing = (handle: (request: Uint8Array, reply: Reply) => void) =>
     }
   });
 
-/** Replies with what a write answers, in the turn in which it is applied. */
-class Write implements Settle<TxnAnswer> {
+/** Sends a write's response as soon as it is applied. */
+class Write implements ProposalCallbacks<MvccTxnResult> {
   readonly #reply: Reply;
-  readonly #answer: Answer;
+  readonly #encode: Encoder;
 
-  constructor(reply: Reply, answer: Answer) {
+  constructor(reply: Reply, answer: Encoder) {
     this.#reply = reply;
-    this.#answer = answer;
+    this.#encode = answer;
   }
 
-  resolve(applied: TxnAnswer): void {
+  resolve(applied: MvccTxnResult): void {
     try {
-      this.#reply.send(this.#answer(applied));
+      this.#reply.send(this.#encode(applied));
     } catch (error) {
       this.#reply.fail(error);
     }
@@ -58,30 +57,30 @@ class Write implements Settle<TxnAnswer> {
 }
 
 export function kvService(context: ServerContext) {
-  const { member, gate } = context;
+  const { member, authenticator } = context;
 
-  const propose = (command: Txn, reply: Reply, answer: Answer) => member.submit(command, new Write(reply, answer));
+  const propose = (command: Txn, reply: Reply, answer: Encoder) => member.submit(command, new Write(reply, answer));
 
-  /** Replies once this member's state holds every write that was acknowledged before, unless the client wants no such wait. */
+  /** Replies after a read barrier, unless the read is serializable. */
   const reading = (reply: Reply, serializable: boolean, read: () => Uint8Array): void => {
     const barrier = serializable ? undefined : member.consensus.readBarrier();
     if (!barrier) return reply.send(read());
     barrier.then(() => reply.send(read())).catch((error: unknown) => reply.fail(rpcError(error)));
   };
 
-  const putAnswer: Answer = ({ revision, results }) => {
-    const result = results[0] as Extract<OpAnswer, { type: "put" }>;
+  const encodePut: Encoder = ({ revision, results }) => {
+    const result = results[0] as Extract<MvccOpResult, { type: "put" }>;
     return putResponse(wireHeader(context), revision, result.prevKv);
   };
 
-  const deleteAnswer: Answer = ({ revision, results }) => {
-    const result = results[0] as Extract<OpAnswer, { type: "delete" }>;
+  const encodeDelete: Encoder = ({ revision, results }) => {
+    const result = results[0] as Extract<MvccOpResult, { type: "delete" }>;
     return deleteResponse(wireHeader(context), revision, result.deleted, result.prevKvs);
   };
 
-  const txnAnswer: Answer = (applied) => txnResponse(wireHeader(context), applied);
+  const encodeTxn: Encoder = (applied) => txnResponse(wireHeader(context), applied);
 
-  const one = (op: Op, sent?: SentRequest): Txn => ({
+  const singleOpTxn = (op: Op, sent?: SentRequest): Txn => ({
     type: "txn",
     by: anonymous,
     compare: nothing,
@@ -90,19 +89,19 @@ export function kvService(context: ServerContext) {
     sent,
   });
 
-  /** Auth may have been turned on while the barrier was awaited: then this client has not said who it is. */
-  const stillOff = () => {
-    if (gate.on) throw new Refused("user-empty");
+  /** Auth may have been enabled during the barrier, and this client is anonymous. */
+  const requireAuthDisabled = () => {
+    if (authenticator.enabled) throw new Refused("user-empty");
   };
 
   const range = (request: RangeRequest): Uint8Array => {
-    stillOff();
+    requireAuthDisabled();
     const answer = member.state.mvcc.range(request);
     return rangeResponse(wireHeader(context), answer.revision, answer);
   };
 
   return service(KV, {
-    range: refusing((bytes, reply) => {
+    range: rawMethod((bytes, reply) => {
       const request = readRangeRequest(bytes) ?? rangeOf(decoded(RangeRequestSchema, bytes));
       checkRange(request);
       reading(reply, request.serializable === true, () => range(request));
@@ -110,35 +109,35 @@ export function kvService(context: ServerContext) {
 
     rangeStream: (request, call) => rangeStream(context, request, call),
 
-    put: refusing((bytes, reply) => {
+    put: rawMethod((bytes, reply) => {
       const sent = sentRequest("PutRequest", bytes, ENVELOPE);
       const inPlace = readPutRequest(sent.entry, sent.at);
       const op = inPlace ?? (putOf(decoded(PutRequestSchema, bytes)) as Extract<Op, { type: "put" }>);
       checkPut(op);
-      propose(one(op, inPlace && sent), reply, putAnswer);
+      propose(singleOpTxn(op, inPlace && sent), reply, encodePut);
     }),
 
-    deleteRange: refusing((bytes, reply) => {
+    deleteRange: rawMethod((bytes, reply) => {
       const op = readDeleteRequest(bytes) ?? (deleteOf(decoded(DeleteRangeRequestSchema, bytes)) as Extract<Op, { type: "delete" }>);
       checkDelete(op);
-      propose(one(op), reply, deleteAnswer);
+      propose(singleOpTxn(op), reply, encodeDelete);
     }),
 
-    txn: refusing((bytes, reply) => {
+    txn: rawMethod((bytes, reply) => {
       const sent = sentRequest("TxnRequest", bytes, ENVELOPE);
       const asSent = readTxnRequest(sent.entry, sent.at);
       const txn = asSent ?? txnOf(decoded(TxnRequestSchema, bytes));
       checkTxn(txn, context.maxTxnOps);
-      if (!isReadOnly(txn)) return propose({ type: "txn", by: anonymous, ...txn, sent: asSent && sent }, reply, txnAnswer);
+      if (!isReadOnly(txn)) return propose({ type: "txn", by: anonymous, ...txn, sent: asSent && sent }, reply, encodeTxn);
       reading(reply, false, () => {
-        stillOff();
-        return txnAnswer(member.state.read(txn));
+        requireAuthDisabled();
+        return encodeTxn(member.state.read(txn));
       });
     }),
 
     compact: (r, call) =>
-      answering(async () => {
-        const { revision } = await gate.as(call, (by) => member.compact(Number(r.revision), r.physical, by));
+      withRpcErrors(async () => {
+        const { revision } = await authenticator.runAs(call, (by) => member.compact(Number(r.revision), r.physical, by));
         return { header: header(context, revision) };
       }),
   });

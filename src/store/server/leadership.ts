@@ -1,6 +1,5 @@
-// What is checked of every call before a service sees it (etcd's
-// server/etcdserver/api/v3rpc/interceptor.go): learners answer little, and a
-// client that asks for a leader is refused, or sent away, where there is none.
+// The checks of etcd's server/etcdserver/api/v3rpc/interceptor.go. Learners serve few methods, and require-leader calls
+// fail without a leader.
 import { Maintenance, RangeRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { fromBinary } from "../../rpc/model/protobuf.ts";
 import { type RawCall, RawMethod } from "../../rpc/model/raw.ts";
@@ -10,46 +9,46 @@ import type { Member } from "../member/member.ts";
 import { rpcError } from "../model/rpc-errors.ts";
 import { Refused } from "../mvcc/errors.ts";
 
-/** Metadata of a client that wants no answer from a member without a leader. */
+/** The metadata key of require-leader calls. */
 const HAS_LEADER = "hasleader";
-/** Election timeouts without a leader after which streams that want one end. */
-const PATIENCE = 3;
+/** Require-leader streams end after this many election timeouts without a leader. */
+const MAX_NO_LEADER_ELECTIONS = 3;
 
 const noLeader = () => rpcError(new Refused("no-leader"));
 const notForLearner = () => rpcError(new Refused("not-for-learner"));
 
 const wantsLeader = (context: HandlerContext) => context.requestHeaders.get(HAS_LEADER) === "true";
 
-/** What a learner answers: reads of its own state. */
+/** The methods that a learner serves. */
 const serializableMethods = new Set(["Range"]);
-const always = new Set(["Status", "Snapshot"]);
+const learnerMethods = new Set(["Status", "Snapshot"]);
 
 type Handle = (request: unknown, context: HandlerContext) => unknown;
 
 /** Ends streams when there has been no leader for long. */
 export class LeaderWatch {
   readonly #member: Member;
-  readonly #patience: number;
+  readonly #timeout: number;
   readonly #streams = new Set<() => void>();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   /** @param election milliseconds of an election timeout */
   constructor(member: Member, election: number) {
     this.#member = member;
-    this.#patience = PATIENCE * election;
-    member.leaderChanged.add(() => this.#look());
+    this.#timeout = MAX_NO_LEADER_ELECTIONS * election;
+    member.leaderChanged.add(() => this.#updateTimer());
   }
 
   /** Calls back once, unless the returned function was called before. */
   add(lost: () => void): () => void {
     this.#streams.add(lost);
-    this.#look();
+    this.#updateTimer();
     return () => this.#streams.delete(lost);
   }
 
-  #look(): void {
+  #updateTimer(): void {
     const lost = this.#member.consensus.leader === 0n && this.#streams.size > 0;
-    if (lost) this.#timer ??= setTimeout(() => this.#end(), this.#patience).unref();
+    if (lost) this.#timer ??= setTimeout(() => this.#end(), this.#timeout).unref();
     else {
       clearTimeout(this.#timer);
       this.#timer = undefined;
@@ -64,8 +63,7 @@ export class LeaderWatch {
   }
 }
 
-/** The service with these checks in front. */
-export function led(service: Service, member: Member, leader: LeaderWatch): Service {
+export function withLeaderChecks(service: Service, member: Member, leader: LeaderWatch): Service {
   const impl: Record<string, unknown> = {};
   for (const method of service.desc.methods) {
     const handle = service.impl[method.localName];
@@ -73,7 +71,7 @@ export function led(service: Service, member: Member, leader: LeaderWatch): Serv
     const streams = method.methodKind !== "unary";
     const takesStream = method.methodKind === "bidi_streaming" || method.methodKind === "client_streaming";
     const learner = (serializable: () => boolean) => {
-      if (!member.isLearner || (always.has(name) && service.desc === Maintenance)) return;
+      if (!member.isLearner || (learnerMethods.has(name) && service.desc === Maintenance)) return;
       if (!(serializableMethods.has(name) && serializable())) throw notForLearner();
     };
     const checkLeader = (context: HandlerContext) => {
@@ -84,7 +82,7 @@ export function led(service: Service, member: Member, leader: LeaderWatch): Serv
         checkLeader(call);
         if (!serializableMethods.has(name)) learner(() => false);
         const listener = handle.open(call);
-        if (streams) return wantsLeader(call) ? leaderful(call, listener, leader) : listener;
+        if (streams) return wantsLeader(call) ? cancelOnLeaderLoss(call, listener, leader) : listener;
         if (!serializableMethods.has(name) || !member.isLearner) return listener;
         return {
           ...bind(listener),
@@ -103,9 +101,9 @@ export function led(service: Service, member: Member, leader: LeaderWatch): Serv
       impl[method.localName] = streams
         ? async function* (request: unknown, context: HandlerContext) {
             check(request, context);
-            const answers = run(request, context) as AsyncIterable<unknown>;
-            if (wantsLeader(context)) yield* untilLost(answers, leader);
-            else yield* answers;
+            const responses = run(request, context) as AsyncIterable<unknown>;
+            if (wantsLeader(context)) yield* untilLeaderLoss(responses, leader);
+            else yield* responses;
           }
         : (request: unknown, context: HandlerContext) => {
             check(request, context);
@@ -118,7 +116,7 @@ export function led(service: Service, member: Member, leader: LeaderWatch): Serv
 
 type Listener = ReturnType<RawMethod["open"]>;
 
-/** Methods may be a class's. */
+/** Binds a listener's methods, so that a class instance can be spread. */
 function bind(listener: Listener): Listener {
   return {
     message: (request) => listener.message(request),
@@ -128,7 +126,7 @@ function bind(listener: Listener): Listener {
   };
 }
 
-function leaderful(call: RawCall, listener: Listener, leader: LeaderWatch): Listener {
+function cancelOnLeaderLoss(call: RawCall, listener: Listener, leader: LeaderWatch): Listener {
   const error = noLeader() as Parameters<NonNullable<Listener["canceled"]>>[0];
   const forget = leader.add(() => {
     if (call.finished) return;
@@ -148,11 +146,11 @@ function leaderful(call: RawCall, listener: Listener, leader: LeaderWatch): List
   };
 }
 
-async function* untilLost(answers: AsyncIterable<unknown>, leader: LeaderWatch): AsyncGenerator<unknown> {
+async function* untilLeaderLoss(responses: AsyncIterable<unknown>, leader: LeaderWatch): AsyncGenerator<unknown> {
   const lost = Promise.withResolvers<never>();
   lost.promise.catch(() => {});
   const forget = leader.add(() => lost.reject(noLeader()));
-  const iterator = answers[Symbol.asyncIterator]();
+  const iterator = responses[Symbol.asyncIterator]();
   try {
     for (;;) {
       const { value, done } = await Promise.race([iterator.next(), lost.promise]);
@@ -161,7 +159,7 @@ async function* untilLost(answers: AsyncIterable<unknown>, leader: LeaderWatch):
     }
   } finally {
     forget();
-    // One that waits for a request ends with the call.
+    // Don't await this: a handler that waits for a request only ends with the call.
     iterator.return?.().catch(() => {});
   }
 }

@@ -1,8 +1,8 @@
 import { AlarmRequest_AlarmAction, AlarmType, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { service } from "../../rpc/model/service.ts";
-import { inSlices } from "../backend/slices.ts";
+import { runCooperatively } from "../backend/slices.ts";
 import type { Alarm, AlarmKind } from "../model/command.ts";
-import { answering } from "../model/rpc-errors.ts";
+import { withRpcErrors } from "../model/rpc-errors.ts";
 import { VERSION } from "../model/version.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { header, type ServerContext } from "./context.ts";
@@ -14,7 +14,7 @@ const types: Record<AlarmKind, AlarmType> = { nospace: AlarmType.NOSPACE, corrup
 const message = ({ memberId, kind }: Alarm) => ({ memberID: memberId, alarm: types[kind] });
 
 export function maintenanceService(context: ServerContext) {
-  const { member, gate } = context;
+  const { member, authenticator } = context;
 
   return service(Maintenance, {
     status: () => {
@@ -40,10 +40,10 @@ export function maintenanceService(context: ServerContext) {
     },
 
     alarm: (r, call) =>
-      answering(async () => {
+      withRpcErrors(async () => {
         if (r.action === AlarmRequest_AlarmAction.GET) {
           const wanted = kinds[r.alarm];
-          // Those of all members, whichever is named.
+          // The request's member ID is ignored.
           const alarms = member.alarms.filter((a) => !wanted || a.kind === wanted);
           return { header: header(context), alarms: alarms.map(message) };
         }
@@ -51,13 +51,13 @@ export function maintenanceService(context: ServerContext) {
         const kind = kinds[r.alarm];
         if (!kind) return { header: header(context) };
         const alarm: Alarm = { memberId: r.memberID || member.identity.memberId, kind };
-        const changed = await gate.as(call, (by) => member.alarm(raise, alarm, by));
-        // One that is raised already is told all the same.
+        const changed = await authenticator.runAs(call, (by) => member.alarm(raise, alarm, by));
+        // An alarm that was already active is returned too.
         return { header: header(context), alarms: changed || raise ? [message(alarm)] : [] };
       }),
 
     defragment: () =>
-      answering(async () => {
+      withRpcErrors(async () => {
         const { metrics } = member;
         metrics.defragmenting = 1;
         try {
@@ -71,32 +71,32 @@ export function maintenanceService(context: ServerContext) {
     snapshot: snapshotMethod(context),
 
     hash: () =>
-      answering(async () => {
+      withRpcErrors(async () => {
         const { contentOf } = await import("../backup/backup.ts");
         const { bucketsOf } = await import("../backup/content.ts");
         const { backendHash } = await import("../backend/hash.ts");
         const { metrics } = member;
         const hash = await metrics.timed(metrics.hash, async () =>
-          inSlices(backendHash(bucketsOf(await contentOf(member, selfOf(context))))),
+          runCooperatively(backendHash(bucketsOf(await contentOf(member, selfOf(context))))),
         );
         return { header: header(context), hash };
       }),
 
     hashKV: (r) =>
-      answering(async () => {
+      withRpcErrors(async () => {
         const { hashKv } = await import("../backend/hash.ts");
         using _hold = await member.holdHistory();
         const { metrics } = member;
         const { hash, compactRevision, revision } = await metrics.timed(metrics.hashRev, () =>
-          inSlices(hashKv(member.state.mvcc, Number(r.revision))),
+          runCooperatively(hashKv(member.state.mvcc, Number(r.revision))),
         );
         return { header: header(context), hash, compactRevision: BigInt(compactRevision || -1), hashRevision: BigInt(revision) };
       }),
 
-    downgrade: (r) => answering(() => downgrade(context, r)),
+    downgrade: (r) => withRpcErrors(() => downgrade(context, r)),
 
     moveLeader: (r) =>
-      answering(async () => {
+      withRpcErrors(async () => {
         await member.consensus.transfer(r.targetID);
         return { header: header(context) };
       }),

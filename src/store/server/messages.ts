@@ -1,4 +1,4 @@
-// Between the messages of etcd's protocol and the store's own types.
+// Converts etcd's protobuf messages to the store's types.
 import type { DescMessage, MessageShape } from "@bufbuild/protobuf";
 import {
   Compare_CompareResult,
@@ -17,7 +17,7 @@ import { Code, RpcError } from "../../rpc/model/types.ts";
 import { Refused } from "../mvcc/errors.ts";
 import type { Compare, RangeRequest as CoreRange, TxnRequest as CoreTxn, Op } from "../mvcc/types.ts";
 
-/** A message that came as bytes; throws what its call ends with if they are none. */
+/** Decodes a request, and throws gRPC's unmarshalling error if it is invalid. */
 export function decoded<D extends DescMessage>(desc: D, request: Uint8Array): MessageShape<D> {
   try {
     return fromBinary(desc, request);
@@ -45,7 +45,7 @@ function sortOf(r: RangeRequest): CoreRange["sort"] {
   return r.sortOrder === RangeRequest_SortOrder.NONE ? { target, descending, ofPage: true } : { target, descending };
 }
 
-/** 0 is none; below it, a bound is below all revisions, as the first one is. */
+/** 0 means no bound. A negative bound is below all revisions of keys, like revision 1. */
 const bound = (revision: bigint) => (revision < 0n ? 1 : Number(revision));
 
 export function rangeOf(r: RangeRequest): { type: "range" } & CoreRange {
@@ -79,7 +79,7 @@ export function txnOf(r: TxnRequest): CoreTxn {
   return { compare: r.compare.map(compareOf), success: r.success.map(opOf), failure: r.failure.map(opOf) };
 }
 
-/** An operation that says nothing: checkTxn refuses it, in its turn. */
+/** An empty operation, which checkTxn rejects. */
 const noOp = { type: "none" } as unknown as Op;
 
 function opOf({ request }: RequestOp): Op {

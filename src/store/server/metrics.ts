@@ -12,7 +12,7 @@ import type { PeerLink } from "../peer/link.ts";
 
 export interface Scrape {
   readonly member: Member;
-  /** Of the server on the client port; none where it serves no clients. */
+  /** The client server's methods, or none without a client listener. */
   readonly methods: ReadonlyMap<string, BoundMethod>;
 }
 
@@ -28,7 +28,7 @@ const labelsOf = ({ method }: BoundMethod): Labels => ({
   grpc_type: method.methodKind === "bidi_streaming" ? "bidi_stream" : method.methodKind.replace("streaming", "stream"),
 });
 
-/** One by one the numbers of all methods. */
+/** Yields the samples of every method. */
 function* byMethod({ methods }: Scrape, value: (m: BoundMethod) => number | Iterable<Sample>): Generator<Sample> {
   for (const bound of methods.values()) {
     const labels = labelsOf(bound);

@@ -1,4 +1,4 @@
-// What a member of several tells of the others, under etcd's names.
+// Tests the peer metrics.
 import { expect, test } from "bun:test";
 import { parseMetrics } from "../../testing/prometheus.ts";
 import { until } from "../../testing/until.ts";
@@ -8,7 +8,7 @@ import { bytes } from "../testing/served.ts";
 
 const scrape = async (store: Store) => parseMetrics(await (await fetch(`${store.address}/metrics`)).text());
 
-test("bytes, round trips, lost connections and snapshots are counted by the member that they are to and from", async () => {
+test("bytes, round trips, disconnects and snapshots are counted per peer", async () => {
   await using members = await Members.start(["a", "b", "c"], { catchUpEntries: 100, heartbeatInterval: 100, electionTimeout: 2000 });
   const leader = await members.leader();
   const gone = [...members.stores].find(([, store]) => store !== leader)![0];
@@ -30,10 +30,10 @@ test("bytes, round trips, lost connections and snapshots are counted by the memb
   await members.stop(gone);
   await until("the connection is gone", async () => (await value(leader, "etcd_network_active_peers", both)) === 0);
   expect(await value(leader, "etcd_network_disconnected_peers_total", both)).toBeGreaterThan(disconnects);
-  // The log is kept for it as long as it is believed to be there.
+  // The leader keeps log entries for a follower while it is active.
   await until("it is given up", () => leader.member.consensus.followers.some((f) => f.id.toString(16) === other && !f.active));
   const client = leader.client();
-  // More than is kept of the log for who was away.
+  // Write more than the catch-up limit.
   for (let round = 0; round < 40; round++) {
     const put = (i: number) => client.txn([], [{ type: "put", key: bytes(`k${i}`), value: bytes("value") }]);
     await Promise.all(Array.from({ length: 250 }, (_, i) => put(i)));
@@ -54,7 +54,7 @@ test("bytes, round trips, lost connections and snapshots are counted by the memb
   expect(await value(leader, "etcd_debugging_snap_save_marshalling_duration_seconds_count")).toBeGreaterThan(0);
 }, 60_000);
 
-/** What etcd-mixin's alerts and its dashboard ask for, of a member that is alone; `up` is Prometheus' own. */
+/** The series that etcd-mixin uses for a single member. `up` comes from Prometheus. */
 const mixin = [
   "etcd_server_has_leader",
   "etcd_server_leader_changes_seen_total",

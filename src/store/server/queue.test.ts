@@ -1,5 +1,4 @@
-// Locks and elections: the same tests against the store and a real etcd, and
-// etcdctl's own ones, which are made of keys alone.
+// Runs the same lock and election tests against the store and upstream etcd, and also with etcdctl's client-side recipes.
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -71,7 +70,7 @@ for (const [who, start, skip] of [
       while ((await keys(name)).length !== count) await new Promise((resolve) => setImmediate(resolve));
     }
 
-    test("a lock is handed on in the order of asking: by unlocking, by revoking, and past those who gave up", async () => {
+    test("a lock passes to waiters in order on unlock or revocation, and skips canceled ones", async () => {
       const [a, b, c, d] = await Promise.all([lease(), lease(), lease(), lease()]);
       const first = await lock().lock({ name: bytes("l"), lease: a });
       expect(text(first.key)).toBe(`l/${a.toString(16)}`);
@@ -91,7 +90,7 @@ for (const [who, start, skip] of [
       await waiting("l", 4);
       gone.abort();
       expect((await third)?.[0]).toBe("Canceled");
-      // Its key goes with it.
+      // A canceled waiter's key is deleted.
       await waiting("l", 3);
       await lock().unlock({ key: first.key });
       await second;
@@ -101,16 +100,16 @@ for (const [who, start, skip] of [
       expect((await keys("l")).map((kv) => kv.lease)).toEqual([d]);
     });
 
-    test("who has the lock may take it again, and who lost the lease has not", async () => {
+    test("the holder can lock again, and a waiter that lost its lease fails", async () => {
       const [a, b] = [await lease(), await lease()];
       const { key } = await lock().lock({ name: bytes("again"), lease: a });
       expect((await lock().lock({ name: bytes("again"), lease: a })).key).toEqual(key);
       const waits = failure(lock().lock({ name: bytes("again"), lease: b }));
       await waiting("again", 2);
-      // Its own key is gone by the time that the one before it is.
+      // Delete the waiter's key before the holder's.
       await createClient(KV, channel).deleteRange({ key: bytes(`again/${b.toString(16)}`) });
       await lock().unlock({ key });
-      // etcd 3.4 did not look.
+      // etcd 3.4 does not check this.
       expect(await waits).toEqual(server.old ? undefined : ["Unknown", "mutex: session is expired"]);
       const own = await lock().lock({ name: bytes("own") });
       expect((await keys("own"))[0]!.lease).not.toBe(0n);

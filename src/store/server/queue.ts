@@ -1,32 +1,31 @@
-// Queues of keys "NAME/LEASE" in the order of their creation, which locks and
-// elections are (etcd's client/v3/concurrency): the oldest key holds, and each
-// waits for those before it to be deleted, by their owners or with their lease.
+// The queue behind locks and elections (etcd's client/v3/concurrency). Keys "NAME/LEASE" are ordered by create
+// revision. The oldest is the owner, and each of the others waits until those before it are deleted.
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 import { rpcError } from "../model/rpc-errors.ts";
 import { checkTxn } from "../mvcc/check.ts";
 import { Refused } from "../mvcc/errors.ts";
-import { noBytes, type Op, type TxnAnswer, type TxnRequest, type Version } from "../mvcc/types.ts";
+import { type MvccTxnResult, noBytes, type Op, type TxnRequest, type Version } from "../mvcc/types.ts";
 import { permitTxn } from "../state/check.ts";
 import type { ServerContext } from "./context.ts";
 
-/** TTL in seconds of a lease that a request without one is given. */
+/** The TTL in seconds of the lease that is created for a request without one. */
 const DEFAULT_TTL = 60;
-/** Batches of events that wait for a client before no more are read. */
-const MOST_WAITING = 1024;
+/** The watcher is paused at this many undelivered batches. */
+const MAX_PENDING_BATCHES = 1024;
 const encoder = new TextEncoder();
 
-export interface Place {
+export interface QueueEntry {
   key: Uint8Array;
   lease: bigint;
-  /** Of the key's creation: the place in the queue. */
+  /** The create revision, which orders the queue. */
   revision: number;
 }
 
 /** A failure that etcd has no code for. */
 export const unknown = (message: string) => new RpcError(Code.Unknown, message);
 
-/** Runs a handler's body. etcd's are written with its client library, whose errors lose their code on the way; a store that stops says so. */
-export async function queueing<T>(run: () => Promise<T>): Promise<T> {
+/** Reports errors with the code Unknown, as etcd's lock and election servers do, except for a stopping store. */
+export async function withConcurrencyErrors<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
@@ -47,16 +46,16 @@ export class Queue {
     this.prefix = Buffer.concat([name, encoder.encode("/")]);
   }
 
-  /** The oldest key: the request for it. */
+  /** The request for the oldest key. */
   get oldest(): Op {
     return { type: "range", ...this.#range, limit: 1, sort: { target: "create", descending: false } } as Op;
   }
 
-  /** The given lease, or one made for this. */
+  /** Returns `id`, or grants a lease if it is 0. */
   async lease(id: bigint): Promise<bigint> {
     if (id !== 0n) return id;
-    const { gate, member } = this.#context;
-    return (await gate.as(this.#call, (by) => member.grantLease(DEFAULT_TTL, 0n, by))).id;
+    const { authenticator, member } = this.#context;
+    return (await authenticator.runAs(this.#call, (by) => member.grantLease(DEFAULT_TTL, 0n, by))).id;
   }
 
   /** A lease's key, in hexadecimal as Go prints an int64. */
@@ -66,18 +65,18 @@ export class Queue {
   }
 
   /** Runs a transaction that writes as the client. */
-  write(txn: TxnRequest): Promise<TxnAnswer> {
-    const { gate, member, maxTxnOps } = this.#context;
-    // It holds what the client has named.
+  write(txn: TxnRequest): Promise<MvccTxnResult> {
+    const { authenticator, member, maxTxnOps } = this.#context;
+    // The transaction contains client input.
     checkTxn(txn, maxTxnOps);
-    return gate.as(this.#call, (by) => member.propose({ type: "txn", by, ...txn }));
+    return authenticator.runAs(this.#call, (by) => member.propose({ type: "txn", by, ...txn }));
   }
 
-  /** Reads with the client's permissions what every acknowledged write has left. */
+  /** Runs a linearizable read with the client's permissions. */
   async read(op: Op): Promise<{ revision: number; kvs: Version[] }> {
-    const { gate, member } = this.#context;
+    const { authenticator, member } = this.#context;
     const txn = { compare: [], success: [op], failure: [] };
-    const answer = await gate.as(this.#call, async (by) => {
+    const answer = await authenticator.runAs(this.#call, async (by) => {
       await member.consensus.readBarrier();
       const { auth, lessor } = member.state;
       if (auth.enabled) permitTxn(auth, lessor, by, txn);
@@ -88,7 +87,7 @@ export class Queue {
 
   /** Resolves once no key is left that was created up to this revision. */
   async waitUntilFirst(upTo: number): Promise<void> {
-    // As a limit, 0 would be none.
+    // A maxCreateRevision of 0 would mean no limit.
     while (upTo > 0) {
       const { revision, kvs } = await this.read({
         type: "range",
@@ -102,8 +101,8 @@ export class Queue {
     }
   }
 
-  /** Takes a key away that nobody waits with any more, whatever its client may do by now. */
-  async leave({ key, revision }: Place): Promise<void> {
+  /** Deletes an abandoned key, regardless of the client's current permissions. */
+  async leave({ key, revision }: QueueEntry): Promise<void> {
     await this.#context.member.propose({
       type: "txn",
       compare: [{ key, op: "=", target: "createRevision", value: revision }],
@@ -128,7 +127,7 @@ export class Queue {
       {
         events: (events) => {
           batches.push(events.map((e) => ({ put: e.type === "put", kv: e.kv })));
-          if (batches.length >= MOST_WAITING) watches.pause(watcher);
+          if (batches.length >= MAX_PENDING_BATCHES) watches.pause(watcher);
           wake?.();
         },
         compacted: () => finish(),
@@ -143,7 +142,7 @@ export class Queue {
         const ready = batches;
         batches = [];
         yield* ready;
-        if (ready.length >= MOST_WAITING) watches.resume(watcher);
+        if (ready.length >= MAX_PENDING_BATCHES) watches.resume(watcher);
         if (batches.length > 0) continue;
         if (over) {
           if (over.error !== undefined) throw over.error;
@@ -175,14 +174,14 @@ export class Queue {
   }
 }
 
-/** What the answer's n-th operation, a range, found. */
-export function kvsOf(answer: TxnAnswer, n: number): Version[] {
+/** Returns the result of the nth operation, which is a range. */
+export function kvsOf(answer: MvccTxnResult, n: number): Version[] {
   const result = answer.results[n];
   return result?.type === "range" ? (result.kvs as Version[]) : [];
 }
 
-/** The transaction that takes a place in a queue, or finds the one that this lease has. */
-export function entering(queue: Queue, lease: bigint, value: Uint8Array = noBytes): TxnRequest {
+/** Builds the transaction that creates this lease's key, or reads it if it exists. */
+export function enqueueTxn(queue: Queue, lease: bigint, value: Uint8Array = noBytes): TxnRequest {
   const key = queue.keyOf(lease);
   return {
     compare: [{ key, op: "=", target: "createRevision", value: 0 }],

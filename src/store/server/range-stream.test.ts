@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { RangeRequest_SortOrder, type RangeResponse } from "../../rpc/gen/etcd/rpc_pb.ts";
-import { bytes, failure, Served } from "../testing/served.ts";
+import { bytes, failure, TestServer } from "../testing/served.ts";
 
 const all = { key: bytes("k"), rangeEnd: bytes("l") };
 
@@ -8,8 +8,8 @@ async function partsOf(stream: AsyncIterable<{ rangeResponse?: RangeResponse | u
   return Array.fromAsync(stream, (part) => part.rangeResponse!);
 }
 
-async function filled(): Promise<Served> {
-  const s = await Served.start();
+async function filled(): Promise<TestServer> {
+  const s = await TestServer.start();
   for (let i = 0; i < 9; i++) await s.kv.put({ key: bytes(`k${i}`), value: new Uint8Array(400_000).fill(i) });
   return s;
 }
@@ -37,7 +37,7 @@ test("a RangeStream is not changed by writes and compactions while it is read", 
 });
 
 test("RangeStream refuses what etcd refuses", async () => {
-  await using s = await Served.start();
+  await using s = await TestServer.start();
   const refusal = (more: object) => failure(partsOf(s.kv.rangeStream({ ...all, ...more })));
   expect(await refusal({ sortOrder: RangeRequest_SortOrder.DESCEND })).toContain("RangeStream does not support custom sort orders");
   expect(await refusal({ minModRevision: 2n })).toContain("RangeStream does not support revision filters");

@@ -2,10 +2,10 @@
 import type { RangeRequest } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { PreparedMessage } from "../../rpc/model/service.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
-import { answering } from "../model/rpc-errors.ts";
+import { withRpcErrors } from "../model/rpc-errors.ts";
 import { checkRange } from "../mvcc/check.ts";
 import { spanOf } from "../mvcc/key.ts";
-import type { RangeAnswer } from "../mvcc/types.ts";
+import type { MvccRangeResult } from "../mvcc/types.ts";
 import { rangeStreamResponses } from "../wire/responses.ts";
 import { type ServerContext, wireHeader } from "./context.ts";
 import { rangeOf } from "./messages.ts";
@@ -15,11 +15,11 @@ import { rangeOf } from "./messages.ts";
  * so neither a later write nor a compaction disturbs a stream.
  */
 export async function* rangeStream(context: ServerContext, request: RangeRequest, call: HandlerContext): AsyncGenerator<PreparedMessage> {
-  const answer = await answering(() => select(context, request, call));
+  const answer = await withRpcErrors(() => select(context, request, call));
   for (const bytes of rangeStreamResponses(wireHeader(context), answer, context.fragmentBytes)) yield new PreparedMessage(bytes);
 }
 
-async function select({ member, gate }: ServerContext, sent: RangeRequest, call: HandlerContext): Promise<RangeAnswer> {
+async function select({ member, authenticator }: ServerContext, sent: RangeRequest, call: HandlerContext): Promise<MvccRangeResult> {
   const request = rangeOf(sent);
   checkRange(request);
   const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request;
@@ -27,7 +27,7 @@ async function select({ member, gate }: ServerContext, sent: RangeRequest, call:
     throw new RpcError(Code.Unimplemented, "RangeStream does not support custom sort orders");
   if (minModRevision || maxModRevision || minCreateRevision || maxCreateRevision)
     throw new RpcError(Code.Unimplemented, "RangeStream does not support revision filters");
-  return gate.as(call, async (by) => {
+  return authenticator.runAs(call, async (by) => {
     if (!request.serializable) await member.consensus.readBarrier();
     const { auth, mvcc } = member.state;
     if (auth.enabled) auth.permit(by, "read", spanOf(request.key, request.end));

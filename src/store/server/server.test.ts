@@ -18,11 +18,11 @@ import { Store, type StoreOptions } from "../mod.ts";
 import { serveHealth } from "./http.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-server-"));
-let folders = 0;
+let directoryCount = 0;
 const local = { host: "127.0.0.1", port: 0 };
 
 async function serve(options: Partial<StoreOptions> = {}): Promise<Store> {
-  const store = new Store({ dataDir: join(dir, String(folders++)), listen: [local], ...options });
+  const store = new Store({ dataDir: join(dir, String(directoryCount++)), listen: [local], ...options });
   await store.start();
   return store;
 }
@@ -216,7 +216,7 @@ describe("a watch stream", () => {
   }
   const create = (value: object) => ({ case: "createRequest" as const, value });
 
-  test("numbers its watches, takes numbers, and refuses one twice and an empty range", async () => {
+  test("assigns watch IDs, accepts given ones, and rejects duplicates and empty ranges", async () => {
     await using s = await stream([
       create({ key: bytes("a") }),
       create({ key: bytes("b"), watchId: 7n }),
@@ -245,7 +245,7 @@ describe("a watch stream", () => {
     ]);
   });
 
-  test("filters puts or deletes, and splits what is large where that is asked for", async () => {
+  test("filters puts or deletes, and fragments large responses on request", async () => {
     const kv = createClient(KV, channel);
     const { header } = await kv.put({ key: bytes("f/0"), value: bytes("x") });
     const success = Array.from({ length: 3 }, (_, i) => ({
@@ -305,7 +305,7 @@ describe("a watch stream", () => {
     await goesOn(`http://${etcd.endpoint}`);
   });
 
-  test("idle watches that ask for it are told the revision now and then", async () => {
+  test("idle watches get the progress notifications that they request", async () => {
     const quick = await serve({ progressInterval: 30 });
     try {
       using own = connect({ host: "127.0.0.1", port: Number(new URL(quick.address!).port) });
@@ -321,7 +321,7 @@ describe("a watch stream", () => {
   });
 });
 
-test.skipIf(lacks("etcd"))("the same history hashes to what a real etcd says", async () => {
+test.skipIf(lacks("etcd"))("the same history has the same hash as in upstream etcd", async () => {
   await using etcd = await startEtcd();
   const ours = await serve();
   const clients = [new EtcdClient({ endpoints: [etcd.endpoint] }), new EtcdClient({ endpoints: [ours.address!] })];

@@ -8,26 +8,26 @@ import type { Gateway } from "../../rpc/web/gateway/routes.ts";
 import type { Member } from "../member/member.ts";
 import type { StoreSettings } from "../member/settings.ts";
 import { listenAt } from "../model/listen-error.ts";
-import { rejected } from "../model/rejected.ts";
+import { logRejectedConnection } from "../model/rejected.ts";
 import { authService } from "./auth.ts";
+import { Authenticator, type AuthOptions } from "./authenticator.ts";
 import { clusterService } from "./cluster.ts";
 import type { ServerContext } from "./context.ts";
 import { electionService } from "./election.ts";
-import { type AuthOptions, Gate } from "./gate.ts";
-import { admit, either, guarded } from "./guard.ts";
+import { admit, guarded, switchOnAuth } from "./guard.ts";
 import { kvService } from "./kv.ts";
-import { permittedKv } from "./kv-auth.ts";
-import { LeaderWatch, led } from "./leadership.ts";
+import { authorizedKvService } from "./kv-auth.ts";
+import { LeaderWatch, withLeaderChecks } from "./leadership.ts";
 import { leaseService } from "./lease.ts";
 import { lockService } from "./lock.ts";
 import { maintenanceService } from "./maintenance.ts";
 import { watchService } from "./watch.ts";
 
-type Told = "name" | "progressInterval" | "maxRequestBytes" | "maxTxnOps" | "electionTimeout" | "gateway";
+type ServerSetting = "name" | "progressInterval" | "maxRequestBytes" | "maxTxnOps" | "electionTimeout" | "gateway";
 
-export interface EtcdServerOptions extends Pick<StoreSettings, Told> {
+export interface EtcdServerOptions extends Pick<StoreSettings, ServerSetting> {
   tls?: TlsServerOptions;
-  /** URLs that clients are told; those it listens on by default. */
+  /** Defaults to the listen URLs. */
   advertiseClientUrls?: readonly string[];
   peerUrls?: readonly string[];
   auth?: AuthOptions;
@@ -36,15 +36,15 @@ export interface EtcdServerOptions extends Pick<StoreSettings, Told> {
   timeCalls?: boolean;
 }
 
-/** How clients may use their connections; milliseconds. */
+/** Durations are in milliseconds. */
 export interface ClientConnections {
   /** Origins whose pages may call. Default: all, as etcd's. */
   cors?: readonly string[];
-  /** Streams of one connection. Default: any number. */
+  /** Per connection. Unlimited by default. */
   maxConcurrentStreams?: number;
-  /** A client that pings more often is sent away. Default 5 000. */
+  /** A client that pings more often is disconnected. Default 5 000. */
   minPingInterval?: number;
-  /** How long a client may be silent until it is asked. Default 2 hours. */
+  /** The idle time after which a client is pinged. Default 2 hours. */
   keepaliveInterval?: number;
   /** How long it has to answer. Default 20 000. */
   keepaliveTimeout?: number;
@@ -52,22 +52,22 @@ export interface ClientConnections {
 
 export interface EtcdServer {
   readonly listeners: RpcListener[];
-  /** What is counted of its methods. */
+  /** For metrics. */
   readonly methods: RpcServer["methods"];
 }
 
-/** What gRPC adds to a request around its largest value. */
+/** Added to the request limit to get the gRPC message limit, as in etcd. */
 const GRPC_OVERHEAD = 512 * 1024;
 
-/** Loaded for the first who asks as well. */
-const gateway = (gate: Gate): Gateway => ({
+/** The routes are loaded on first use. */
+const gateway = (authenticator: Authenticator): Gateway => ({
   owns: (path) => path.startsWith("/v3/") || path.startsWith("/v3beta/"),
   route: (path) =>
     ((lacksRequire ? createRequire(import.meta.url)("./gateway.ts") : require("./gateway.ts")) as typeof import("./gateway.ts")).routeOf(
       path,
     ),
   refusal: ({ certificate }) =>
-    certificate && gate.wouldNameUser(certificate)
+    certificate && authenticator.wouldNameUser(certificate)
       ? "CommonName of client sending a request against gateway will be ignored and not used as expected"
       : undefined,
 });
@@ -77,7 +77,7 @@ export async function serveEtcd(member: Member, addresses: readonly Address[], o
   const clientUrls: string[] = [...(options.advertiseClientUrls ?? [])];
   const context: ServerContext = {
     member,
-    gate: await Gate.open(member, options.auth),
+    authenticator: await Authenticator.open(member, options.auth),
     name: options.name,
     clientUrls,
     peerUrls: options.peerUrls ?? [],
@@ -86,7 +86,7 @@ export async function serveEtcd(member: Member, addresses: readonly Address[], o
     maxTxnOps: options.maxTxnOps,
   };
   const services = [
-    either(kvService(context), permittedKv(context), context.gate),
+    switchOnAuth(kvService(context), authorizedKvService(context), context.authenticator),
     watchService(context),
     leaseService(context),
     maintenanceService(context),
@@ -98,19 +98,22 @@ export async function serveEtcd(member: Member, addresses: readonly Address[], o
   const { connections = {} } = options;
   const leader = new LeaderWatch(member, options.electionTimeout);
   const server: RpcServer = createRpcServer({
-    services: [...services.map((s) => led(guarded(s, member, context.gate), member, leader)), new HealthStatus().service],
+    services: [
+      ...services.map((s) => withLeaderChecks(guarded(s, member, context.authenticator), member, leader)),
+      new HealthStatus().service,
+    ],
     tls: options.tls,
-    reflection: async (call) => context.gate.on && admit("user", call, member, context.gate),
+    reflection: async (call) => context.authenticator.enabled && admit("user", call, member, context.authenticator),
     cors: connections.cors ?? ["*"],
-    handshakeFailed: rejected,
+    handshakeFailed: logRejectedConnection,
     pings: { minInterval: connections.minPingInterval ?? 5000 },
     keepalive: { interval: connections.keepaliveInterval ?? 7_200_000, timeout: connections.keepaliveTimeout ?? 20_000 },
     http2: { maxConcurrentStreams: connections.maxConcurrentStreams ?? 0xffffffff },
     timed: options.timeCalls,
     maxReceiveSize: maxRequest + GRPC_OVERHEAD,
-    gateway: options.gateway === false ? undefined : gateway(context.gate),
-    // Loaded for the first who asks: an apiserver never does.
-    fetch: async (request) => (await import("./http.ts")).answerHttp({ member, methods: server.methods }, request),
+    gateway: options.gateway === false ? undefined : gateway(context.authenticator),
+    // Loaded on first use, because the API server never needs it.
+    fetch: async (request) => (await import("./http.ts")).handleHttp({ member, methods: server.methods }, request),
   });
   const listeners = await listenAt(server, "client", addresses);
   if (clientUrls.length === 0) for (const l of listeners) clientUrls.push(urlOf(l.address, options.tls !== undefined));

@@ -1,12 +1,11 @@
-// What a store says of its size, beside Debian's etcd: it grows with the history,
-// keeps what a compaction frees for what comes, and gives it back when it is defragmented.
+// Compares the reported database size with Debian's etcd across writes, compaction and defragmentation.
 import { describe, expect, test } from "bun:test";
 import { type Channel, connect, createClient } from "../../rpc/client.ts";
 import { AlarmRequest_AlarmAction, AlarmType, KV, Lease, Maintenance } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { startEtcd } from "../../testing/etcd.ts";
 import { lacks } from "../../testing/needs.ts";
 import { parseMetrics } from "../../testing/prometheus.ts";
-import { bytes, failure, Served } from "../testing/served.ts";
+import { bytes, failure, TestServer } from "../testing/served.ts";
 
 const QUOTA = 8 * 1024 * 1024;
 const value = new Uint8Array(64 * 1024);
@@ -17,7 +16,7 @@ interface Sizes {
   inUse: number;
 }
 
-/** Asks until it is so, because an etcd commits ten times a second, and counts a page as free at the write after. */
+/** Polls, because etcd commits every 100 ms and only counts a page as free after the next write. */
 async function until(what: string, channel: Channel, holds: (s: Sizes) => boolean, write = false): Promise<Sizes> {
   for (const deadline = performance.now() + 20_000; ; await Bun.sleep(20)) {
     if (write) await createClient(KV, channel).put({ key: bytes("other") });
@@ -44,7 +43,7 @@ async function life(channel: Channel, metricsUrl: string) {
   await kv.compact({ revision, physical: true });
   let compacted = await until("freed", channel, (s) => s.inUse < history / 2, true);
   expect(compacted.dbSize).toBeGreaterThanOrEqual(full.dbSize);
-  // They are comparable once it commits nothing more.
+  // Wait until the sizes are stable.
   let metrics = new Map() as ReturnType<typeof parseMetrics>;
   for (let before: Sizes | undefined; !Bun.deepEquals(before, compacted); ) {
     before = compacted;
@@ -65,7 +64,7 @@ async function life(channel: Channel, metricsUrl: string) {
   const given = await until("given back", channel, (s) => s.dbSize < history / 2);
   expect(given.dbSize).toBeGreaterThan(empty.dbSize);
 
-  // The quota counts what is taken, not what is in use.
+  // The quota applies to the allocated size, not the size in use.
   let refused: string | undefined;
   for (let i = 0; i < 1000 && !refused; i++) refused = await failure(kv.put({ key: bytes("k"), value: value }));
   expect(refused).toBe("ResourceExhausted: etcdserver: mvcc: database space exceeded");
@@ -92,7 +91,7 @@ async function life(channel: Channel, metricsUrl: string) {
 
 describe("a store's size grows with history, stays over a compaction, and falls with a defragmentation:", () => {
   test("ours", async () => {
-    await using served = await Served.start({ quotaBackendBytes: QUOTA });
+    await using served = await TestServer.start({ quotaBackendBytes: QUOTA });
     const status = await life(served.channel, `${served.store.address}/metrics`);
     expect(status).toMatchObject({
       dbSizeQuota: BigInt(QUOTA),

@@ -1,5 +1,4 @@
-// Maintenance.Snapshot: the backend file, and a SHA-256 of it in the end. A
-// message is made in the place of the one before it, once that was written.
+// Implements Maintenance.Snapshot, which streams the backend file followed by its SHA-256.
 import { createHash } from "node:crypto";
 import { SnapshotResponseSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import { create, toBinary } from "../../rpc/model/protobuf.ts";
@@ -9,7 +8,7 @@ import { rpcError } from "../model/rpc-errors.ts";
 import { VERSION } from "../model/version.ts";
 import type { ServerContext } from "./context.ts";
 
-const MOST_BYTES = 64 * 1024;
+const CHUNK_BYTES = 64 * 1024;
 
 export const snapshotMethod = (context: ServerContext) =>
   raw((call) => {
@@ -28,7 +27,7 @@ export const snapshotMethod = (context: ServerContext) =>
     };
   });
 
-/** This member as a backup names it. */
+/** Returns this member's record for a backup. */
 export const selfOf = ({ member, name, peerUrls, clientUrls }: ServerContext) => ({
   id: member.identity.memberId,
   name,
@@ -38,7 +37,7 @@ export const selfOf = ({ member, name, peerUrls, clientUrls }: ServerContext) =>
 });
 
 async function send(context: ServerContext, call: RawCall, drained: () => Promise<void>): Promise<void> {
-  // Loaded for the first snapshot; a store that makes none does without.
+  // Loaded on first use.
   const { backupOf } = await import("../backup/backup.ts");
   const file = await backupOf(context.member, selfOf(context));
   const hash = createHash("sha256");
@@ -46,12 +45,12 @@ async function send(context: ServerContext, call: RawCall, drained: () => Promis
   let remaining = file.size;
   for (const chunk of file.chunks()) {
     hash.update(chunk);
-    for (let at = 0; at < chunk.length; at += MOST_BYTES) {
-      const blob = chunk.subarray(at, at + MOST_BYTES);
+    for (let at = 0; at < chunk.length; at += CHUNK_BYTES) {
+      const blob = chunk.subarray(at, at + CHUNK_BYTES);
       remaining -= blob.length;
       if (call.finished) return;
       if (!call.send(message.of(remaining, blob))) await drained();
-      // A piece at a time: neither other calls nor the connection's buffer see a burst.
+      // Yield after each chunk, so that other calls run and the connection's buffer stays small.
       await new Promise((resolve) => setImmediate(resolve));
     }
   }
@@ -62,9 +61,9 @@ async function send(context: ServerContext, call: RawCall, drained: () => Promis
 
 const varint = (n: number): number[] => (n < 0x80 ? [n] : [(n % 0x80) | 0x80, ...varint(Math.floor(n / 0x80))]);
 
-/** An etcdserverpb.SnapshotResponse, always at the same place. */
+/** Encodes each etcdserverpb.SnapshotResponse into the same buffer. */
 class MessageBuffer {
-  readonly #bytes = new Uint8Array(MOST_BYTES + 64);
+  readonly #bytes = new Uint8Array(CHUNK_BYTES + 64);
   readonly #tail = [0x22, VERSION.length, ...new TextEncoder().encode(VERSION)];
 
   of(remaining: number, blob: Uint8Array): Uint8Array {

@@ -17,24 +17,24 @@ import { compareBytes, spanOf } from "../mvcc/key.ts";
 import type { Event } from "../mvcc/types.ts";
 import type { Watcher } from "../mvcc/watch.ts";
 import { header, type ServerContext } from "./context.ts";
-import { type EventForm, EventWriter } from "./events.ts";
+import { type EventFormat, EventWriter } from "./events.ts";
 import { decoded } from "./messages.ts";
 
 type Response = MessageInitShape<typeof WatchResponseSchema>;
 
 type Request = WatchRequest["requestUnion"];
 
-interface Running {
+interface ActiveWatch {
   watcher: Watcher;
-  form: EventForm;
+  form: EventFormat;
   progressNotify: boolean;
-  /** Had no events since the last look. */
-  quiet: boolean;
+  /** Whether it had no events since the last progress interval. */
+  isIdle: boolean;
 }
 
-/** What may wait to be sent before the watchers read no more. */
-const MOST_WAITING = 4 * 1024 * 1024;
-/** The watch id of what concerns no single watch. */
+/** The stream's watchers are paused above this. */
+const MAX_QUEUED_BYTES = 4 * 1024 * 1024;
+/** The ID in responses that do not belong to one watch. */
 const NO_WATCH = -1n;
 
 export function watchService(context: ServerContext) {
@@ -42,22 +42,22 @@ export function watchService(context: ServerContext) {
   return service(Watch, { watch: raw((call) => new WatchStream(context, events, call)) });
 }
 
-/** Goes on when no more requests come, as etcd's does: clients that send one alone, such as browsers, end that way of the stream at once. */
+/** As in etcd, the stream continues after the client half-closes it, which browsers do right after their request. */
 class WatchStream implements RawListener {
   readonly #context: ServerContext;
   readonly #writer: EventWriter;
   readonly #call: RawCall;
-  readonly #running = new Map<bigint, Running>();
+  readonly #running = new Map<bigint, ActiveWatch>();
   #nextId = 0n;
-  /** What waits for the client to read. */
+  /** Responses that wait for the client to read. */
   #outbox: PreparedMessage[] = [];
   #waitingBytes = 0;
   #blocked = false;
   #paused = false;
-  #progressAsked = false;
+  #progressRequested = false;
   #ended = false;
-  /** While auth is on: requests that wait until it is known who asks. */
-  #asking: Promise<void> | undefined;
+  /** The chain of requests that wait for authorization. */
+  #authorizing: Promise<void> | undefined;
   #timer: ReturnType<typeof setInterval> | undefined;
 
   constructor(context: ServerContext, writer: EventWriter, call: RawCall) {
@@ -66,23 +66,21 @@ class WatchStream implements RawListener {
     this.#call = call;
   }
 
-  // RawListener
-
   message(bytes: Uint8Array): void {
     const { requestUnion: request } = decoded(WatchRequestSchema, bytes);
-    // Those behind one that had to wait keep their order.
-    if (this.#asking || (request.case === "createRequest" && this.#context.gate.on)) this.#ask(request);
-    else this.#take(request);
+    // Requests must stay in order behind one that is being authorized.
+    if (this.#authorizing || (request.case === "createRequest" && this.#context.authenticator.enabled)) this.#authorizeAndHandle(request);
+    else this.#handle(request);
   }
 
-  #take(request: Request, refused?: string): void {
+  #handle(request: Request, refused?: string): void {
     if (request.case === "createRequest") this.#create(request.value, refused);
     else if (request.case === "cancelRequest") this.#cancel(request.value.watchId);
-    else if (request.case === "progressRequest") this.#askProgress();
+    else if (request.case === "progressRequest") this.#requestProgress();
   }
 
   canceled(): void {
-    this.#forget();
+    this.#removeWatchers();
   }
 
   drained(): void {
@@ -94,25 +92,25 @@ class WatchStream implements RawListener {
       this.#blocked = !this.#call.send(message);
     }
     this.#outbox.splice(0, sent);
-    if (!this.#blocked) this.#flowAgain();
+    if (!this.#blocked) this.#resumeWatchers();
   }
 
-  /** Ends the stream; what waits to be sent goes first. */
+  /** Sends the queued responses, and ends the stream. */
   #end(error?: unknown): void {
     if (this.#ended) return;
-    this.#forget();
+    this.#removeWatchers();
     for (const message of this.#outbox.splice(0)) this.#call.send(message);
     this.#call.end(error as RpcError | undefined);
   }
 
-  #forget(): void {
+  #removeWatchers(): void {
     this.#ended = true;
     clearInterval(this.#timer);
     for (const { watcher } of this.#running.values()) this.#context.member.watches.remove(watcher);
     this.#running.clear();
   }
 
-  #tell(response: Response): void {
+  #respond(response: Response): void {
     const whole = { header: header(this.#context), ...response } as Response;
     this.#send(new PreparedMessage(toBinary(WatchResponseSchema, create(WatchResponseSchema, whole))));
   }
@@ -124,44 +122,44 @@ class WatchStream implements RawListener {
     }
     this.#outbox.push(message);
     this.#waitingBytes += message.bytes.length;
-    if (this.#waitingBytes <= MOST_WAITING || this.#paused) return;
+    if (this.#waitingBytes <= MAX_QUEUED_BYTES || this.#paused) return;
     this.#paused = true;
     for (const { watcher } of this.#running.values()) this.#context.member.watches.pause(watcher);
   }
 
-  #flowAgain(): void {
+  #resumeWatchers(): void {
     if (!this.#paused || this.#ended) return;
     this.#paused = false;
     for (const { watcher } of this.#running.values()) this.#context.member.watches.resume(watcher);
   }
 
-  /** Takes a request once it is known whether its client may see the keys. A watch that stands is not asked again. */
-  #ask(request: Request): void {
-    this.#asking = (this.#asking ?? Promise.resolve()).then(async () => {
+  /** Handles a request after checking its permissions. Existing watches are not checked again. */
+  #authorizeAndHandle(request: Request): void {
+    this.#authorizing = (this.#authorizing ?? Promise.resolve()).then(async () => {
       const refused = request.case === "createRequest" ? await this.#notPermitted(request.value) : undefined;
-      if (!this.#ended) this.#take(request, refused);
+      if (!this.#ended) this.#handle(request, refused);
     });
-    this.#asking.catch((error) => this.#end(rpcError(error)));
+    this.#authorizing.catch((error) => this.#end(rpcError(error)));
   }
 
   async #notPermitted({ key, rangeEnd }: WatchCreateRequest): Promise<string | undefined> {
-    const { gate, member } = this.#context;
+    const { authenticator, member } = this.#context;
     try {
-      await gate.as(this.#call, async (by) => {
+      await authenticator.runAs(this.#call, async (by) => {
         const first = key.length > 0 ? key : Uint8Array.of(0);
-        if (gate.on) member.state.auth.permit(by, "read", spanOf(first, rangeEnd));
+        if (authenticator.enabled) member.state.auth.permit(by, "read", spanOf(first, rangeEnd));
       });
       return undefined;
     } catch (error) {
-      const told = rpcError(error);
-      if (!(told instanceof RpcError)) throw error;
-      return `rpc error: code = ${Code[told.code]} desc = ${told.message}`;
+      const status = rpcError(error);
+      if (!(status instanceof RpcError)) throw error;
+      return `rpc error: code = ${Code[status.code]} desc = ${status.message}`;
     }
   }
 
   #create(request: WatchCreateRequest, refused: string | undefined): void {
     const { watches, state } = this.#context.member;
-    const refuse = (cancelReason: string) => this.#tell({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
+    const refuse = (cancelReason: string) => this.#respond({ watchId: NO_WATCH, created: true, canceled: true, cancelReason });
     const key = request.key.length > 0 ? request.key : Uint8Array.of(0);
     const end = request.rangeEnd.length > 0 ? request.rangeEnd : undefined;
     if (refused !== undefined) return refuse(refused);
@@ -176,7 +174,7 @@ class WatchStream implements RawListener {
     }
     const startRevision = Number(request.startRevision) || state.mvcc.revision + 1;
     const { filters } = request;
-    this.#tell({ watchId: id, created: true });
+    this.#respond({ watchId: id, created: true });
     const watcher = watches.add(
       {
         key,
@@ -189,19 +187,19 @@ class WatchStream implements RawListener {
         events: (events, revision) => this.#events(id, events, revision),
         compacted: (compacted) => {
           this.#running.delete(id);
-          // As in etcd the revision says why.
-          this.#tell({ watchId: id, canceled: true, compactRevision: BigInt(compacted) });
-          this.#answerProgress();
+          // As in etcd, `compactRevision` is the only reason given.
+          this.#respond({ watchId: id, canceled: true, compactRevision: BigInt(compacted) });
+          this.#maybeSendProgress();
         },
-        caughtUp: () => this.#answerProgress(),
+        caughtUp: () => this.#maybeSendProgress(),
         closed: (error) => this.#end(rpcError(error)),
       },
     );
     if (this.#paused) watches.pause(watcher);
     const form = { watchId: id, prevKv: request.prevKv, fragment: request.fragment };
-    this.#running.set(id, { watcher, form, progressNotify: request.progressNotify, quiet: true });
+    this.#running.set(id, { watcher, form, progressNotify: request.progressNotify, isIdle: true });
     if (request.progressNotify && !this.#timer) {
-      this.#timer = setInterval(() => this.#tellQuiet(), this.#context.progressInterval);
+      this.#timer = setInterval(() => this.#notifyIdleWatches(), this.#context.progressInterval);
       this.#timer.unref();
     }
   }
@@ -211,37 +209,38 @@ class WatchStream implements RawListener {
     if (!running) return;
     this.#context.member.watches.remove(running.watcher);
     this.#running.delete(id);
-    this.#tell({ watchId: id, canceled: true });
-    this.#answerProgress();
+    this.#respond({ watchId: id, canceled: true });
+    this.#maybeSendProgress();
   }
 
   #events(id: bigint, events: readonly Event[], revision: number): void {
     const running = this.#running.get(id);
     if (!running) return;
-    running.quiet = false;
+    running.isIdle = false;
     for (const message of this.#writer.messages(events, revision, running.form)) this.#send(message);
-    this.#answerProgress();
+    this.#maybeSendProgress();
   }
 
-  #tellQuiet(): void {
+  #notifyIdleWatches(): void {
     for (const [id, running] of this.#running) {
-      if (running.quiet && running.progressNotify && this.#context.member.watches.isCurrent(running.watcher)) this.#tell({ watchId: id });
-      running.quiet = true;
+      if (running.isIdle && running.progressNotify && this.#context.member.watches.isCurrent(running.watcher))
+        this.#respond({ watchId: id });
+      running.isIdle = true;
     }
   }
 
-  #askProgress(): void {
-    this.#progressAsked = true;
-    this.#answerProgress();
+  #requestProgress(): void {
+    this.#progressRequested = true;
+    this.#maybeSendProgress();
   }
 
-  /** Holds for all watches of the stream, so it waits until none is behind, nor begins at a revision still to come. */
-  #answerProgress(): void {
-    if (!this.#progressAsked || this.#ended) return;
+  /** A progress response covers all watches of the stream, so it waits until all are synced and have started. */
+  #maybeSendProgress(): void {
+    if (!this.#progressRequested || this.#ended) return;
     const { watches } = this.#context.member;
-    if (!watches.published) return void setImmediate(() => this.#answerProgress());
+    if (!watches.published) return void setImmediate(() => this.#maybeSendProgress());
     for (const { watcher } of this.#running.values()) if (!watches.isCurrent(watcher)) return;
-    this.#progressAsked = false;
-    this.#tell({ watchId: NO_WATCH });
+    this.#progressRequested = false;
+    this.#respond({ watchId: NO_WATCH });
   }
 }

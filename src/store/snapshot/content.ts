@@ -1,6 +1,4 @@
-// What a snapshot says: the pairs as of the compacted revision, and every
-// change since, so that a restored store can still be read and watched from
-// the past.
+// A snapshot contains the pairs as of the compacted revision and every change since, so a restored store keeps its history.
 import type { AuthDump } from "../auth/types.ts";
 import { fromPlain, plain } from "../membership/members.ts";
 import type { Alarm } from "../model/command.ts";
@@ -20,7 +18,7 @@ interface Head {
     revision: number;
     leases: [id: bigint | number, ttl: number][];
     alarms: { memberId: bigint | number; kind: Alarm["kind"] }[];
-    /** Absent in those of versions before it. */
+    /** Absent in older snapshots. */
     auth?: AuthDump;
     membership?: ReturnType<typeof plain>;
     downgradeTarget?: string;
@@ -91,7 +89,7 @@ export class SnapshotLoader {
     this.#id = id;
   }
 
-  /** @param now milliseconds, to date the leases */
+  /** @param now the time in milliseconds from which leases run */
   add(chunk: unknown, now: number): void {
     const c = chunk as Partial<Head & { pairs: Packed | unknown[]; changes: Packed | unknown[] }>;
     if (c.head) {
@@ -134,10 +132,10 @@ export class SnapshotLoader {
     }
   }
 
-  #restore(changedThen: readonly Version[]): void {
+  #restore(changesAtCompaction: readonly Version[]): void {
     if (this.#restored) return;
     this.#restored = true;
-    this.#state.mvcc.restoreChanges(changedThen);
+    this.#state.mvcc.restoreChanges(changesAtCompaction);
   }
 }
 

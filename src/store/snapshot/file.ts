@@ -12,7 +12,7 @@ import { readAt } from "../wal/files.ts";
 import { CorruptFile, refuseNewer } from "../wal/format.ts";
 
 const magic = new TextEncoder().encode("kubunsnp");
-/** Version 1 did not say who the members are; before version 3, chunks were lists of items. */
+/** Version 1 has no membership. Before version 3, chunks are lists of items. */
 const FORMAT_VERSION = 3;
 export const HEADER = 16;
 export const CHUNK_HEADER = 8;
@@ -27,12 +27,12 @@ export interface SnapshotId {
 
 export const snapshotPath = (dir: string, id: SnapshotId) => join(dir, `${nameOf(id)}.snap`);
 
-/** Where one that another member sent waits to be installed, while the next may come in; removed at the next start when nobody came for it. */
+/** The path of a received snapshot until it is installed. Leftovers are removed at startup. */
 export const receivedPath = (dir: string, id: SnapshotId) => join(dir, `${nameOf(id)}.received.snap.tmp`);
 
 let parts = 0;
 
-/** Where one is written while it comes in: two leaders may be sending at the same time. */
+/** Returns a unique path for an incoming snapshot, because two leaders may be sending at once. */
 export const partPath = (dir: string) => join(dir, `${++parts}.part.snap.tmp`);
 
 /** Undefined for a file name that is not a snapshot's. */
@@ -52,12 +52,12 @@ export function newestSnapshot(dir: string): (SnapshotId & { path: string }) | u
   return newest;
 }
 
-/** Removes the snapshots that the one at `id` stands for as well; what is newer waits to be installed. */
+/** Removes the snapshots that `id` supersedes. Newer ones are waiting to be installed. */
 export async function removeOlder(dir: string, id: SnapshotId): Promise<void> {
   const own = `${nameOf(id)}.snap`;
   for (const name of readdirSync(dir)) {
     const index = NAME_OR_RECEIVED.exec(name)?.[1];
-    // Large files take their time.
+    // Removing a large file is slow, so it is asynchronous.
     if (index !== undefined && name !== own && Number.parseInt(index, 16) <= id.index) await rm(join(dir, name), { force: true });
   }
 }
@@ -68,16 +68,13 @@ export async function chunkCodec() {
   return new Encoder({ useRecords: false, tagUint8Array: false, mapsAsObjects: true, variableMapSize: true });
 }
 
-/** Where what a snapshot's writing takes is observed, in seconds. */
+/** Histograms in seconds. */
 export interface WriteTimes {
   readonly snapMarshalling: Histogram;
   readonly snapFsync: Histogram;
 }
 
-/**
- * Writes a snapshot aside and gives it its name once it is durable. Yields to
- * the event loop between chunks.
- */
+/** Writes a temporary file, and renames it once it is durable. Yields to the event loop between chunks. */
 export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterable<unknown>, times?: WriteTimes): Promise<string> {
   const { encode } = bound(await chunkCodec());
   const path = snapshotPath(dir, id);
@@ -126,11 +123,7 @@ export async function writeSnapshot(dir: string, id: SnapshotId, chunks: Iterabl
   return path;
 }
 
-/**
- * Reads the chunks of a snapshot, one at a time. Throws CorruptFile, or an Error if a newer version wrote it.
- *
- * @param visit what it returns is waited for before the next
- */
+/** Reads a snapshot's chunks, and awaits `visit` for each. Throws CorruptFile, or an Error if a newer version wrote it. */
 export async function readSnapshot(path: string, visit: (chunk: unknown) => Promise<void> | undefined): Promise<void> {
   const { decode } = bound(await chunkCodec());
   const fd = openSync(path, "r");

@@ -19,14 +19,14 @@ const version = fc
     sub: fc.nat(100_000),
   })
   .map(({ text, value, before, create, mod, version, lease, sub }) => {
-    // Values stand anywhere in what is kept of a request.
+    // A value can be at any offset of its request's buffer.
     const bytes = Buffer.concat([Buffer.alloc(before, 1), value, Buffer.alloc(9 - before, 2)]);
     return new Version(text, new Uint8Array(bytes), create, mod, version, lease, sub, before, before + value.length);
   });
 
 const fields = (v: Version) => [v.text, [...v.value], v.createRevision, v.modRevision, v.version, v.lease, v.sub];
 
-test("what was packed comes back, whatever the chunk before it was", () => {
+test("versions round-trip, regardless of the previous chunk", () => {
   const packer = new Packer();
   fc.assert(
     fc.property(fc.array(version, { maxLength: 40 }), fc.integer({ min: 1, max: 60 }), (versions, times) => {

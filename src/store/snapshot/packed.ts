@@ -1,7 +1,5 @@
-// Versions as a chunk of a snapshot holds them: a row of numbers for each, and
-// their keys and values one behind the other. Two byte strings cost an eighth
-// of what seven CBOR items for each version cost, and while a snapshot is
-// written nothing else is.
+// Packs versions into a snapshot chunk: one row of numbers for each, and their concatenated keys and values. This takes
+// an eighth of the time of seven CBOR items per version.
 //
 //   row   key bytes u32 | value bytes u32 | create revision f64 |
 //         mod revision f64 | version f64 | lease i64 | sub u32, little-endian
@@ -9,9 +7,9 @@ import { keyTextAt, writeKey } from "../mvcc/key.ts";
 import { NO_LEASE, Version } from "../mvcc/types.ts";
 
 const ROW = 44;
-/** Versions, and bytes, after which a chunk is better closed. */
-const MOST = 512;
-const CLOSED_AT = 256 * 1024;
+/** A chunk is full at either limit. */
+const CHUNK_VERSIONS = 512;
+const CHUNK_BYTES = 256 * 1024;
 
 export interface Packed {
   rows: Uint8Array;
@@ -23,9 +21,9 @@ type CopyParts = { copy(this: Uint8Array, target: Uint8Array, at: number, start:
 const { copy } = Buffer.prototype as unknown as CopyParts;
 
 export class Packer {
-  #rows = new Uint8Array(MOST * ROW);
+  #rows = new Uint8Array(CHUNK_VERSIONS * ROW);
   #view = new DataView(this.#rows.buffer);
-  #bytes = new Uint8Array(2 * CLOSED_AT);
+  #bytes = new Uint8Array(2 * CHUNK_BYTES);
   #count = 0;
   #end = 0;
 
@@ -34,7 +32,7 @@ export class Packer {
   }
 
   get full(): boolean {
-    return this.#count >= MOST || this.#end >= CLOSED_AT;
+    return this.#count >= CHUNK_VERSIONS || this.#end >= CHUNK_BYTES;
   }
 
   add(v: Version): void {
@@ -68,8 +66,8 @@ export class Packer {
   }
 }
 
-function grown(bytes: Uint8Array, least: number): Uint8Array<ArrayBuffer> {
-  const larger = new Uint8Array(Math.max(least, 2 * bytes.length));
+function grown(bytes: Uint8Array, minSize: number): Uint8Array<ArrayBuffer> {
+  const larger = new Uint8Array(Math.max(minSize, 2 * bytes.length));
   larger.set(bytes);
   return larger;
 }

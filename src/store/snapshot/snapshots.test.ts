@@ -1,4 +1,4 @@
-// What compactions leave behind is freed, and received snapshots are put in place, beside what else goes on.
+// Tests pruning and snapshot installation alongside other work.
 import { expect, test } from "bun:test";
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -28,7 +28,7 @@ async function open() {
   };
 }
 
-test("every compaction frees what it left behind, the tenth as the first", async () => {
+test("repeated compactions each free their history", async () => {
   await using store = await open();
   const { mvcc } = store.member.state;
   await store.put("0");
@@ -40,7 +40,7 @@ test("every compaction frees what it left behind, the tenth as the first", async
   }
 });
 
-test("a watch is told what is compacted in the very batch in which it happened", async () => {
+test("a watch gets events that are compacted in the same batch", async () => {
   await using store = await open();
   const { mvcc } = store.member.state;
   const seen = new Collector();
@@ -57,7 +57,7 @@ test("a watch is told what is compacted in the very batch in which it happened",
   expect(mvcc.compactRevision).toBe(mvcc.revision);
 });
 
-test("the state before is there, with turns for others, until all of a received snapshot takes its place", async () => {
+test("the old state is served, without blocking the event loop, until a received snapshot is fully loaded", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-installed-"));
   try {
     const leader = new StateMachine();
@@ -94,7 +94,7 @@ test("the state before is there, with turns for others, until all of a received 
   }
 });
 
-test("a snapshot that comes in while an older one is put in place waits for its turn, whole", async () => {
+test("a snapshot that arrives while an older one is being installed stays intact", async () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-installed-"));
   try {
     const leader = new StateMachine();
@@ -117,7 +117,7 @@ test("a snapshot that comes in while an older one is put in place waits for its 
     expect([own.index, own.mvcc.revision]).toEqual([2, 3]);
     expect(readdirSync(snapshots.dir)).toEqual([basename(snapshotPath(snapshots.dir, second))]);
 
-    // An older one that nobody asks for any more goes with the next that is written.
+    // The next snapshot removes an older one that was never installed.
     writeFileSync(receivedPath(snapshots.dir, first), "");
     own.index = 3;
     const { path } = await snapshots.take();

@@ -1,6 +1,4 @@
-// A member's snapshots: written when the log has grown, read at the start, sent
-// to members that are far behind, and put in place of the state when one comes;
-// and what has to keep still meanwhile, the freeing of what was compacted.
+// Writes, loads and installs a member's snapshots. It also runs pruning, which must pause during those.
 import { existsSync, mkdirSync, renameSync } from "node:fs";
 import { syncDirectory } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
@@ -18,13 +16,12 @@ export interface TakenSnapshot {
 export class Snapshots {
   readonly dir: string;
   readonly #state: StateMachine;
-  /** Revisions that are freed before other work has its turn. */
+  /** The number of revisions to prune before yielding to the event loop. */
   readonly #slice: number;
   #newest: TakenSnapshot | undefined;
   #taking: Promise<TakenSnapshot> | undefined;
   #pruning: Promise<void> | undefined;
   #installing: Promise<void> | undefined;
-  /** Readers of the history, which nothing is pruned under. */
   #holds = 0;
 
   readonly #metrics: MemberMetrics;
@@ -50,7 +47,7 @@ export class Snapshots {
     return this.#taking !== undefined;
   }
 
-  /** Reads the newest into the state, which is empty. Throws CorruptFile. */
+  /** Loads the newest snapshot into the empty state. Throws CorruptFile. */
   async load(): Promise<void> {
     mkdirSync(this.dir, { recursive: true, mode: 0o700 });
     const found = newestSnapshot(this.dir);
@@ -58,7 +55,7 @@ export class Snapshots {
     await this.#read(found.path, found, this.#state);
   }
 
-  /** Writes one of the state as it is now, or waits for the one being written. */
+  /** Writes a snapshot, or waits for the one in progress. */
   take(): Promise<TakenSnapshot> {
     this.#taking ??= this.#take().finally(() => {
       this.#taking = undefined;
@@ -67,10 +64,7 @@ export class Snapshots {
     return this.#taking;
   }
 
-  /**
-   * Puts the one that was received in place of the state, which goes on being
-   * read until then. On the disk when it resolves.
-   */
+  /** Replaces the state with a received snapshot, and resolves once it is durable. The old state stays readable until then. */
   install(meta: SnapshotMeta): Promise<void> {
     this.#installing = this.#install(meta).finally(() => {
       this.#installing = undefined;
@@ -94,7 +88,7 @@ export class Snapshots {
     await removeOlder(this.dir, meta);
   }
 
-  /** Frees compacted versions in slices; not while anybody reads them. */
+  /** Frees compacted versions in the background, unless they are being read. */
   prune(): void {
     if (this.#pruning || this.#taking || this.#installing || this.#holds > 0) return;
     this.#pruning = this.#prune();
@@ -104,7 +98,7 @@ export class Snapshots {
     const { compaction, compactionPause } = this.#metrics;
     const start = performance.now();
     for (let done = false; !done; ) {
-      // Not in the turn that compacts either: watches still have to be told what was applied with it.
+      // Also wait before the first step, because watchers still need the events that were applied with the compaction.
       await nextTurn();
       const sliceStart = performance.now();
       done = this.#state.mvcc.prune(this.#slice);
@@ -119,7 +113,7 @@ export class Snapshots {
     await this.#pruning;
   }
 
-  /** Keeps what a compaction leaves behind from being freed, until it is disposed of. */
+  /** Prevents pruning until the result is disposed. */
   async hold(): Promise<Disposable> {
     this.#holds++;
     await this.#pruning;
@@ -143,7 +137,7 @@ export class Snapshots {
     const { id, chunks } = snapshotOf(this.#state);
     const meta = { ...id, configuration: this.#state.membership.configuration };
     const path = await this.#metrics.timed(this.#metrics.snapSave, () => writeSnapshot(this.dir, id, chunks, this.#metrics));
-    // Known before the older one goes, which somebody may be about to open.
+    // Update this before removing the older file, which a sender may be about to open.
     const taken = { path, meta };
     this.#newest = taken;
     await removeOlder(this.dir, id);
@@ -152,8 +146,8 @@ export class Snapshots {
   }
 
   /**
-   * @param into empty
-   * @param pause between two chunks; without it, nothing else has its turn
+   * @param into an empty state machine
+   * @param pause awaited between chunks. Without it, loading blocks the event loop.
    */
   async #read(path: string, { index, term }: SnapshotId, into: StateMachine, pause?: () => Promise<void>): Promise<void> {
     const now = performance.now();

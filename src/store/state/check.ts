@@ -1,7 +1,7 @@
-// What a user needs for a command or a request: the table of etcd's rules.
+// etcd's permission checks for commands and transactions.
 
 import type { Auth } from "../auth/auth.ts";
-import type { Author } from "../auth/types.ts";
+import type { AuthInfo } from "../auth/types.ts";
 import type { Lease } from "../lease/lessor.ts";
 import type { Command } from "../model/command.ts";
 import { keySpan, spanOf } from "../mvcc/key.ts";
@@ -12,7 +12,7 @@ export interface Leases {
 }
 
 /** @throws Refused where `by` may not do this now */
-export function permitCommand(auth: Auth, leases: Leases, by: Author, command: Command): void {
+export function permitCommand(auth: Auth, leases: Leases, by: AuthInfo, command: Command): void {
   switch (command.type) {
     case "txn":
       return permitTxn(auth, leases, by, command);
@@ -22,7 +22,7 @@ export function permitCommand(auth: Auth, leases: Leases, by: Author, command: C
       auth.requireUser(by);
       return permitLease(auth, by, "write", leases.get(command.id));
     case "auth":
-      // Whose password was right becomes a user by this alone.
+      // The password was verified before this was proposed.
       if (command.change.do === "authenticate") return;
       return auth.requireRoot(by);
     default:
@@ -30,28 +30,28 @@ export function permitCommand(auth: Auth, leases: Leases, by: Author, command: C
   }
 }
 
-/** All of it, whichever branch is taken. */
-export function permitTxn(auth: Auth, leases: Leases, by: Author, txn: TxnRequest): void {
-  // Not even an empty one is for nobody.
+/** Checks both branches. */
+export function permitTxn(auth: Auth, leases: Leases, by: AuthInfo, txn: TxnRequest): void {
+  // Even an empty transaction needs a user.
   auth.requireUser(by);
   for (const { key, end } of txn.compare) auth.permit(by, "read", spanOf(key, end));
   for (const op of txn.success) permitOp(auth, leases, by, op);
   for (const op of txn.failure) permitOp(auth, leases, by, op);
 }
 
-/** For every key that hangs on a lease: to end it, or to put it off, is to write them. */
-export function permitLease(auth: Auth, by: Author, access: "read" | "write", lease: Lease | undefined): void {
+/** Checks every key that is attached to a lease. Revoking or renewing it counts as writing them. */
+export function permitLease(auth: Auth, by: AuthInfo, access: "read" | "write", lease: Lease | undefined): void {
   if (!lease || auth.isRoot(by.user)) return;
   for (const key of lease.keys) auth.permit(by, access, keySpan(key));
 }
 
-function permitOp(auth: Auth, leases: Leases, by: Author, op: Op): void {
+function permitOp(auth: Auth, leases: Leases, by: AuthInfo, op: Op): void {
   switch (op.type) {
     case "range":
       return auth.permit(by, "read", spanOf(op.key, op.end));
     case "put":
       auth.permit(by, "write", spanOf(op.key, undefined));
-      // A key on a lease goes when its other keys go, and whoever can't write those could not revoke it.
+      // Attaching a key to a lease needs write permission for the lease's other keys.
       if (op.lease) permitLease(auth, by, "write", leases.get(op.lease));
       if (op.prevKv) auth.permit(by, "read", spanOf(op.key, undefined));
       return;

@@ -1,9 +1,8 @@
-// Random histories against the model: what is read, what is watched, what a
-// replay of the log and what a snapshot gives back.
+// Checks reads, watches, log replay and snapshots against the model, over random histories.
 import { expect, test } from "bun:test";
 import fc from "fast-check";
 import { hashKv } from "../backend/hash.ts";
-import { atOnce } from "../backend/slices.ts";
+import { runSync } from "../backend/slices.ts";
 import { decodeCommand, encodeCommand } from "../model/codec.ts";
 import type { Command } from "../model/command.ts";
 import { Refused } from "../mvcc/errors.ts";
@@ -155,7 +154,7 @@ class Run {
     this.watched.push(found);
   }
 
-  /** What watchers and readers see is what the model says. */
+  /** Compares watchers and reads with the model. */
   check(revision: number): void {
     const { model, state } = this;
     expect(state.mvcc.revision).toBe(model.revision);
@@ -177,7 +176,7 @@ class Run {
     for (const w of this.watched) {
       const inRange = (k: string) => (w.end === undefined ? k === w.key : k >= w.key && (w.end === "\0" || k < w.end));
       const expected = this.model.events.filter((e) => e.revision >= w.from && inRange(e.key)).map(line);
-      // A compacted watcher has had a beginning of it, and no more.
+      // A compacted watcher has seen a prefix of the events.
       expect(w.seen).toEqual(w.compacted ? expected.slice(0, w.seen.length) : expected);
     }
   }
@@ -212,7 +211,7 @@ test("random histories read and watch as the model says, and replay and snapshot
       for (const chunk of chunks) loader.add(structuredClone(chunk), 0);
       loader.finish();
       for (const copy of [replayed, restored]) {
-        expect(atOnce(hashKv(copy.mvcc, 0))).toEqual(atOnce(hashKv(run.state.mvcc, 0)));
+        expect(runSync(hashKv(copy.mvcc, 0))).toEqual(runSync(hashKv(run.state.mvcc, 0)));
         expect(copy.index).toBe(run.log.length);
         expect([...copy.lessor.all()].map((l) => [l.id, [...l.keys].sort()])).toEqual(
           [...run.state.lessor.all()].map((l) => [l.id, [...l.keys].sort()]),
@@ -278,7 +277,7 @@ test("a nested transaction is decided before anything runs", () => {
   expect(answer.revision).toBe(2);
 });
 
-test("an alarm keeps puts out and lets deletes and compaction through", () => {
+test("NOSPACE rejects puts, and allows deletes and compaction", () => {
   const state = new StateMachine();
   const put: Command = { type: "txn", compare: [], success: [{ type: "put", key: bytes("a"), value: bytes("1") }], failure: [] };
   state.apply(1, 1, put, 0);

@@ -3,18 +3,18 @@
 import { Auth } from "../auth/auth.ts";
 import { Lessor } from "../lease/lessor.ts";
 import { Membership } from "../membership/members.ts";
-import type { Alarm, AnswerOf, Answers, Command } from "../model/command.ts";
+import type { Alarm, Command, CommandResults, ResultOf } from "../model/command.ts";
 import { CLUSTER_VERSION } from "../model/version.ts";
 import { Refused } from "../mvcc/errors.ts";
 import { Mvcc } from "../mvcc/mvcc.ts";
 import { applyTxn, hasPut } from "../mvcc/txn.ts";
-import type { TxnAnswer, TxnRequest } from "../mvcc/types.ts";
+import type { MvccTxnResult, TxnRequest } from "../mvcc/types.ts";
 import { permitCommand } from "./check.ts";
 
-/** What members, users, alarms and the like are counted as: a page of bbolt's. */
-const FIXED = 4096;
-/** What a lease costs, as etcd counts it for its quota. */
-const LEASE = 64;
+/** The size that is counted for members, users and alarms: one bbolt page. */
+const FIXED_OVERHEAD = 4096;
+/** The size of a lease in etcd's quota. */
+const LEASE_OVERHEAD = 64;
 
 export class StateMachine {
   readonly lessor = new Lessor();
@@ -28,35 +28,32 @@ export class StateMachine {
   /** The release that the cluster is being downgraded to; empty: none. */
   downgradeTarget = "";
 
-  /** What all members are able to: that of the target while a downgrade is under way. */
+  /** During a downgrade, this is the target version. */
   get clusterVersion(): string {
     return this.downgradeTarget || this.membership.version || CLUSTER_VERSION;
   }
 
   /**
-   * Bytes that the state takes, as etcd's database file would: it grows with the
-   * history, keeps its size when history is compacted away, and shrinks when it
-   * is defragmented, or read back at a start. What the quota is compared with.
+   * The size that the quota applies to. Like etcd's file, it does not shrink with compaction, but only with
+   * defragmentation (or here, a restart).
    */
   get size(): number {
-    return this.mvcc.allocated + this.#besides;
+    return this.mvcc.allocated + this.#overhead;
   }
 
-  /** Bytes of it that hold something. */
   get sizeInUse(): number {
-    return this.mvcc.size + this.#besides;
+    return this.mvcc.size + this.#overhead;
   }
 
-  /** What is no key. */
-  get #besides(): number {
-    return FIXED + this.lessor.size * LEASE;
+  get #overhead(): number {
+    return FIXED_OVERHEAD + this.lessor.size * LEASE_OVERHEAD;
   }
 
   get alarms(): readonly Alarm[] {
     return this.#alarms;
   }
 
-  /** Whether an alarm forbids to store more. */
+  /** Whether a NOSPACE alarm is active. */
   get full(): boolean {
     return this.#alarms.some((a) => a.kind === "nospace");
   }
@@ -68,33 +65,33 @@ export class StateMachine {
   /**
    * Applies one entry.
    *
-   * @param now milliseconds, only to date the leases
-   * @throws Refused, on every member alike, and then nothing but `index` changed
+   * @param now the time in milliseconds, for expiry only
+   * @throws Refused, identically on every member. Only the index and term change then.
    */
-  apply<C extends Command>(index: number, term: number, command: C, now: number): AnswerOf<C> {
+  apply<C extends Command>(index: number, term: number, command: C, now: number): ResultOf<C> {
     this.index = index;
     this.term = term;
-    return this.#run(command, now) as AnswerOf<C>;
+    return this.#run(command, now) as ResultOf<C>;
   }
 
-  /** Takes an entry that changes nothing here. */
-  pass(index: number, term: number): void {
+  /** Advances the applied index past an entry without a command. */
+  advance(index: number, term: number): void {
     this.index = index;
     this.term = term;
   }
 
   /** Answers a transaction that only reads. Throws Refused. */
-  read(txn: TxnRequest): TxnAnswer {
+  read(txn: TxnRequest): MvccTxnResult {
     return applyTxn({ mvcc: this.mvcc, hasLease: () => false }, txn);
   }
 
-  #run(command: Command, now: number): Answers[Command["type"]] {
+  #run(command: Command, now: number): CommandResults[Command["type"]] {
     const { mvcc, auth } = this;
     if (auth.enabled && command.by) permitCommand(auth, this.lessor, command.by, command);
     switch (command.type) {
       case "txn": {
         if (this.corrupt) throw new Refused("corrupt");
-        // Compacting and deleting is the way out of a full store, putting is not, in either branch.
+        // A full store still allows deletes and compaction, but no put in either branch.
         if (this.full && hasPut(command)) throw new Refused("no-space");
         return applyTxn({ mvcc, hasLease: (id) => this.lessor.has(id) }, command);
       }
@@ -128,7 +125,7 @@ export class StateMachine {
     }
   }
 
-  /** Takes what another has, which is not to be used any more, in place of all it has. */
+  /** Replaces this state with that of `other`, which must not be used afterwards. */
   adopt(other: StateMachine): void {
     this.mvcc.adopt(other.mvcc);
     this.lessor.adopt(other.lessor);

@@ -1,20 +1,18 @@
-// Random requests of etcd's API by all kinds of users, while auth is turned on
-// and off and users, roles and permissions come and go. Left out is what 3.4
-// lets pass and later releases, as ours, refuse: leases and members for who has
-// not said who they are, what is in a transaction within one, compacting by who
-// is not root; and what only 3.4 has a view of, such as ranges that end before they begin.
+// Generates random requests by various users, while auth is toggled and users, roles and permissions change. It avoids
+// cases in which etcd 3.4 differs from later releases: anonymous lease and member requests, nested transactions,
+// compaction without root, and inverted ranges.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type Channel, createClient } from "../../rpc/client.ts";
 import { Auth, KV, Lease, type PutRequestSchema, type RequestOpSchema, type TxnRequestSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
 import type { CallOptions } from "../../rpc/model/types.ts";
 import type { Random } from "../raft/sim/random.ts";
-import { firstAnswer, keepAliveOnce } from "./streams.ts";
+import { firstWatchResponse, keepAliveOnce } from "./streams.ts";
 
 export interface AuthStep {
   readonly what: string;
-  /** Whose token it is asked with, if that user has one. */
+  /** The user whose token is sent, if it has one. */
   readonly as: string;
-  /** Who gets a token by it. */
+  /** The user that gets a token from this step. */
   readonly authenticates?: string;
   ask(channel: Channel, options: CallOptions): Promise<unknown>;
 }
@@ -25,7 +23,7 @@ const roles = ["root", "r1", "r2", "r3"];
 const odd = ["", "none", "rot", "root\0"];
 const someKeys = ["a", "aa", "ab", "b", "c", "d"];
 const someEnds = ["", "", "", "b", "c", "aa", "\0", "a\0"];
-/** One range a key: where two begin alike, 3.4 can have one of them twice. */
+/** Each key has one range, because etcd 3.4 can duplicate ranges with the same start. */
 const granted: Record<string, string> = { a: "b", aa: "", ab: "", b: "d", c: "\0", d: "e" };
 const leases = [5n, 6n, 7n];
 const nothing = new Uint8Array(0);
@@ -35,12 +33,12 @@ const weights = {
   ...{ userGet: 4, userList: 2, roleAdd: 6, roleDelete: 2, roleGrant: 12, roleRevoke: 5, roleGet: 5, roleList: 2 },
   ...{ put: 12, range: 12, deleteRange: 6, txn: 8, leaseGrant: 3, leaseRevoke: 2, leaseTimeToLive: 2, keepAlive: 2, watch: 5 },
 };
-/** What 3.4 answers to whoever has no token, too. */
-const later = new Set(["leaseGrant", "leaseRevoke", "leaseTimeToLive", "keepAlive", "txn"]);
-/** What 3.4 answers to any user. */
-const ofRoot = new Set(["leaseTimeToLive", "keepAlive"]);
-/** What takes from root what it needs for auth to be enabled, while it is off. */
-const undoing = new Set(["userDelete", "userRevoke", "roleDelete"]);
+/** etcd 3.4 allows these without a token. */
+const needsToken = new Set(["leaseGrant", "leaseRevoke", "leaseTimeToLive", "keepAlive", "txn"]);
+/** etcd 3.4 allows these for any user. */
+const needsRoot = new Set(["leaseTimeToLive", "keepAlive"]);
+/** These can remove the root user or role while auth is disabled. */
+const removals = new Set(["userDelete", "userRevoke", "roleDelete"]);
 
 export class AuthSteps {
   readonly #random: Random;
@@ -52,19 +50,19 @@ export class AuthSteps {
 
   /**
    * @param on whether auth is enabled
-   * @param good whose tokens are good
+   * @param hasToken whether a user has a valid token
    */
-  next(on: boolean, good: (user: string) => boolean): AuthStep {
+  next(on: boolean, hasToken: (user: string) => boolean): AuthStep {
     for (;;) {
       const as = this.#random.weighted({ root: 60, u1: 10, u2: 8, u3: 4, nobody: 4, bad: on ? 1 : 0 });
       const kind = this.#random.weighted(weights);
       const step = this.#step(kind);
-      if (on && later.has(kind) && !(good(as) && (as === "root" || !ofRoot.has(kind)))) continue;
-      if (!on && undoing.has(kind) && Object.values(step.request as object).includes("root")) continue;
-      const asked = JSON.stringify(step.request, (_, v) =>
+      if (on && needsToken.has(kind) && !(hasToken(as) && (as === "root" || !needsRoot.has(kind)))) continue;
+      if (!on && removals.has(kind) && Object.values(step.request as object).includes("root")) continue;
+      const json = JSON.stringify(step.request, (_, v) =>
         v instanceof Uint8Array ? Buffer.from(v).toString("latin1") : typeof v === "bigint" ? String(v) : v,
       );
-      return { ...step, as, what: `step ${++this.#count}: ${kind} ${asked} as ${as}` };
+      return { ...step, as, what: `step ${++this.#count}: ${kind} ${json} as ${as}` };
     }
   }
 
@@ -100,7 +98,7 @@ export class AuthSteps {
       case "userRevoke":
         return of({ name: user, role }, (c, r, o) => createClient(Auth, c).userRevokeRole(r, o));
       case "userGet":
-        // Whoever has not said who they are is nobody of that name.
+        // An empty name would match the anonymous user.
         return of({ name: user || "none" }, (c, r, o) => createClient(Auth, c).userGet(r, o));
       case "userList":
         return of({}, (c, r, o) => createClient(Auth, c).userList(r, o));
@@ -117,7 +115,7 @@ export class AuthSteps {
         return of({ role, ...range }, (c, r, o) => createClient(Auth, c).roleRevokePermission(r, o));
       }
       case "roleGet":
-        // Of root, 3.4 shows permissions that it was given and never needs.
+        // etcd 3.4 lists the root role's explicit permissions.
         return of({ role: role === "root" ? "r1" : role }, (c, r, o) => createClient(Auth, c).roleGet(r, o));
       case "roleList":
         return of({}, (c, r, o) => createClient(Auth, c).roleList(r, o));
@@ -141,7 +139,7 @@ export class AuthSteps {
       case "keepAlive":
         return of({ ID: random.pick([...leases, 8n]) }, (c, r, o) => keepAliveOnce(c, r.ID, o));
       case "watch":
-        return of(this.#watched(), (c, r, o) => firstAnswer(c, r, o));
+        return of(this.#watched(), (c, r, o) => firstWatchResponse(c, r, o));
     }
   }
 
@@ -157,7 +155,7 @@ export class AuthSteps {
     return bytes(this.#random.chance(0.03) ? "" : this.#random.pick(someKeys));
   }
 
-  /** One that does not end before it begins. */
+  /** Returns a range that is not inverted. */
   #range(): { key: Uint8Array; rangeEnd: Uint8Array } {
     const key = this.#key();
     for (;;) {
@@ -166,7 +164,7 @@ export class AuthSteps {
     }
   }
 
-  /** Not from a key on: 3.4 asks for the right to that one key alone. */
+  /** Avoids open-ended ranges, for which etcd 3.4 only checks the first key. */
   #watched(): { key: Uint8Array; rangeEnd: Uint8Array } {
     for (;;) {
       const range = this.#range();
@@ -185,7 +183,7 @@ export class AuthSteps {
 
   #txn(): MessageInitShape<typeof TxnRequestSchema> {
     const random = this.#random;
-    const many = <T>(most: number, make: () => T) => Array.from({ length: random.below(most) }, make);
+    const many = <T>(limit: number, make: () => T) => Array.from({ length: random.below(limit) }, make);
     const compare = many(2, () => {
       const range = random.chance(0.3) ? this.#range() : { key: this.#key(), rangeEnd: nothing };
       return { ...range, target: 0, result: 2, targetUnion: { case: "version" as const, value: 0n } };

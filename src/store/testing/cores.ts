@@ -1,5 +1,4 @@
-// Real cores in the real shell, without a disk or sockets: the test says when
-// the disk has something, and what gets lost.
+// Runs the real Raft core and driver without a disk or sockets. Tests control writes and message delivery.
 
 import { RaftConsensus } from "../consensus/driver.ts";
 import { ENVELOPE } from "../consensus/envelope.ts";
@@ -13,9 +12,9 @@ import type { Wal } from "../wal/wal.ts";
 
 /** Ticks of an election timeout. */
 const ELECTION = 5;
-const usualTiming: Timing = { tickMillis: 10, electionMillis: 10 * ELECTION, reads: "quorum" };
+const defaultTiming: Timing = { tickMillis: 10, electionMillis: 10 * ELECTION, reads: "quorum" };
 
-const nothing: Host = {
+const noopHost: Host = {
   apply: (entry) => entry.index,
   changed() {},
   passed() {},
@@ -30,12 +29,12 @@ const nothing: Host = {
 
 export interface CoreOptions {
   host?: Partial<Host>;
-  /** Takes a write; what it throws is the disk's error. */
+  /** Replaces the WAL's append. */
   append?: () => Promise<void>;
   timing?: Partial<Timing>;
   /** Ticks without a leader until it campaigns. */
   electionTicks?: number;
-  /** False for a message that gets lost. */
+  /** Receives each outgoing message. */
   send?: (message: Message) => void;
 }
 
@@ -46,7 +45,7 @@ export interface Core {
 
 export function core(id: bigint, stored: StoredState, { host, append, timing, electionTicks = ELECTION, send }: CoreOptions = {}): Core {
   const raft = new Raft(
-    { id, random: Math.random, clock: () => performance.now(), electionTicks, tickMillis: usualTiming.tickMillis },
+    { id, random: Math.random, clock: () => performance.now(), electionTicks, tickMillis: defaultTiming.tickMillis },
     stored,
   );
   const wal = { append: append ?? (async () => {}), restart() {}, hardState: undefined } as unknown as Wal;
@@ -55,7 +54,7 @@ export function core(id: bigint, stored: StoredState, { host, append, timing, el
     connectedSince: () => 0,
     stopping: () => false,
   };
-  const consensus = new RaftConsensus(raft, wal, stored.base.index, { ...nothing, ...host }, network, { ...usualTiming, ...timing });
+  const consensus = new RaftConsensus(raft, wal, stored.base.index, { ...noopHost, ...host }, network, { ...defaultTiming, ...timing });
   return { raft, consensus };
 }
 

@@ -61,12 +61,12 @@ describe("a history is refused in which", () => {
     );
   });
 
-  test("a put tells another value before it than there was", () => {
+  test("a put reports a wrong previous value", () => {
     refuses({ ...at(1, 2), type: "put", value: "a", previous: null }, { ...at(3, 4), type: "put", value: "b", previous: null });
   });
 });
 
-test("keys are independent, and the refusal names the key and where its story ends", () => {
+test("keys are independent, and the error names the key and the longest valid prefix", () => {
   const operations: Operation[] = [
     { ...at(1, 2, "x"), type: "put", value: "a" },
     { ...at(3, 4, "y"), type: "get", value: null },
@@ -133,11 +133,11 @@ interface Shape {
   clients: number;
   keys: number;
   operations: number;
-  /** Of a hundred, how many have no answer. */
+  /** The percentage of operations without a response. */
   lost: number;
 }
 
-/** What clients of a store see that does one thing at a time, at a random instant of each call. */
+/** Generates a history in which each operation takes effect at a random instant during its call. */
 function history(random: () => number, { clients, keys, operations, lost }: Shape): Operation[] {
   const store = new Map<string, Value>();
   const busy: { until: number; act: number; run: () => void }[] = [];

@@ -1,8 +1,5 @@
-// Whether what concurrent clients saw can be told as one story: each operation
-// takes effect at one instant between its call and its return (Herlihy and
-// Wing 1990). The search is Wing and Gong's with Lowe's memory of the
-// configurations seen. Keys are independent of one another, so each has a
-// search of its own.
+// A linearizability checker: each operation must take effect at one instant between its call and its return (Herlihy
+// and Wing 1990). It uses Wing and Gong's search with Lowe's memoization, separately for each key.
 
 interface Span {
   client: number;
@@ -32,7 +29,7 @@ export type Verdict =
   | {
       linearizable: false;
       key: string;
-      /** The longest story that could be told, and the operations of which none can follow it. */
+      /** The longest valid order, and the operations none of which can follow it. */
       prefix: Operation[];
       stuck: Operation[];
     };
@@ -72,7 +69,7 @@ export function checkLinearizable(operations: Iterable<Operation>): Verdict {
   return { linearizable: true };
 }
 
-/** Throws an Error that shows where the story ends, if there is no order that explains every answer. */
+/** Throws with the longest valid order if the history is not linearizable. */
 export function assertLinearizable(operations: Iterable<Operation>): void {
   const verdict = checkLinearizable(operations);
   if (verdict.linearizable) return;
@@ -87,7 +84,7 @@ function describe(o: Operation): string {
   return `client ${client} [${call}, ${end}] ${JSON.stringify(what)}`;
 }
 
-/** A place in the search: what has taken effect, and what could be tried next. */
+/** A search state. */
 interface Node {
   value: Value;
   /** Answered operations before this one have all taken effect. */
@@ -103,14 +100,14 @@ interface Node {
 }
 
 /** Configurations after which a history counts as too concurrent to be decided. */
-const MOST_CONFIGURATIONS = 4_000_000;
+const MAX_CONFIGURATIONS = 4_000_000;
 
 class Search {
   readonly #key: string;
   /** By their calls. */
   readonly #answered: Operation[];
   readonly #unanswered: Operation[];
-  /** By value that one operation alone writes: the answered operations that found it. */
+  /** For each value with a single writer, the completed operations that read it. */
   readonly #readers = new Map<Value, number[]>();
   readonly #seen = new Set<string>();
   #deepest: Node | undefined;
@@ -131,7 +128,7 @@ class Search {
   run(): Verdict {
     const stack: Node[] = [{ value: null, prefix: 0, beyond: [], unanswered: [], unseen: false, parent: undefined, taken: undefined }];
     for (let node = stack.pop(); node; node = stack.pop()) {
-      // What never took effect may as well come last, where nobody sees it.
+      // The remaining unanswered operations can be ordered last.
       if (node.prefix === this.#answered.length) return { linearizable: true };
       const depth = node.prefix + node.beyond.length;
       if (depth > this.#depth) {
@@ -139,20 +136,20 @@ class Search {
         this.#deepest = node;
       }
       for (const next of this.#next(node)) if (this.#isNew(next)) stack.push(next);
-      if (this.#seen.size > MOST_CONFIGURATIONS) throw new Error(`key ${this.#key}: too concurrent to be decided`);
+      if (this.#seen.size > MAX_CONFIGURATIONS) throw new Error(`key ${this.#key}: too concurrent to be decided`);
     }
     return this.#failure();
   }
 
-  /** What may come next, the likeliest last. */
+  /** Returns the successors, with the most likely last. */
   #next(node: Node): Node[] {
     const candidates = this.#candidates(node);
     for (const i of candidates) {
       const o = this.#answered[i]!;
-      // What changes nothing and fits can come first: all that fitted after it still does.
+      // A matching read-only operation can always go first.
       if (isDetermined(o) && step(node.value, o)?.value === node.value) return [this.#take(node, i, node.value)];
     }
-    // Nobody writes this value again, so those who found it come before it goes.
+    // This value is never written again, so its readers must precede the next write.
     const waiting = this.#waiting(node, node.value);
     if (waiting.length > 1) return [];
     const horizon = this.#horizon(node);
@@ -186,12 +183,12 @@ class Search {
     return [...unlikely, ...free, ...likely];
   }
 
-  /** Who found this value, and has not taken effect. */
+  /** Returns the readers of this value that are not ordered yet. */
   #waiting(node: Node, value: Value): number[] {
     return (this.#readers.get(value) ?? []).filter((i) => i >= node.prefix && !node.beyond.includes(i));
   }
 
-  /** The earliest return of those that have not taken effect: what is called later must wait. */
+  /** Returns the earliest return time of the unordered operations. Those called later cannot be next. */
   #horizon(node: Node): number {
     let earliest = Number.POSITIVE_INFINITY;
     for (let i = node.prefix; i < this.#answered.length && this.#answered[i]!.call <= earliest; i++) {
@@ -244,7 +241,7 @@ function found(o: Operation): Value[] {
   return o.succeeded ? [o.expect] : o.found === undefined ? [] : [o.found];
 }
 
-/** Whether it does the same to a key whatever the key holds, and tells nothing of it. */
+/** Whether an operation neither depends on nor reveals the previous value. */
 const isBlind = (o: Operation) => (o.type === "put" && o.previous === undefined) || (o.type === "delete" && o.deleted === undefined);
 
 /** Whether its answer says what it did. */

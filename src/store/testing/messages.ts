@@ -1,9 +1,9 @@
-// The store's answers as objects of protobuf-es: what those written by hand are compared with.
+// Converts the store's results to protobuf-es objects, as the reference for the encoders in wire/.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { KeyValue } from "../../client/etcd.ts";
 import { Event_EventType, type EventSchema, type KeyValueSchema } from "../../rpc/gen/etcd/kv_pb.ts";
 import type { ResponseOpSchema } from "../../rpc/gen/etcd/rpc_pb.ts";
-import type { Event, OpAnswer, RangeAnswer } from "../mvcc/types.ts";
+import type { Event, MvccOpResult, MvccRangeResult } from "../mvcc/types.ts";
 
 type KeyValueInit = MessageInitShape<typeof KeyValueSchema>;
 
@@ -26,9 +26,9 @@ export function event(e: Event, prevKv: boolean): MessageInitShape<typeof EventS
   };
 }
 
-export const rangeResponse = (a: RangeAnswer) => ({ kvs: a.kvs.map(keyValue), more: a.more, count: BigInt(a.count) });
+export const rangeResponse = (a: MvccRangeResult) => ({ kvs: a.kvs.map(keyValue), more: a.more, count: BigInt(a.count) });
 
-export function responseOp(a: OpAnswer): MessageInitShape<typeof ResponseOpSchema> {
+export function responseOp(a: MvccOpResult): MessageInitShape<typeof ResponseOpSchema> {
   const header = { revision: BigInt(a.revision) };
   switch (a.type) {
     case "range":

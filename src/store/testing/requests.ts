@@ -1,5 +1,4 @@
-// Random requests of etcd's API, with right and wrong values in every field,
-// for two stores to be asked the same.
+// Generates random valid and invalid etcd requests for differential tests.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type {
   CompactionRequestSchema,
@@ -28,19 +27,19 @@ export type StoreRequest =
   | { kind: "leaseKeepAlive"; id: bigint }
   | { kind: "leaseLeases" };
 
-/** What the requests are about: the revisions that there are. */
-export interface Known {
+/** The store's current range of revisions. */
+export interface KnownRevisions {
   revision: number;
   compacted: number;
 }
 
 const encoder = new TextEncoder();
 const bytes = (s: string) => encoder.encode(s);
-/** All keys; some are the beginning of others. */
+/** Some keys are prefixes of others. */
 export const someKeys = ["a", "aa", "ab", "b", "b\0", "ba", "c", "c\xff", "d"].map((k) => Uint8Array.from(k, (c) => c.charCodeAt(0)));
 const someValues = ["", "0", "1", "10", "2", "long ".repeat(20)].map(bytes);
 const empty = new Uint8Array(0);
-/** From the key on. */
+/** The end of an open-ended range. */
 const fromKey = Uint8Array.of(0);
 const someEnds = [fromKey, ...["a", "b", "c", "cc", "e"].map(bytes)];
 const someLeases = [1n, 2n, 3n, 0x7fff_ffff_ffff_ffffn];
@@ -66,7 +65,7 @@ export class Requests {
     this.#random = random;
   }
 
-  next(known: Known): StoreRequest {
+  next(known: KnownRevisions): StoreRequest {
     const kind = this.#random.weighted(weights);
     switch (kind) {
       case "range":
@@ -93,7 +92,7 @@ export class Requests {
   }
 
   /** A watch that sees events of one kind at least. */
-  watch({ revision }: Known): MessageInitShape<typeof WatchCreateRequestSchema> {
+  watch({ revision }: KnownRevisions): MessageInitShape<typeof WatchCreateRequestSchema> {
     const random = this.#random;
     const startRevision = random.pick([0, 0, 1, 2, ...Array.from({ length: 8 }, () => random.below(revision + 3))]);
     return {
@@ -103,7 +102,7 @@ export class Requests {
       filters: random.pick([[], [], [0], [1]]),
       prevKv: random.chance(0.5),
       fragment: random.chance(0.3),
-      // When the id of one that is canceled, as from a compacted revision, is free again is a matter of time.
+      // A watch from the past may be canceled, and when its ID becomes free depends on timing.
       watchId: startRevision === 0 ? random.pick([0n, 0n, 1000n, 1001n]) : 0n,
     };
   }
@@ -120,18 +119,18 @@ export class Requests {
     return this.#random.chance(0.1) ? this.#random.pick([NO_LEASE, 0n, -1n]) : this.#random.pick(someLeases);
   }
 
-  /** One that is there, more likely than not. */
-  #revision({ revision, compacted }: Known): bigint {
+  /** Usually returns an existing revision. */
+  #revision({ revision, compacted }: KnownRevisions): bigint {
     const random = this.#random;
     if (random.chance(0.15)) return BigInt(random.pick([-1, 0, 1, compacted - 1, revision + 1, revision + 1000]));
     return BigInt(random.pick([compacted, compacted + 1, revision, revision - random.below(Math.max(1, revision - compacted))]));
   }
 
-  #bound({ revision }: Known): bigint {
+  #bound({ revision }: KnownRevisions): bigint {
     return this.#random.chance(0.9) ? 0n : BigInt(this.#random.below(revision + 2) - 1);
   }
 
-  #range(known: Known): MessageInitShape<typeof RangeRequestSchema> {
+  #range(known: KnownRevisions): MessageInitShape<typeof RangeRequestSchema> {
     const random = this.#random;
     return {
       key: this.#key(),
@@ -168,19 +167,19 @@ export class Requests {
     return { key: this.#key(), rangeEnd: this.#end(), prevKv: this.#random.chance(0.5) };
   }
 
-  /** Never from a key on: Debian's etcd ends with a panic when a put that keeps the value comes behind it. */
+  /** Avoids open-ended ranges: Debian's etcd panics if a put with ignoreValue follows one. */
   #deleteInTxn(): MessageInitShape<typeof DeleteRangeRequestSchema> {
     const value = this.#delete();
     return value.rangeEnd === fromKey ? { ...value, rangeEnd: someEnds.at(-1) } : value;
   }
 
-  #txn(known: Known, depth: number): MessageInitShape<typeof TxnRequestSchema> {
+  #txn(known: KnownRevisions, depth: number): MessageInitShape<typeof TxnRequestSchema> {
     const random = this.#random;
-    const ops = (most: number) => Array.from({ length: random.below(most + 1) }, () => this.#op(known, depth));
+    const ops = (limit: number) => Array.from({ length: random.below(limit + 1) }, () => this.#op(known, depth));
     return { compare: Array.from({ length: random.below(3) }, () => this.#compare(known)), success: ops(3), failure: ops(2) };
   }
 
-  #op(known: Known, depth: number): MessageInitShape<typeof RequestOpSchema> {
+  #op(known: KnownRevisions, depth: number): MessageInitShape<typeof RequestOpSchema> {
     const kind = this.#random.weighted({ put: 5, range: 4, delete: 2, txn: depth < 2 ? 2 : 0, nothing: 0.05 });
     switch (kind) {
       case "put":
@@ -196,7 +195,7 @@ export class Requests {
     }
   }
 
-  #compare(known: Known): MessageInitShape<typeof CompareSchema> {
+  #compare(known: KnownRevisions): MessageInitShape<typeof CompareSchema> {
     const random = this.#random;
     const number = () => BigInt(random.pick([0, 1, 2, known.revision, random.below(known.revision + 1)]));
     const [target, name] = random.pick([

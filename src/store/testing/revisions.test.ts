@@ -40,11 +40,11 @@ const someReads: Read[] = [
 ];
 
 describe("revisions", () => {
-  test("that follow real time, the history and the reads are right", () => {
+  test("that match real time, the history and the reads are accepted", () => {
     expect(checkRevisions(someHistory, someWrites, someReads)).toEqual([]);
   });
 
-  test("of a delete that two clients tried without an answer can be the doing of the one that began first", () => {
+  test("of two identical unanswered deletes are attributed to the earlier call", () => {
     const gone = { key: "a", value: null };
     const history = [someHistory[0]!, { ...gone, revision: 3 }, { key: "b", value: "2", revision: 4 }];
     const unanswered = (client: number, call: number): Write => ({ client, call, return: Number.POSITIVE_INFINITY, changes: [gone] });
@@ -119,7 +119,7 @@ describe("revisions", () => {
     test(`${what} are found`, () => expect(checkRevisions(history, writes, reads).join("\n")).toMatch(finding));
   }
 
-  test("are told in an error, the first of them", () => {
+  test("are listed in an error, up to a limit", () => {
     expect(() => assertNone("revisions", Array(30).fill("wrong"))).toThrow(/^revisions:\n {2}wrong\n(?: {2}wrong\n){19} {2}and 10 more$/);
     assertNone("revisions", []);
   });

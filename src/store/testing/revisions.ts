@@ -1,7 +1,5 @@
-// Whether the revisions that clients were told order the store's writes as real
-// time did, and whether reads and watches show that one order. The truth to
-// compare with is the store's whole history, such as a watch from revision 1
-// tells it once all is over.
+// Checks that revisions order writes consistently with real time, and that reads and watches show that order. The
+// reference is the store's complete history, for example from a watch at revision 1.
 import type { Value } from "./linearizability.ts";
 
 /** One key as one revision left it. */
@@ -35,30 +33,30 @@ export interface Read extends Call {
   found: { key: string; value: string; modRevision: number }[];
   /** The header's revision of the answer. */
   revision: number;
-  /** It may be late. */
+  /** A serializable read may be stale. */
   serializable?: boolean;
 }
 
-/** What one answer of a watch brought; without changes it tells progress. */
+/** One watch response. Without changes, it is a progress notification. */
 export interface Delivery {
   /** The header's revision. */
   revision: number;
   changes: Change[];
 }
 
-const MOST_TOLD = 20;
+const MAX_REPORTED = 20;
 
-/** Throws an Error of all that is wrong, if there is anything. */
+/** Throws if there are violations. */
 export function assertNone(what: string, violations: readonly string[]): void {
   if (violations.length === 0) return;
-  const more = violations.length > MOST_TOLD ? [`and ${violations.length - MOST_TOLD} more`] : [];
-  throw new Error(`${what}:\n${[...violations.slice(0, MOST_TOLD), ...more].map((v) => `  ${v}`).join("\n")}`);
+  const more = violations.length > MAX_REPORTED ? [`and ${violations.length - MAX_REPORTED} more`] : [];
+  throw new Error(`${what}:\n${[...violations.slice(0, MAX_REPORTED), ...more].map((v) => `  ${v}`).join("\n")}`);
 }
 
 const nameOf = (c: Call) => `client ${c.client} [${c.call}, ${c.return}]`;
-const told = (changes: readonly { key: string; value: Value }[]) => changes.map((c) => `${c.key}=${c.value}`).join(" ");
+const formatChanges = (changes: readonly { key: string; value: Value }[]) => changes.map((c) => `${c.key}=${c.value}`).join(" ");
 
-/** What is wrong with revisions: one line for each finding. */
+/** Returns one line per violation. */
 export function checkRevisions(history: readonly Change[], writes: readonly Write[], reads: readonly Read[]): string[] {
   const revisions = byRevision(history);
   return [
@@ -92,8 +90,8 @@ function checkHistory(history: readonly Change[]): string[] {
 }
 
 /**
- * Which write made which revision: an answered one that of its answer, another one with its changes.
- * Deletes of a key look alike: the earliest revision goes to the earliest call, which fits real time if any choice does.
+ * Attributes each revision to a write, by its response or else by its changes. Identical deletes are matched in call
+ * order, which fits real time if any assignment does.
  */
 function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly Write[]) {
   const violations: string[] = [];
@@ -101,32 +99,32 @@ function matchWrites(revisions: ReadonlyMap<number, Change[]>, writes: readonly 
   const unanswered = new Map<string, Write[]>();
   for (const w of writes.toSorted((a, b) => a.call - b.call)) {
     if (w.revision === undefined) {
-      const list = unanswered.get(told(w.changes)) ?? [];
-      unanswered.set(told(w.changes), [...list, w]);
+      const list = unanswered.get(formatChanges(w.changes)) ?? [];
+      unanswered.set(formatChanges(w.changes), [...list, w]);
       continue;
     }
     if (w.changes.length === 0) continue;
     const other = owner.get(w.revision);
     if (other) violations.push(`${nameOf(w)} and ${nameOf(other)} were both told revision ${w.revision}`);
     owner.set(w.revision, w);
-    const made = told(revisions.get(w.revision) ?? []);
-    if (made !== told(w.changes))
-      violations.push(`${nameOf(w)} was told revision ${w.revision} for ${told(w.changes)}, which has ${made || "nothing"}`);
+    const made = formatChanges(revisions.get(w.revision) ?? []);
+    if (made !== formatChanges(w.changes))
+      violations.push(`${nameOf(w)} was told revision ${w.revision} for ${formatChanges(w.changes)}, which has ${made || "nothing"}`);
   }
   for (const [revision, changes] of revisions) {
     if (owner.has(revision)) continue;
-    const write = unanswered.get(told(changes))?.shift();
+    const write = unanswered.get(formatChanges(changes))?.shift();
     if (write) owner.set(revision, write);
-    else violations.push(`nobody asked for revision ${revision}: ${told(changes)}`);
+    else violations.push(`nobody asked for revision ${revision}: ${formatChanges(changes)}`);
   }
   return { violations, owner };
 }
 
-/** What began after an answer came must have a later revision; a read at least the same. */
+/** A write that starts after a response must have a higher revision, and a read at least the same. */
 function checkRealTime(revisions: ReadonlyMap<number, Change[]>, writes: readonly Write[], reads: readonly Read[]): string[] {
   interface Placed extends Call {
     revision: number;
-    /** It made its revision. */
+    /** Whether the call created this revision. */
     made: boolean;
   }
   const { owner } = matchWrites(revisions, writes);
@@ -176,15 +174,15 @@ export interface WatchSpan {
   /** The first revision that was asked for. */
   start: number;
   includes: (key: string) => boolean;
-  /** What came, in order; of a watch that was resumed, of all its streams. */
+  /** The responses in order, across reconnects. */
   deliveries: readonly Delivery[];
   /** All up to this revision must have come. */
   through: number;
-  /** Answers of a revision may be split. */
+  /** Whether a revision may be split across responses. */
   fragments?: boolean;
 }
 
-/** What is wrong with a watch: gaps, duplicates, disorder, or a revision torn apart. */
+/** Returns a watch's gaps, duplicates, reorderings and split revisions. */
 export function checkWatch(history: readonly Change[], watch: WatchSpan): string[] {
   const violations: string[] = [];
   let last = watch.start - 1;
@@ -194,8 +192,8 @@ export function checkWatch(history: readonly Change[], watch: WatchSpan): string
     for (const [i, c] of d.changes.entries()) {
       const sameAnswer = i > 0 || watch.fragments;
       if (c.revision < last || (c.revision === last && !sameAnswer))
-        violations.push(`revision ${c.revision} (${told([c])}) came after ${last}`);
-      if (c.revision <= progress) violations.push(`revision ${c.revision} (${told([c])}) came after progress to ${progress}`);
+        violations.push(`revision ${c.revision} (${formatChanges([c])}) came after ${last}`);
+      if (c.revision <= progress) violations.push(`revision ${c.revision} (${formatChanges([c])}) came after progress to ${progress}`);
       last = Math.max(last, c.revision);
       came.push(c);
     }
@@ -204,7 +202,7 @@ export function checkWatch(history: readonly Change[], watch: WatchSpan): string
   }
   const end = Math.max(last, watch.through);
   const expected = history.filter((c) => c.revision >= watch.start && c.revision <= end && watch.includes(c.key));
-  const lines = (list: readonly Change[]) => list.map((c) => `${c.revision} ${told([c])}`);
+  const lines = (list: readonly Change[]) => list.map((c) => `${c.revision} ${formatChanges([c])}`);
   const [missing, extra] = [lines(expected), lines(came)];
   const had = new Map<string, number>();
   for (const l of extra) had.set(l, (had.get(l) ?? 0) + 1);

@@ -27,30 +27,30 @@ export const DENIED = "PermissionDenied: etcdserver: permission denied";
 export const INVALID = "Unauthenticated: etcdserver: invalid auth token";
 export const OLD = "InvalidArgument: etcdserver: revision of auth store is old";
 
-export class Served implements AsyncDisposable {
+export class TestServer implements AsyncDisposable {
   readonly store: Store;
   readonly channel: Channel;
-  readonly #folder: string | undefined;
-  private constructor(store: Store, folder: string | undefined) {
+  readonly #directory: string | undefined;
+  private constructor(store: Store, directory: string | undefined) {
     this.store = store;
-    this.#folder = folder;
+    this.#directory = directory;
     const { hostname, port } = new URL(store.address!);
     this.channel = connect({ host: hostname, port: Number(port) });
   }
 
-  static async start(options: Partial<StoreOptions> = {}): Promise<Served> {
-    const folder = options.dataDir ? undefined : mkdtempSync(join(tmpdir(), "kubun-served-"));
+  static async start(options: Partial<StoreOptions> = {}): Promise<TestServer> {
+    const directory = options.dataDir ? undefined : mkdtempSync(join(tmpdir(), "kubun-served-"));
     const store = new Store({
-      dataDir: folder ?? "",
+      dataDir: directory ?? "",
       listen: [{ host: "127.0.0.1", port: 0 }],
       auth: { bcryptCost: 4 },
       ...options,
     });
     try {
       await store.start();
-      return new Served(store, folder);
+      return new TestServer(store, directory);
     } catch (error) {
-      if (folder) rmSync(folder, { recursive: true, force: true });
+      if (directory) rmSync(directory, { recursive: true, force: true });
       throw error;
     }
   }
@@ -58,7 +58,7 @@ export class Served implements AsyncDisposable {
   async [Symbol.asyncDispose]() {
     this.channel.close();
     await this.store.stop();
-    if (this.#folder) rmSync(this.#folder, { recursive: true, force: true });
+    if (this.#directory) rmSync(this.#directory, { recursive: true, force: true });
   }
 
   get auth() {
@@ -69,7 +69,7 @@ export class Served implements AsyncDisposable {
     return createClient(KV, this.channel);
   }
 
-  /** root, and alice who may read and write what begins with "a", and write w; auth is on. */
+  /** Enables auth with two users: root, and alice, who can read and write the prefix "a" and write "w". */
   async users(): Promise<void> {
     const { auth } = this;
     await auth.userAdd({ name: "root", password: "pw" });
@@ -86,7 +86,7 @@ export class Served implements AsyncDisposable {
     return { headers: { token: (await this.auth.authenticate({ name, password })).token } };
   }
 
-  /** What the first answer of a watch says. */
+  /** Returns the first response of a watch. */
   async watch(key: string, end: string | undefined, options: CallOptions): Promise<{ id: bigint; reason: string }> {
     const requests = new Requests<MessageInitShape<typeof WatchRequestSchema>>();
     const rangeEnd = end === undefined ? undefined : bytes(end);

@@ -1,4 +1,4 @@
-// Calls of streaming methods that ask for one answer.
+// Helpers that read a single response from a streaming method.
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { Requests } from "../../client/etcd-grpc-endpoints.ts";
 import { type Channel, createClient } from "../../rpc/client.ts";
@@ -13,7 +13,7 @@ import {
 } from "../../rpc/gen/etcd/rpc_pb.ts";
 import type { CallOptions } from "../../rpc/model/types.ts";
 
-/** What a stream answers first, undefined if it ends before. */
+/** Returns undefined if the stream ends without a response. */
 async function first<Q, A>(requests: Requests<Q>, request: Q, open: (options: CallOptions) => AsyncIterable<A>): Promise<A | undefined> {
   const stop = new AbortController();
   requests.push(request);
@@ -31,8 +31,7 @@ export function keepAliveOnce(channel: Channel, ID: bigint, options: CallOptions
   return first(requests, { ID }, (o) => createClient(Lease, channel).leaseKeepAlive(requests, { ...options, ...o }));
 }
 
-/** What a watch is told first: that it is created, or not. */
-export function firstAnswer(
+export function firstWatchResponse(
   channel: Channel,
   value: MessageInitShape<typeof WatchCreateRequestSchema>,
   options: CallOptions = {},

@@ -14,7 +14,7 @@ export function readAt(fd: number, position: number, length: number): Uint8Array
   return bytes.subarray(0, at);
 }
 
-/** All of a file. After writes to it have failed, ext4 may refuse to read it until it is mounted anew. */
+/** Reads a whole file. After failed writes, ext4 may refuse to read it until it is remounted. */
 export function readWhole(path: string): Buffer {
   try {
     return readFileSync(path);
@@ -26,7 +26,7 @@ export function readWhole(path: string): Buffer {
 
 const FADV_DONTNEED = 4;
 
-/** Has the kernel forget what it keeps of a file, but for what it still has to write: what is read then comes from the disk. */
+/** Drops a file's clean pages from the page cache, so that reads come from the disk. */
 export function dropCached(fd: number): void {
   libc().posix_fadvise(fd, 0n, 0n, FADV_DONTNEED);
 }
@@ -36,7 +36,7 @@ const EDQUOT = 122;
 
 /** Reserves bytes of a file, so that writes into them don't have to grow it. False where the disk is full. */
 export function reserve(fd: number, offset: number, length: number): boolean {
-  // Any other refusal only means that there is nothing to reserve on this file system.
+  // Other errors only mean that the file system does not support preallocation.
   const errno = libc().posix_fallocate(fd, BigInt(offset), BigInt(length));
   return errno !== ENOSPC && errno !== EDQUOT;
 }

@@ -10,15 +10,14 @@
 //             zeros up to a multiple of 8
 //   record    kind u8 | payload bytes u32 | payload
 //     entry        index u64 | term u64 | data
-//     conf change  the same, of an entry that changes who the members are
-//     empty        the same, of the entry that a leader begins its term with
-//     base         the same, of what a new cluster starts from in place of an entry
+//     conf change  like entry
+//     empty        like entry; a leader begins its term with one
+//     base         like entry; the initial membership of a new cluster
 //     hard state   term u64 | vote u64 | commit u64
 //
-// An entry at or below the index of the one before it takes the place of all
-// from there on: a new leader's log wins. A segment likewise takes the place of
-// what stands from its first index on, which is how a log begins anew after a
-// snapshot of the leader's. Version 1 knew only entries and hard states.
+// An entry replaces all earlier ones from its index on, which is how the log of a new leader wins. A segment likewise
+// replaces everything from its first index on, which resets the log after a received snapshot. Version 1 only had
+// entries and hard states.
 
 import { EntryType, type Position } from "../raft/entry.ts";
 import type { HardState } from "../raft/types.ts";
@@ -32,17 +31,16 @@ export const FRAME_HEADER = 32;
 export const FRAME_MAGIC = 0x6d72464b;
 const magic = new TextEncoder().encode("kubunwal");
 
-/** What stands at the first position of a new cluster's log: who its members are. No entry of Raft's. */
+/** The first record of a new cluster's log, which holds its membership. It is not a Raft entry. */
 export const BASE = 3;
 
-/** One position of the log. */
 export interface Entry extends Position {
   readonly type: EntryType | typeof BASE;
   readonly data: Uint8Array;
 }
 
 const HARD_STATE = 2;
-/** Kinds of records by types of entries. */
+/** The record kind of each entry type. */
 const kinds = [1, 3, 4, 5];
 const types = new Map<number, Entry["type"]>([
   [1, EntryType.normal],
@@ -52,13 +50,12 @@ const types = new Map<number, Entry["type"]>([
 ]);
 const RECORD_HEADER = 5;
 
-/** Whose log this is. */
 export interface Identity {
   clusterId: bigint;
   memberId: bigint;
 }
 
-/** A file whose bytes can't be what was written. */
+/** A file has failed its integrity checks. */
 export class CorruptFile extends Error {
   override name = "CorruptFile";
   readonly file: string;
@@ -87,7 +84,7 @@ const getNumber = (view: DataView, at: number) => view.getUint32(at + 4, true) *
 export interface SegmentHeader extends Identity {
   segment: number;
   firstFrame: number;
-  /** The first entry that may stand in this segment. */
+  /** The first index that this segment may contain. */
   firstIndex: number;
 }
 
@@ -204,7 +201,7 @@ export interface RecordVisitor {
   hardState(state: HardState): void;
 }
 
-/** Walks a body whose checksum held. */
+/** Decodes a body whose checksum has been verified. */
 export function decodeBody(file: string, bytes: Uint8Array, start: number, h: FrameHeader, visit: RecordVisitor): void {
   const view = viewOf(bytes);
   const end = start + h.body;
@@ -226,6 +223,6 @@ export function decodeBody(file: string, bytes: Uint8Array, start: number, h: Fr
     }
     at += length;
   }
-  // What it says is committed stands in the log as it is after this frame: its entries may take the place of others.
+  // Visit the hard state last: its commit index refers to the log after this frame's entries have replaced others.
   if (state) visit.hardState(state);
 }

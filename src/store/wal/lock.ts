@@ -1,4 +1,4 @@
-// One process a data directory. flock(2) ends with the process, however it ends.
+// Locks a data directory with flock(2), which is released however the process ends.
 import { closeSync, existsSync, ftruncateSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { tryLock } from "../../platform/ffi.ts";
@@ -7,7 +7,7 @@ export class DirectoryLocked extends Error {
   override name = "DirectoryLocked";
 }
 
-/** Throws DirectoryLocked, naming who has it. */
+/** Throws DirectoryLocked with the owner's PID. */
 function take(dir: string, mode: "shared" | "exclusive"): { release(): void } {
   const path = join(dir, "lock");
   const fd = openSync(path, mode === "shared" && existsSync(path) ? "r" : "a+", 0o600);

@@ -20,7 +20,7 @@ export interface ScanResult {
   end: number;
   /** The sequence that it gets. */
   nextFrame: number;
-  /** Bytes of a torn write from `end` on, to be cut off. */
+  /** Whether a torn write follows `end`, and must be truncated. */
   torn: boolean;
 }
 

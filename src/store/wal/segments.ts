@@ -1,4 +1,4 @@
-// The segments of a log as files: which there are, and what their names say.
+// Names and lists the WAL's segment files.
 import { closeSync, openSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { fsyncSync } from "../../platform/durable.ts";
@@ -7,7 +7,7 @@ import { dropCached } from "./files.ts";
 export interface Segment {
   readonly path: string;
   readonly number: number;
-  /** Of the first entry that it may hold. */
+  /** The first index that it may contain. */
   readonly firstIndex: number;
 }
 
@@ -28,11 +28,10 @@ export function listSegments(dir: string): { number: number; path: string }[] {
 }
 
 /**
- * Makes sure that what is read of a file is on the disk. A killed process may
- * have written what no disk has yet; from now on that counts. And what an
- * fdatasync failed for the kernel may still have in memory, and take for written.
+ * Ensures that reads only see durable data. A killed process may have left unsynced writes, and after a failed
+ * fdatasync the kernel may cache pages that it never wrote.
  */
-export function settle(path: string): void {
+export function syncAndDropCache(path: string): void {
   const fd = openSync(path, "r+");
   try {
     fsyncSync(fd);

@@ -1,26 +1,24 @@
-// The file of the next segment, filled with zeros ahead of its time. Bytes that
-// a disk already holds are overwritten in place: on the test machine an
-// fdatasync of them takes 0.14 ms, and 0.24 ms where it has to note as well that
-// room which was only reserved is in use now.
+// Preallocates the next segment and fills it with zeros, like etcd's filePipeline. On the test machine, an fdatasync of
+// overwritten blocks takes 0.14 ms, and one of blocks that were only reserved 0.24 ms.
 import { closeSync, openSync, rmSync, statfsSync, write } from "node:fs";
 import { join } from "node:path";
 import { fdatasync } from "../../platform/durable.ts";
 import { logger } from "../../platform/log.ts";
 import { reserve } from "./files.ts";
 
-/** Written at once: more would stand in the way of the log's own writes. */
-const SLICE = 512 * 1024;
-/** The disk has to have room for so many, or none is made. */
-const LEAST_FREE = 4;
+/** Larger writes would delay the log's own. */
+const WRITE_BYTES = 512 * 1024;
+/** No spare is created unless the disk has space for this many segments. */
+const MIN_FREE_SEGMENTS = 4;
 
-export class Spare {
+export class SpareSegment {
   readonly #dir: string;
   readonly #bytes: number;
   /** The one that is ready, or being filled. */
   #path: string | undefined;
   #ready = false;
-  /** There was no room, or it failed; not tried again before the next is wanted. */
-  #refused = false;
+  /** Set after a failure or a lack of space. There is no retry before the next take(). */
+  #suspended = false;
 
   /** @param bytes of a segment */
   constructor(dir: string, bytes: number) {
@@ -28,10 +26,10 @@ export class Spare {
     this.#bytes = bytes;
   }
 
-  /** Begins to fill one beside other work, unless there is one or the disk is nearly full. */
+  /** Starts filling a file in the background, unless there is one or the disk is nearly full. */
   prepare(): void {
-    if (this.#path !== undefined || this.#refused) return;
-    // A name of its own: one that was given up may still be removed after the log was opened again.
+    if (this.#path !== undefined || this.#suspended) return;
+    // The name is unique, because an abandoned file may be removed after the log was reopened.
     const path = join(this.#dir, `${crypto.randomUUID()}.spare.tmp`);
     this.#path = path;
     this.#fill(path).then(
@@ -46,9 +44,9 @@ export class Spare {
     );
   }
 
-  /** One that is whole and on the disk, if there is one. It is the caller's. */
+  /** Returns the path of the finished file, if any. The caller then owns it. */
   take(): string | undefined {
-    this.#refused = false;
+    this.#suspended = false;
     if (!this.#ready) return undefined;
     const path = this.#path;
     this.#ready = false;
@@ -56,7 +54,7 @@ export class Spare {
     return path;
   }
 
-  /** Gives its room back. Returns whether there was any. */
+  /** Deletes the file, and returns whether there was one. */
   discard(): boolean {
     const path = this.#path;
     if (path === undefined) return false;
@@ -65,23 +63,23 @@ export class Spare {
   }
 
   #remove(path: string): void {
-    this.#refused = true;
+    this.#suspended = true;
     rmSync(path, { force: true });
     if (this.#path !== path) return;
     this.#path = undefined;
     this.#ready = false;
   }
 
-  /** False where there is no room, or nobody wants it any more. */
+  /** Returns false if there is no space, or the file was discarded. */
   async #fill(path: string): Promise<boolean> {
     const { bavail, bsize } = statfsSync(this.#dir);
-    if (bavail * bsize < LEAST_FREE * this.#bytes) return false;
+    if (bavail * bsize < MIN_FREE_SEGMENTS * this.#bytes) return false;
     const fd = openSync(path, "wx", 0o600);
     try {
       if (!reserve(fd, 0, this.#bytes)) return false;
-      const zeros = new Uint8Array(Math.min(SLICE, this.#bytes));
+      const zeros = new Uint8Array(Math.min(WRITE_BYTES, this.#bytes));
       for (let at = 0; at < this.#bytes; ) {
-        at += await written(fd, zeros, Math.min(zeros.length, this.#bytes - at), at);
+        at += await writeAsync(fd, zeros, Math.min(zeros.length, this.#bytes - at), at);
         await fdatasync(fd);
         if (this.#path !== path) return false;
       }
@@ -92,8 +90,8 @@ export class Spare {
   }
 }
 
-/** Writes on the thread pool; resolves to how many bytes that were. */
-function written(fd: number, bytes: Uint8Array, length: number, position: number): Promise<number> {
+/** Writes on the thread pool, and resolves with the number of bytes written. */
+function writeAsync(fd: number, bytes: Uint8Array, length: number, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     write(fd, bytes, 0, length, position, (error, count) => (error ? reject(error) : resolve(count)));
   });

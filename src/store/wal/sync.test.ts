@@ -1,40 +1,40 @@
 import { expect, test } from "bun:test";
 import { DataSync } from "./sync.ts";
 
-/** A disk whose fdatasync takes as long as it is told; counts which way each took. */
+/** A fake disk with a settable latency, which counts inline and pooled syncs. */
 function disk() {
-  const d = { millis: 0.1, here: 0, aside: 0, clock: 0 };
+  const d = { millis: 0.1, inline: 0, onPool: 0, clock: 0 };
   const sync = new DataSync({
     now: () => d.clock,
-    here: () => {
-      d.here++;
+    inline: () => {
+      d.inline++;
       d.clock += d.millis;
     },
-    aside: async () => {
-      d.aside++;
+    onPool: async () => {
+      d.onPool++;
     },
   });
   const run = async (times: number) => {
-    d.here = d.aside = 0;
+    d.inline = d.onPool = 0;
     for (let i = 0; i < times; i++) await sync.sync(3);
-    return [d.here, d.aside];
+    return [d.inline, d.onPool];
   };
   return { d, run };
 }
 
-test("a quick disk is waited for on the event loop, a slow one is left to the thread pool and tried ever more rarely", async () => {
+test("a fast disk is synced on the event loop, and a slow one on the thread pool with exponential backoff", async () => {
   const { d, run } = disk();
   expect(await run(1000)).toEqual([1000, 0]);
   d.millis = 10;
-  const [here, aside] = await run(10_000);
-  expect(here).toBeLessThan(10);
-  expect(here! + aside!).toBe(10_000);
+  const [inline, onPool] = await run(10_000);
+  expect(inline).toBeLessThan(10);
+  expect(inline! + onPool!).toBe(10_000);
   d.millis = 0.1;
   await run(5000);
   expect(await run(1000)).toEqual([1000, 0]);
 });
 
-test("one long pause does not keep it aside for long", async () => {
+test("one slow sync only moves a few to the thread pool", async () => {
   const { d, run } = disk();
   await run(100);
   d.millis = 50;
@@ -43,7 +43,7 @@ test("one long pause does not keep it aside for long", async () => {
   expect(await run(100)).toEqual([68, 32]);
 });
 
-test("what the system says reaches the caller, whichever way", async () => {
+test("errors reach the caller on both paths", async () => {
   const sync = new DataSync();
   await expect(sync.sync(-1)).rejects.toThrow();
 });

@@ -1,62 +1,60 @@
-// fdatasync where it costs least. On the test machine's disk it takes 0.1 ms,
-// and handing it to a thread and hearing back from it costs as much CPU time
-// again: 64 clients get 56 000 puts/s with it on the event loop, and 25 000 with
-// it on the thread pool. A disk that takes its time must not hold the loop up.
+// Runs fdatasync on the event loop while the disk is fast, and on the thread pool otherwise. On the test machine it
+// takes 0.1 ms, and a thread handoff costs as much again: 64 clients get 56 000 puts/s inline, and 25 000 with the
+// pool.
 import { fdatasync, fdatasyncSync } from "../../platform/durable.ts";
 
 /** Milliseconds that an fdatasync on the event loop may take, on average. */
-const QUICK = 1;
-/** How fast the average follows: a share of one eighth for the newest. */
+const MAX_INLINE_MILLIS = 1;
+/** The weight of the newest sample in the moving average. */
 const WEIGHT = 1 / 8;
-/** After being slow, so many go aside before the disk is tried again; twice as many each time it is still slow. */
-const REST = 32;
-const LONGEST_REST = 4096;
+/** The number of syncs on the pool before trying inline again. It doubles while the disk stays slow. */
+const MIN_BACKOFF = 32;
+const MAX_BACKOFF = 4096;
 
-/** The two ways, for tests. */
-export interface SyncWays {
+/** Tests replace these. */
+export interface SyncOps {
   /** Milliseconds. */
   now(): number;
-  here(fd: number): void;
-  aside(fd: number): Promise<void>;
+  inline(fd: number): void;
+  onPool(fd: number): Promise<void>;
 }
 
-const usualWays: SyncWays = {
+const systemOps: SyncOps = {
   now: () => performance.now(),
-  here: fdatasyncSync,
-  aside: fdatasync,
+  inline: fdatasyncSync,
+  onPool: fdatasync,
 };
 
 export class DataSync {
-  readonly #ways: SyncWays;
+  readonly #ops: SyncOps;
   #average = 0;
-  /** How many still go aside. */
-  #resting = 0;
-  #rest = REST;
+  #remainingOnPool = 0;
+  #backoff = MIN_BACKOFF;
 
-  constructor(ways: SyncWays = usualWays) {
-    this.#ways = ways;
+  constructor(ops: SyncOps = systemOps) {
+    this.#ops = ops;
   }
 
-  /** Resolves when the file's data is on the disk; rejects with what the system says. */
+  /** Resolves when the file's data is durable. */
   async sync(fd: number): Promise<void> {
-    if (this.#resting > 0) {
-      this.#resting--;
-      return this.#ways.aside(fd);
+    if (this.#remainingOnPool > 0) {
+      this.#remainingOnPool--;
+      return this.#ops.onPool(fd);
     }
-    const started = this.#ways.now();
-    this.#ways.here(fd);
-    this.#took(this.#ways.now() - started);
+    const started = this.#ops.now();
+    this.#ops.inline(fd);
+    this.#observe(this.#ops.now() - started);
   }
 
-  #took(milliseconds: number): void {
+  #observe(milliseconds: number): void {
     this.#average += (milliseconds - this.#average) * WEIGHT;
-    if (this.#average <= QUICK) {
-      this.#rest = Math.max(REST, this.#rest >> 1);
+    if (this.#average <= MAX_INLINE_MILLIS) {
+      this.#backoff = Math.max(MIN_BACKOFF, this.#backoff >> 1);
       return;
     }
-    this.#resting = this.#rest;
-    this.#rest = Math.min(this.#rest * 2, LONGEST_REST);
-    // The next one decides by itself.
-    this.#average = QUICK;
+    this.#remainingOnPool = this.#backoff;
+    this.#backoff = Math.min(this.#backoff * 2, MAX_BACKOFF);
+    // Reset the average, so that the next inline sync decides alone.
+    this.#average = MAX_INLINE_MILLIS;
   }
 }

@@ -7,17 +7,17 @@ import { EntryType } from "../raft/entry.ts";
 import { crc32c } from "./crc32c.ts";
 import { CorruptFile, type Entry, FRAME_HEADER, SEGMENT_HEADER } from "./format.ts";
 import { DirectoryLocked, lockDirectory } from "./lock.ts";
-import { Spare } from "./spare.ts";
+import { SpareSegment } from "./spare.ts";
 import { Wal, type WalError, type WalOptions } from "./wal.ts";
 
-const folders: string[] = [];
-const folder = () => {
+const directories: string[] = [];
+const tempDirectory = () => {
   const dir = mkdtempSync(join(tmpdir(), "kubun-wal-"));
-  folders.push(dir);
+  directories.push(dir);
   return dir;
 };
 afterEach(() => {
-  for (const dir of folders.splice(0)) rmSync(dir, { recursive: true, force: true });
+  for (const dir of directories.splice(0)) rmSync(dir, { recursive: true, force: true });
 });
 
 const identity = { clusterId: 11n, memberId: 22n };
@@ -47,9 +47,9 @@ const entry = (index: number, data: Uint8Array, term = 1): Entry => ({ index, te
 const files = (dir: string) => readdirSync(dir).sort();
 const filled = (length: number, byte = 0xa5) => new Uint8Array(length).fill(byte);
 
-/** Writes batches of one-kilobyte entries; returns the log's folder. */
+/** Writes batches of 1 KB entries, and returns the log's directory. */
 async function written(batches: readonly number[], segmentBytes?: number): Promise<string> {
-  const dir = folder();
+  const dir = tempDirectory();
   const { wal } = open(dir, { segmentBytes });
   let index = 1;
   for (const n of batches) await wal.append(Array.from({ length: n }, () => entry(index, filled(1000, index++ % 255 || 1))));
@@ -57,19 +57,19 @@ async function written(batches: readonly number[], segmentBytes?: number): Promi
   return dir;
 }
 
-test("CRC-32C gives the check value of its catalogue", () => {
+test("CRC-32C matches the standard check value", () => {
   expect(crc32c(new TextEncoder().encode("123456789"))).toBe(0xe3069283);
   const bytes = new TextEncoder().encode("in two parts, the same");
   expect(crc32c(bytes, 5, undefined, crc32c(bytes, 0, 5))).toBe(crc32c(bytes));
 });
 
-test("what was appended is read back, whatever its size, and its identity and hard state with it", async () => {
+test("entries of any size, the identity and the hard state round-trip", async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.array(fc.uint8Array({ maxLength: 5000 }), { maxLength: 5 }), { maxLength: 10 }),
       fc.integer({ min: 4096, max: 20_000 }),
       async (batches, segmentBytes) => {
-        const dir = folder();
+        const dir = tempDirectory();
         const first = open(dir, { segmentBytes });
         let index = 0;
         const all: Entry[] = [];
@@ -126,7 +126,7 @@ test("a write of which some sectors never reached the disk is cut off", async ()
   writeFileSync(path, bytes);
   const { wal, entries } = open(dir);
   expect(entries).toHaveLength(1);
-  expect(wal.cut).toMatchObject({ file: path });
+  expect(wal.truncated).toMatchObject({ file: path });
   wal.close();
 });
 
@@ -164,7 +164,7 @@ test("a zeroed page in the middle is damage, not a torn tail", async () => {
   expect(() => open(dir)).toThrow(CorruptFile);
 });
 
-test("a missing segment, a cut one before the last, and a newer format are refused", async () => {
+test("a missing segment, a truncated earlier segment and a newer format are rejected", async () => {
   const dir = await written([1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1], 4096);
   const names = files(dir);
   expect(names.length).toBeGreaterThan(3);
@@ -202,7 +202,7 @@ test("a new leader's entries take the place of those from their index on, in wha
       }),
       fc.nat(12),
       async (writes, snapshot) => {
-        const dir = folder();
+        const dir = tempDirectory();
         const { wal } = open(dir, { segmentBytes: 4096 });
         let log: Entry[] = [];
         let base = 0;
@@ -236,7 +236,7 @@ test("a new leader's entries take the place of those from their index on, in wha
   );
 }, 30_000);
 
-test("a snapshot that came before the log began anew is where the log goes on", async () => {
+test("the log continues from a snapshot that was installed just before a crash", async () => {
   const dir = await written([1, 2, 1], 4096);
   const { wal, entries } = open(dir, { after: 50 });
   expect([entries, wal.lastIndex]).toEqual([[], 50]);
@@ -268,8 +268,8 @@ test("the format before this one is still read", async () => {
   expect(() => open(dir)).toThrow("written by a newer version of kubun (format 3, this one reads up to 2)");
 });
 
-test("after a failed fdatasync nothing more is taken", async () => {
-  const dir = folder();
+test("all writes fail after a failed fdatasync", async () => {
+  const dir = tempDirectory();
   let broken = false;
   const { wal } = open(dir, {
     sync: () => (broken ? Promise.reject(Object.assign(new Error("EIO"), { code: "EIO" })) : Promise.resolve()),
@@ -288,7 +288,7 @@ test("after a failed fdatasync nothing more is taken", async () => {
 });
 
 test("without fsync no write waits for the disk, and all of them are read back", async () => {
-  const dir = folder();
+  const dir = tempDirectory();
   let syncs = 0;
   const count = async () => void syncs++;
   const { wal } = open(dir, { unsafeNoFsync: true, segmentBytes: 2048, sync: count, synced: count });
@@ -301,13 +301,13 @@ test("without fsync no write waits for the disk, and all of them are read back",
   expect(entries.map((e) => [e.index, e.data[0]])).toEqual([1, 2, 3, 4, 5].map((i) => [i, i]));
 });
 
-test("a clean end leaves no reserved room in the file", async () => {
+test("a clean close releases the preallocated space", async () => {
   const dir = await written([1]);
   expect(statSync(join(dir, files(dir)[0]!)).size).toBeLessThan(2000);
 });
 
-test("one process at a time has a directory", () => {
-  const dir = folder();
+test("a directory is locked by one process at a time", () => {
+  const dir = tempDirectory();
   const lock = lockDirectory(dir);
   expect(() => lockDirectory(dir)).toThrow(DirectoryLocked);
   expect(() => lockDirectory(dir)).toThrow(`in use by process ${process.pid}`);
@@ -315,20 +315,20 @@ test("one process at a time has a directory", () => {
   lockDirectory(dir).release();
 });
 
-test("what a frame says is committed is told after its entries, which may replace others", async () => {
-  const dir = folder();
+test("a frame's hard state is visited after its entries", async () => {
+  const dir = tempDirectory();
   const { wal } = open(dir);
   await wal.append([entry(1, filled(1)), entry(2, filled(1)), entry(3, filled(1))], { term: 1, vote: 1n, commit: 1 });
   await wal.append([entry(2, filled(1), 2)], { term: 2, vote: 1n, commit: 2 });
   wal.close();
-  const told: string[] = [];
+  const visited: string[] = [];
   const visit = {
-    entry: (e: Entry) => void told.push(`entry ${e.index} of term ${e.term}`),
-    hardState: (state: { commit: number }) => void told.push(`committed ${state.commit}`),
+    entry: (e: Entry) => void visited.push(`entry ${e.index} of term ${e.term}`),
+    hardState: (state: { commit: number }) => void visited.push(`committed ${state.commit}`),
     truncate: () => {},
   };
   open(dir, { visit }).wal.close();
-  expect(told).toEqual([
+  expect(visited).toEqual([
     "committed 0",
     ...["entry 1 of term 1", "entry 2 of term 1", "entry 3 of term 1", "committed 1"],
     ...["entry 2 of term 2", "committed 2"],
@@ -338,25 +338,25 @@ test("what a frame says is committed is told after its entries, which may replac
 const MIB = 1024 * 1024;
 const spares = (dir: string) => files(dir).filter((name) => name.endsWith(".spare.tmp"));
 
-/** Appends until the log has so many segments more; resolves to what was appended. */
+/** Appends until the log has this many more segments, and returns the last index. */
 async function fill(wal: Wal, dir: string, segments: number): Promise<number> {
   const before = files(dir).filter((name) => name.endsWith(".wal")).length;
   while (files(dir).filter((name) => name.endsWith(".wal")).length < before + segments) {
     await wal.append([entry(wal.lastIndex + 1, filled(50_000))]);
-    // What prepares the next segment has its turn.
+    // Let the preallocation run.
     await Bun.sleep(1);
   }
   return wal.lastIndex;
 }
 
-test("segments that were filled with zeros ahead are read back, after a clean end and without one", async () => {
-  const dir = folder();
+test("preallocated segments are read back after a clean close and after a crash", async () => {
+  const dir = tempDirectory();
   const { wal } = open(dir, { segmentBytes: MIB });
   const last = await fill(wal, dir, 3);
   const newest = files(dir).findLast((name) => name.endsWith(".wal"))!;
-  // Made ahead: as long as a segment gets, and zeros behind its frames.
+  // A preallocated segment has its full size.
   expect(statSync(join(dir, newest)).size).toBe(MIB);
-  const killed = folder();
+  const killed = tempDirectory();
   for (const name of files(dir)) writeFileSync(join(killed, name), readFileSync(join(dir, name)));
   const wals = [open(killed, { segmentBytes: MIB })];
   expect(spares(killed)).toEqual([]);
@@ -366,21 +366,21 @@ test("segments that were filled with zeros ahead are read back, after a clean en
   wals.push(open(dir, { segmentBytes: MIB }));
   for (const again of wals) {
     expect(again.entries.map((e) => e.index)).toEqual(Array.from({ length: last }, (_, i) => i + 1));
-    expect(again.wal.cut).toBeUndefined();
+    expect(again.wal.truncated).toBeUndefined();
     await again.wal.append([entry(last + 1, filled(10))]);
     again.wal.close();
   }
 });
 
-test("a segment that was prepared gives its room back when the log needs it, and none is made on a disk that is nearly full", async () => {
-  const dir = folder();
-  const spare = new Spare(dir, MIB);
+test("a preallocated segment is released when the log needs its space, and none is created on a nearly full disk", async () => {
+  const dir = tempDirectory();
+  const spare = new SpareSegment(dir, MIB);
   spare.prepare();
   while (spares(dir).length === 0 || statSync(join(dir, spares(dir)[0]!)).size < MIB) await Bun.sleep(1);
   expect(spare.discard()).toBe(true);
   expect(spares(dir)).toEqual([]);
   expect(spare.discard()).toBe(false);
-  const huge = new Spare(dir, 2 ** 50);
+  const huge = new SpareSegment(dir, 2 ** 50);
   huge.prepare();
   while (huge.discard()) await Bun.sleep(1);
   expect(spares(dir)).toEqual([]);

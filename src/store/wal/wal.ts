@@ -18,47 +18,47 @@ import {
   SEGMENT_HEADER,
 } from "./format.ts";
 import { scanSegment } from "./scan.ts";
-import { listSegments, type Segment, segmentAt, settle } from "./segments.ts";
-import { Spare } from "./spare.ts";
+import { listSegments, type Segment, segmentAt, syncAndDropCache } from "./segments.ts";
+import { SpareSegment } from "./spare.ts";
 import { DataSync } from "./sync.ts";
 
 export interface WalOptions {
-  /** A segment is left for the next at this many bytes. Default 16 MiB. */
+  /** The size at which segments are rotated. Default 16 MiB. */
   segmentBytes?: number;
-  /** Makes the identity of a new log, and what it starts from, if that isn't a snapshot. */
+  /** Returns a new log's identity, and its base record unless it starts from a snapshot. */
   create(): Identity & { base?: Entry; hardState?: HardState };
-  /** Entries after this index are handed to the visitor: what the newest snapshot does not hold. */
+  /** The newest snapshot's index. Only later entries are visited. */
   after: number;
   visit: LogVisitor;
   /** fdatasync, for tests that break it. */
   sync?: (fd: number) => Promise<void>;
-  /** Leaves writing to the kernel: quicker, and what it has not written yet is lost when the machine goes down. */
+  /** Skips fsync. This is faster, but a machine crash loses acknowledged writes. */
   unsafeNoFsync?: boolean;
-  /** Told how long each fdatasync took. */
+  /** Called with the duration of each fdatasync. */
   synced?: (milliseconds: number) => void;
 }
 
-/** What a log says when it is read back, in the order in which it was written. */
+/** Receives a log's records in the order in which they were written. */
 export interface LogVisitor {
-  /** Whose log it is, before all else. */
+  /** Called first. */
   identity?(identity: Identity): void;
-  /** Takes the place of whatever came at its index or after. `data` is a view of what was read. */
+  /** The entry replaces all earlier ones from its index on. `data` is a view of the read buffer. */
   entry(entry: Entry): void;
   hardState(state: HardState): void;
-  /** No entry from this index on counts any more. */
+  /** Discards the entries from this index on. */
   truncate(from: number): void;
 }
 
-/** Why a write was not taken. Nothing of it will be there after a restart, unless `broken`. */
+/** A write failed. Unless `broken` is set, none of it survives a restart. */
 export class WalError extends Error {
   override name = "WalError";
-  /** The disk failed underneath: what it holds is unknown until the log is opened again. */
+  /** The disk failed, and its contents are unknown until the log is reopened. */
   readonly broken: boolean;
   constructor(message: string, broken: boolean, cause: unknown) {
     super(message, { cause });
     this.broken = broken;
   }
-  /** The disk is full; room may come back. */
+  /** The disk is full, which may be temporary. */
   get noSpace(): boolean {
     return !this.broken && isNoSpace(this.cause);
   }
@@ -66,27 +66,27 @@ export class WalError extends Error {
 
 const FIRST_RESERVE = 256 * 1024;
 const MAX_RESERVE = 8 * 1024 * 1024;
-/** Smaller segments are not worth a file that is prepared for them. */
-const LEAST_SPARE = 1024 * 1024;
+/** Smaller segments are not preallocated. */
+const MIN_SPARE_BYTES = 1024 * 1024;
 
 export class Wal {
   readonly identity: Identity;
-  /** The format of what was read back. */
+  /** The format version of the oldest segment. */
   readonly version: number = FORMAT_VERSION;
-  /** Bytes that a crash left of an unacknowledged write, now cut off. */
-  readonly cut: { file: string; offset: number } | undefined;
+  /** Where a torn write was truncated at startup. */
+  readonly truncated: { file: string; offset: number } | undefined;
   #hardState: HardState;
   /** Bytes of frames since it was opened, for metrics. */
   written = 0;
   readonly #dir: string;
   readonly #segmentBytes: number;
   readonly #segments: Segment[];
-  readonly #spare: Spare;
+  readonly #spare: SpareSegment;
   readonly #sync: (fd: number) => Promise<void>;
   readonly #synced: (milliseconds: number) => void;
   readonly #isSynced: boolean;
   #fd: number;
-  /** Where the next frame goes, and up to where the file has room for it. */
+  /** The next frame's offset, and the end of the preallocated space. */
   #end: number;
   #reserved: number;
   #nextFrame: number;
@@ -100,7 +100,7 @@ export class Wal {
     this.#isSynced = !options.unsafeNoFsync;
     this.#sync = options.sync ?? ((fd) => disk.sync(fd));
     this.#segmentBytes = options.segmentBytes ?? 16 * 1024 * 1024;
-    this.#spare = new Spare(dir, this.#segmentBytes);
+    this.#spare = new SpareSegment(dir, this.#segmentBytes);
     const found = listSegments(dir);
     this.#hardState = { term: 0, vote: 0n, commit: 0 };
     this.#segments = [];
@@ -123,7 +123,7 @@ export class Wal {
     let lastIndex = 0;
     let ahead = false;
     let version = FORMAT_VERSION;
-    settle(found.at(-1)!.path);
+    syncAndDropCache(found.at(-1)!.path);
     for (const [i, { number, path }] of found.entries()) {
       const bytes = readWhole(path);
       const header = decodeSegmentHeader(path, bytes);
@@ -155,7 +155,7 @@ export class Wal {
             options.visit.entry(entry);
             ahead = true;
           } else if (ahead) {
-            // It takes the place of later ones too, though the snapshot holds what stands at its own index.
+            // The snapshot covers this entry, but it still replaces the later ones.
             options.visit.truncate(options.after + 1);
             ahead = false;
           }
@@ -176,13 +176,13 @@ export class Wal {
     const current = this.#segments.at(-1)!;
     this.#fd = openSync(current.path, "r+");
     this.#end = this.#reserved = end;
-    // What is left behind the end was never acknowledged, and must not be read as a frame later.
+    // Anything after the end was never acknowledged, and must not be read as a frame later.
     ftruncateSync(this.#fd, end);
     if (this.#isSynced) fsyncSync(this.#fd);
     if (torn) {
-      this.cut = { file: current.path, offset: end };
+      this.truncated = { file: current.path, offset: end };
     }
-    // A snapshot of the leader's can be ahead of the log: a crash came before the log began anew.
+    // The snapshot is ahead of the log after a crash between installing it and resetting the log.
     if (lastIndex < options.after) this.restart(options.after, this.#hardState);
     else if (version < FORMAT_VERSION) this.#rotate();
   }
@@ -212,17 +212,16 @@ export class Wal {
   }
 
   /**
-   * Makes sure that the disk has room for entries of so many bytes in all.
-   * Not while an append is under way.
+   * Reserves disk space for entries of this total size. Must not be called during an append.
    *
    * @throws WalError
    */
   reserve(entries: number, bytes: number): void {
     if (this.#broken) throw this.#broken;
-    this.#makeRoom(frameBytes(64 + bytes + entries * 32));
+    this.#ensureSpace(frameBytes(64 + bytes + entries * 32));
   }
 
-  /** Begins the log anew behind a snapshot, without any entry. Not while an append is under way. Throws WalError. */
+  /** Resets the log to empty after a snapshot. Must not be called during an append. Throws WalError. */
   restart(index: number, hardState: HardState): void {
     if (this.#broken) throw this.#broken;
     this.#lastIndex = index;
@@ -242,7 +241,7 @@ export class Wal {
     }
     let body = hardState ? 64 : 0;
     for (const e of entries) body += e.data.length + 32;
-    this.#makeRoom(frameBytes(body));
+    this.#ensureSpace(frameBytes(body));
     const bytes = encodeFrame(this.#nextFrame, entries, hardState);
     this.#write(bytes, this.#end);
     if (this.#isSynced) await this.#syncData();
@@ -253,7 +252,7 @@ export class Wal {
     if (hardState) this.#hardState = hardState;
     const last = entries.at(-1);
     if (last) this.#lastIndex = last.index;
-    if (this.#isSynced && this.#end > this.#segmentBytes / 4 && this.#segmentBytes >= LEAST_SPARE) this.#spare.prepare();
+    if (this.#isSynced && this.#end > this.#segmentBytes / 4 && this.#segmentBytes >= MIN_SPARE_BYTES) this.#spare.prepare();
   }
 
   /** Removes the segments that hold nothing but entries up to this index. */
@@ -268,7 +267,7 @@ export class Wal {
     if (count > 0 && this.#isSynced) syncDirectory(this.#dir);
   }
 
-  /** Not while an append is under way. */
+  /** Must not be called during an append. */
   close(): void {
     if (this.#fd < 0) return;
     this.#spare.discard();
@@ -294,13 +293,13 @@ export class Wal {
       for (let at = 0; at < bytes.length; ) at += writeSync(this.#fd, bytes, at, bytes.length - at, offset + at);
     } catch (error) {
       const failure = this.#failed(`write to ${path}`, error);
-      if (!failure.broken) this.#forget(offset);
+      if (!failure.broken) this.#truncate(offset);
       throw failure;
     }
   }
 
-  /** Cuts what a failed write left; if even that fails, only opening again can tell what is there. */
-  #forget(offset: number): void {
+  /** Truncates a failed write. If that fails too, the log is broken. */
+  #truncate(offset: number): void {
     try {
       ftruncateSync(this.#fd, offset);
       this.#reserved = offset;
@@ -309,12 +308,12 @@ export class Wal {
     }
   }
 
-  #makeRoom(bytes: number): void {
+  #ensureSpace(bytes: number): void {
     if (this.#end + bytes > this.#segmentBytes && this.#end > 2 * SEGMENT_HEADER + 64) this.#rotate();
     if (this.#end + bytes <= this.#reserved) return;
     let want = Math.min(Math.max(this.#end, FIRST_RESERVE), MAX_RESERVE);
     want = Math.max(bytes, Math.min(want, this.#segmentBytes - this.#end));
-    // Less will do on a disk that is nearly full.
+    // Reserve less if the disk is nearly full.
     while (!reserve(this.#fd, this.#end, want)) {
       if (want === bytes && !this.#spare.discard()) throw noSpace(this.#segments.at(-1)!.path);
       want = Math.max(bytes, want >> 1);
@@ -325,7 +324,7 @@ export class Wal {
   #rotate(): void {
     const before = { fd: this.#fd, end: this.#end };
     this.#openSegment(this.#segments.at(-1)!.number + 1);
-    // What was reserved and not used is given back. After a crash it may still be there: then the segment ends in zeros.
+    // Release the unused space. If a crash prevents that, the segment ends in zeros.
     try {
       ftruncateSync(before.fd, before.end);
     } finally {
@@ -333,7 +332,7 @@ export class Wal {
     }
   }
 
-  /** Written aside and renamed, so that a segment is there with its header or not at all. */
+  /** Writes a temporary file and renames it, so that a segment always has its header. */
   #openSegment(number: number, entries: readonly Entry[] = []): void {
     const firstIndex = this.#lastIndex + 1;
     const segment = segmentAt(this.#dir, number, firstIndex);
@@ -341,20 +340,20 @@ export class Wal {
     const header = encodeSegmentHeader({ segment: number, firstFrame: this.#nextFrame, firstIndex, ...this.identity });
     const state = encodeFrame(this.#nextFrame, entries, this.#hardState);
     const spare = this.#spare.take();
-    const aside = spare ?? `${path}.tmp`;
+    const temporary = spare ?? `${path}.tmp`;
     let reserved = this.#segmentBytes;
     let fd = -1;
     try {
-      fd = openSync(aside, spare ? "r+" : "w+", 0o600);
+      fd = openSync(temporary, spare ? "r+" : "w+", 0o600);
       if (!spare) reserved = this.#reserveFirst(fd, path);
       writeSync(fd, header, 0, header.length, 0);
       writeSync(fd, state, 0, state.length, header.length);
       if (this.#isSynced) fsyncSync(fd);
-      renameSync(aside, path);
+      renameSync(temporary, path);
       if (this.#isSynced) syncDirectory(this.#dir);
     } catch (error) {
       if (fd >= 0) closeSync(fd);
-      rmSync(aside, { force: true });
+      rmSync(temporary, { force: true });
       throw error instanceof WalError ? error : this.#failed(`new segment ${path}`, error);
     }
     this.#fd = fd;
@@ -364,7 +363,7 @@ export class Wal {
     this.#nextFrame++;
   }
 
-  /** Of a disk that is full, nothing is there and room may come; after anything else, what is there is unknown. */
+  /** Any error other than a full disk marks the log as broken. */
   #failed(what: string, error: unknown): WalError {
     const failure = new WalError(`${what}: ${(error as Error).message}`, !isNoSpace(error), error);
     if (failure.broken) this.#broken = failure;

@@ -1,6 +1,5 @@
-// Requests of the KV service, from the wire to the store's own types without
-// objects in between: as every client writes them. What is not, protobuf-es
-// reads (server/messages.ts), so that it has one meaning and one error.
+// The fast path for decoding KV requests, without intermediate objects. Unusual encodings fall back to protobuf-es
+// (server/messages.ts), which defines their meaning and errors.
 
 import { leaveFastPath, type Reader, readCommon } from "../../api/codec/wire.ts";
 import { keyTextAt } from "../mvcc/key.ts";
@@ -12,7 +11,7 @@ type DeleteOp = Extract<Op, { type: "delete" }>;
 const nothing: readonly never[] = [];
 const noKey: Uint8Array = new Uint8Array(0);
 
-/** A put, if its request is as clients write it: the key first. The request's bytes are kept. */
+/** Decodes a put that starts with its key. The result retains the request's bytes. */
 export const readPutRequest = (bytes: Uint8Array, at = 0): PutInPlace | undefined =>
   bytes[at] === 0x0a ? readCommon(bytes, at, readPut) : undefined;
 
@@ -52,7 +51,7 @@ function readPut(r: Reader): PutInPlace {
     else leaveFastPath();
   }
   const flags = prevKv || ignoreValue || ignoreLease ? { prevKv, ignoreValue, ignoreLease } : undefined;
-  // A small value would keep a large request.
+  // Copy a small value, so that it does not retain a large request.
   if ((valueEnd - valueAt) * 2 < source.length && source.length > 256) {
     const value = source.slice(valueAt, valueEnd);
     return new PutInPlace(text, value, 0, value.length, lease, flags);
@@ -60,7 +59,7 @@ function readPut(r: Reader): PutInPlace {
   return new PutInPlace(text, source, valueAt, valueEnd, lease, flags);
 }
 
-/** The end of a range, which says nothing when it is empty. */
+/** An empty range end means none. */
 function readEnd(r: Reader): Uint8Array | undefined {
   const bytes = r.copy();
   return bytes.length > 0 ? bytes : undefined;
@@ -115,7 +114,7 @@ function readTxn(r: Reader): TxnRequest {
 function readOp(r: Reader): Op {
   const field = r.next();
   const request = r.nested();
-  // Several of a oneof are merged, or the last one holds.
+  // Leave repeated oneof fields to protobuf-es.
   if (!r.done) leaveFastPath();
   if (field === 1) return readRange(request);
   if (field === 2) return readPut(request);

@@ -1,7 +1,6 @@
-// Answers of the KV and Watch services in protobuf's binary form, written from
-// the store's own types: sized first, then into one array of that size.
+// Encodes KV and Watch responses directly from the store's types. It computes the size first, and then fills one array.
 import { writeKey } from "../mvcc/key.ts";
-import type { Event, OpAnswer, RangeAnswer, TxnAnswer, Version } from "../mvcc/types.ts";
+import type { Event, MvccOpResult, MvccRangeResult, MvccTxnResult, Version } from "../mvcc/types.ts";
 
 type Copy = { copy(this: Uint8Array, to: Uint8Array, at: number, start: number, end: number): number };
 const { copy } = Buffer.prototype as unknown as Copy;
@@ -19,9 +18,9 @@ function idSize(id: bigint): number {
   return n < 0x100_0000_0000_0000n ? 8 : n < 0x8000_0000_0000_0000n ? 9 : 10;
 }
 
-/** A field of a number: not there when it is 0. */
+/** The size of a varint field, which is omitted for 0. */
 const numberSize = (n: number) => (n === 0 ? 0 : 1 + varintSize(n));
-/** A field of bytes, or of a message, of this length. */
+/** The size of a length-delimited field. */
 const lengthSize = (length: number) => 1 + varintSize(length) + length;
 
 let out: Uint8Array;
@@ -60,7 +59,7 @@ function message(tag: number, size: number): void {
   varint(size);
 }
 
-/** The header of answers, of one member in one term. */
+/** The response header for one member and term. */
 export class ResponseHeader {
   /** Cluster and member. */
   readonly #identity: Uint8Array;
@@ -135,15 +134,15 @@ export function putResponse(header: ResponseHeader, revision: number, prevKv: Ve
   return out;
 }
 
-const rangeSize = (a: RangeAnswer) => keyValuesSize(a.kvs) + (a.more ? 2 : 0) + numberSize(a.count);
+const rangeSize = (a: MvccRangeResult) => keyValuesSize(a.kvs) + (a.more ? 2 : 0) + numberSize(a.count);
 
-function range(a: RangeAnswer): void {
+function range(a: MvccRangeResult): void {
   for (const v of a.kvs) keyValue(0x12, v);
   number(0x18, a.more ? 1 : 0);
   number(0x20, a.count);
 }
 
-export function rangeResponse(header: ResponseHeader, revision: number, answer: RangeAnswer): Uint8Array {
+export function rangeResponse(header: ResponseHeader, revision: number, answer: MvccRangeResult): Uint8Array {
   begin(header.size(revision) + rangeSize(answer));
   header.write(revision);
   range(answer);
@@ -151,7 +150,7 @@ export function rangeResponse(header: ResponseHeader, revision: number, answer: 
 }
 
 /** RangeStreamResponses that merge to the response of a Range. Each has at most `maxBytes` of keys and values, or one key. */
-export function* rangeStreamResponses(header: ResponseHeader, answer: RangeAnswer, maxBytes: number): Generator<Uint8Array> {
+export function* rangeStreamResponses(header: ResponseHeader, answer: MvccRangeResult, maxBytes: number): Generator<Uint8Array> {
   const { kvs, revision } = answer;
   let from = 0;
   let size = 0;
@@ -191,11 +190,11 @@ export function deleteResponse(header: ResponseHeader, revision: number, deleted
 
 const ops = { range: 0x0a, put: 0x12, delete: 0x1a, txn: 0x22 } as const;
 
-/** etcd leaves that of a nested transaction empty. */
-const innerRevision = (a: OpAnswer) => (a.type === "txn" ? 0 : a.revision);
+/** etcd leaves a nested transaction's header empty. */
+const innerRevision = (a: MvccOpResult) => (a.type === "txn" ? 0 : a.revision);
 
-/** An answer within a transaction's, without its tag and length. */
-function opSize(a: OpAnswer): number {
+/** The size of an operation's response, without its tag and length. */
+function opSize(a: MvccOpResult): number {
   const header = inner.size(innerRevision(a));
   switch (a.type) {
     case "range":
@@ -209,13 +208,13 @@ function opSize(a: OpAnswer): number {
   }
 }
 
-function txnSize(a: TxnAnswer): number {
+function txnSize(a: MvccTxnResult): number {
   let size = a.succeeded ? 2 : 0;
   for (const result of a.results) size += lengthSize(lengthSize(opSize(result)));
   return size;
 }
 
-function txn(a: TxnAnswer): void {
+function txn(a: MvccTxnResult): void {
   number(0x10, a.succeeded ? 1 : 0);
   for (const result of a.results) {
     const size = opSize(result);
@@ -230,7 +229,7 @@ function txn(a: TxnAnswer): void {
   }
 }
 
-export function txnResponse(header: ResponseHeader, answer: TxnAnswer): Uint8Array {
+export function txnResponse(header: ResponseHeader, answer: MvccTxnResult): Uint8Array {
   begin(header.size(answer.revision) + txnSize(answer));
   header.write(answer.revision);
   txn(answer);

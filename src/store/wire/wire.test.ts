@@ -1,4 +1,4 @@
-// What is read and written by hand, against protobuf-es.
+// Checks the hand-written codecs against protobuf-es.
 import { expect, test } from "bun:test";
 import { create, type DescMessage, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import fc from "fast-check";
@@ -16,7 +16,7 @@ import {
 import { rounds } from "../../testing/seed.ts";
 import { anonymous } from "../auth/types.ts";
 import { decodeCommand, encodeCommand, sentRequest } from "../model/codec.ts";
-import type { Compare, Event, Op, OpAnswer, RangeAnswer, TxnAnswer, TxnRequest } from "../mvcc/types.ts";
+import type { Compare, Event, MvccOpResult, MvccRangeResult, MvccTxnResult, Op, TxnRequest } from "../mvcc/types.ts";
 import { tombstone, Version } from "../mvcc/types.ts";
 import { deleteOf, putOf, rangeOf, txnOf } from "../server/messages.ts";
 import { event, keyValue, rangeResponse as rangeInit, responseOp } from "../testing/messages.ts";
@@ -77,8 +77,8 @@ const txn = fc.letrec<{ txn: TxnInit; op: unknown }>((tie) => ({
   ),
 })).txn;
 
-/** A message as it came, with something added, cut off or changed. */
-const spoil = fc.oneof(
+/** Leaves a message intact, or extends, truncates or corrupts it. */
+const corruption = fc.oneof(
   { weight: 4, arbitrary: fc.constant({ how: "not" as const, at: 0, byte: 0 }) },
   {
     weight: 3,
@@ -91,7 +91,7 @@ const spoil = fc.oneof(
   { weight: 1, arbitrary: fc.record({ how: fc.constant("unknown" as const), at: fc.constant(0), byte: fc.nat(255) }) },
 );
 
-function spoiled(
+function corrupted(
   message: Uint8Array,
   { how, at, byte }: { how: "not" | "cut" | "change" | "insert" | "unknown"; at: number; byte: number },
 ) {
@@ -105,7 +105,7 @@ function spoiled(
   return new Uint8Array(b);
 }
 
-/** What an operation asks for, whatever it is made of. */
+/** Normalizes an operation for comparison. */
 function plain(op: Op): unknown {
   const hex = (b: Uint8Array | undefined) => (b === undefined ? undefined : Buffer.from(b).toString("hex"));
   if (op.type === "txn") return { txn: plainTxn(op) };
@@ -139,11 +139,11 @@ function plainTxn(t: TxnRequest): unknown {
   return { compare: t.compare.map(of), success: t.success.map(plain), failure: t.failure.map(plain) };
 }
 
-/** What a log entry says of it: everything but how it may be read. */
+/** The log does not store `serializable`. */
 const logged = (t: TxnRequest) =>
   JSON.stringify(plainTxn(t), (name, v) => (name === "serializable" ? undefined : typeof v === "bigint" ? `${v}` : v));
 
-/** Reads by hand and by protobuf-es, whatever becomes of the bytes. */
+/** Checks that both decoders agree, also on corrupted bytes. */
 function agrees<D extends DescMessage, T>(
   desc: D,
   messages: fc.Arbitrary<MessageInitShape<D>>,
@@ -152,17 +152,17 @@ function agrees<D extends DescMessage, T>(
   shown: (value: T) => unknown,
 ): void {
   fc.assert(
-    fc.property(messages, spoil, (init, how) => {
-      const message = spoiled(toBinary(desc, create(desc, init)), how);
+    fc.property(messages, corruption, (init, how) => {
+      const message = corrupted(toBinary(desc, create(desc, init)), how);
       const found = read(message);
-      // Where it reads anything, protobuf-es reads the same, and does not refuse.
+      // Whatever the fast path accepts, protobuf-es must decode identically.
       if (found !== undefined) expect(shown(found)).toEqual(shown(reference(message)));
     }),
     runs,
   );
 }
 
-test("requests read by hand say what protobuf-es reads, or are left to it", () => {
+test("the fast path decodes like protobuf-es, or falls back to it", () => {
   const pb =
     <D extends DescMessage>(desc: D) =>
     (b: Uint8Array) =>
@@ -185,7 +185,7 @@ test("requests read by hand say what protobuf-es reads, or are left to it", () =
   agrees(TxnRequestSchema, txn, readTxnRequest, (b) => txnOf(pb(TxnRequestSchema)(b)), plainTxn);
 });
 
-test("what clients send is read by hand", () => {
+test("typical client requests take the fast path", () => {
   const of = <D extends DescMessage>(desc: D, init: MessageInitShape<D>) => toBinary(desc, create(desc, init));
   const key = Buffer.from("/registry/leases/a");
   const value = new Uint8Array(1000).fill(1);
@@ -215,7 +215,7 @@ test("a log entry that is the request itself reads back as what was proposed", (
         expect(plainTxn(back(entry.subarray(room)))).toEqual(plainTxn(read));
         expect(plainTxn(decodeCommand(entry, room, true) as never)).toEqual(plainTxn(read));
         expect(plainTxn(readTxnRequest(sent.entry, sent.at)!)).toEqual(plainTxn(read));
-        // Of somebody, it goes the long way.
+        // A command with a user is re-encoded.
         const by = { user: "alice", revision: 3 };
         const named = encodeCommand({ type: "txn", by, ...read, sent });
         expect(decodeCommand(named).by).toEqual(by);
@@ -249,7 +249,7 @@ const version = fc
     lease,
   })
   .map((v) => {
-    // As it lies within a request.
+    // Embed the value in a larger buffer, as in a request.
     const whole = new Uint8Array([...new Uint8Array(v.around), ...v.value, ...new Uint8Array(v.around)]);
     return new Version(v.key, whole, v.create, v.mod, v.version, v.lease, 0, v.around, v.around + v.value.length);
   });
@@ -258,15 +258,15 @@ const rangeAnswer = fc.record({
   kvs: fc.array(version, { maxLength: 4 }),
   count: fc.nat(1000),
   more: flag,
-}) as fc.Arbitrary<RangeAnswer>;
-const answer = fc.letrec<{ txn: TxnAnswer; op: OpAnswer }>((tie) => ({
+}) as fc.Arbitrary<MvccRangeResult>;
+const answer = fc.letrec<{ txn: MvccTxnResult; op: MvccOpResult }>((tie) => ({
   txn: fc.record({ revision, succeeded: flag, results: fc.array(tie("op"), { maxLength: 3 }) }),
   op: fc.oneof(
     { depthSize: "small" },
-    rangeAnswer.map((a): OpAnswer => ({ type: "range", ...a })),
+    rangeAnswer.map((a): MvccOpResult => ({ type: "range", ...a })),
     fc.record({ type: fc.constant("put" as const), revision, prevKv: fc.option(version, { nil: undefined }) }),
     fc.record({ type: fc.constant("delete" as const), revision, deleted: fc.nat(300), prevKvs: fc.array(version, { maxLength: 2 }) }),
-    tie("txn").map((t): OpAnswer => ({ type: "txn", ...t })),
+    tie("txn").map((t): MvccOpResult => ({ type: "txn", ...t })),
   ),
 })).txn;
 const identity = fc.record({
@@ -275,7 +275,7 @@ const identity = fc.record({
   raftTerm: fc.integer({ min: 1, max: 2 ** 33 }),
 });
 
-test("answers written by hand are what protobuf-es writes", () => {
+test("responses are encoded as by protobuf-es", () => {
   fc.assert(
     fc.property(identity, answer, rangeAnswer, revision, fc.option(version, { nil: undefined }), (who, t, r, rev, prevKv) => {
       const h = new ResponseHeader(who.clusterId, who.memberId, who.raftTerm);
@@ -312,7 +312,7 @@ const events = fc.array(
   { minLength: 1, maxLength: 5 },
 );
 
-test("events written by hand are what protobuf-es writes, with the size that was foretold", () => {
+test("events are encoded as by protobuf-es, with the predicted size", () => {
   fc.assert(
     fc.property(
       identity,

@@ -47,7 +47,7 @@ class Machine {
     await this.start();
     await this.member.promote();
     writeMembership(this.dir, { ...readMembership(this.dir)!, joining: undefined });
-    await this.member.store.takesPart;
+    await this.member.store.joined;
     return this;
   }
 
@@ -74,7 +74,7 @@ async function firstMachine(): Promise<Machine> {
   await alone.start();
   await alone.client().txn([], [{ type: "put", key: Buffer.from("/before"), value: Buffer.from("v") }]);
   await machine.start(alone);
-  await alone.takesPart;
+  await alone.joined;
   return machine;
 }
 
@@ -102,7 +102,7 @@ test("a join that stops before its promotion costs no quorum, and resumes with o
   const a = await firstMachine();
   const b = new Machine("b", a);
   await b.start();
-  await b.member.store.takesPart;
+  await b.member.store.joined;
   await b.member.stop();
   await a.put("alone");
   expect(await roles(a)).toEqual(["a", "b (learner)"]);
@@ -144,7 +144,7 @@ test("a lost quorum is recovered from one member, above every earlier revision, 
   renameSync(b.dir.file("etcd"), b.dir.file("etcd.recovering/etcd"));
   await recoverStore(b.dir);
   await b.start();
-  await b.member.store.takesPart;
+  await b.member.store.joined;
   expect(await b.keys()).toEqual(["acknowledged", "before"]);
   expect((await b.put("after")).revision).toBeGreaterThan(revision + 1_000_000);
   await new Machine("c", b).join();

@@ -1,6 +1,6 @@
-// Clients that write and read at any member, and write down what they saw.
+// Simulated clients, which read and write on any member and record the results.
 import type { Command } from "../../model/command.ts";
-import type { Op, TxnAnswer } from "../../mvcc/types.ts";
+import type { MvccTxnResult, Op } from "../../mvcc/types.ts";
 import { assertLinearizable, type Operation, type Value } from "../../testing/linearizability.ts";
 import { assertNone, type Change, checkRevisions, type Read, type Write } from "../../testing/revisions.ts";
 import type { ReadMode } from "../entry.ts";
@@ -52,18 +52,18 @@ export class Clients {
     this.#stopped = true;
   }
 
-  /** Throws if what the clients saw can't be the one story that the store's history tells. */
+  /** Throws if the clients' results are inconsistent with the store's history. */
   check(history: readonly Change[]): void {
     assertNone("revisions", checkRevisions(history, this.#writes, this.#reads));
     assertLinearizable(this.#operations);
   }
 
-  /** Puts a value through one machine, for nobody to wait for. */
+  /** Puts a value through one machine, without waiting. */
   poke(machine: Machine): void {
     this.#put(this.#names++, machine, this.#random.pick(keys), () => {});
   }
 
-  /** Puts a value through one machine, whatever it takes, and reads it there. */
+  /** Puts a value through one machine, and retries until it succeeds. */
   probe(machine: Machine, done: () => void): void {
     const again = () => {
       if (!answered) this.probe(machine, done);
@@ -85,7 +85,7 @@ export class Clients {
         over = true;
         this.#loop(name, pause);
       };
-      // Who gives up waiting goes on under another name: a client does one thing at a time.
+      // After a timeout, continue with a new client ID, because each client has one operation at a time.
       this.#schedule.after(this.#timeout, () => next(this.#names++));
       this.#operate(client, () => next(client));
     });
@@ -112,7 +112,7 @@ export class Clients {
     }
   }
 
-  /** Any, but often one that thinks it leads, and may be wrong. */
+  /** Prefers machines that consider themselves the leader, possibly wrongly. */
   #choose(): Machine {
     const machines = this.#machines();
     const leaders = machines.filter((m) => m.raft?.status.role === "leader");
@@ -144,7 +144,7 @@ export class Clients {
     return write;
   }
 
-  /** A refused write never was. */
+  /** A rejected write has no effect. */
   #forget(write: Write): void {
     write.changes = [];
   }
@@ -164,7 +164,7 @@ export class Clients {
     this.#operations.push(op);
     const changes = [{ key, value: null }];
     const write = this.#write(client, machine, txn([{ type: "delete", key: bytes(key) }]), changes, (answer) => {
-      const result = (answer as TxnAnswer).results[0]!;
+      const result = (answer as MvccTxnResult).results[0]!;
       op.deleted = result.type === "delete" && result.deleted > 0;
       op.return = this.#schedule.now;
       if (!op.deleted) (write as Write).changes = [];
@@ -184,7 +184,7 @@ export class Clients {
           : ({ key: bytes(key), op: "=", target: "value", value: bytes(expect) } as const);
       const command: Command = { type: "txn", compare: [compare], success: [put(key, value)], failure: [] };
       const write = this.#write(client, machine, command, [{ key, value }], (answer) => {
-        op.succeeded = (answer as TxnAnswer).succeeded;
+        op.succeeded = (answer as MvccTxnResult).succeeded;
         op.return = this.#schedule.now;
         if (!op.succeeded) (write as Write).changes = [];
         done();
@@ -197,7 +197,7 @@ export class Clients {
     const request = { compare: [], success: [{ type: "range" as const, key: bytes(key) }], failure: [] };
     machine.read(request, mode, (answer: Answer) => {
       if ("refused" in answer) return;
-      const range = (answer.ok as TxnAnswer).results[0]!;
+      const range = (answer.ok as MvccTxnResult).results[0]!;
       if (range.type !== "range") throw new Error(`a range was answered with ${range.type}`);
       this.#end(call);
       const [kv] = range.kvs;
@@ -209,7 +209,7 @@ export class Clients {
     });
   }
 
-  /** Lets go of what was before a revision that the machine has, or will have. */
+  /** Compacts at a recent or slightly future revision. */
   #compact(machine: Machine, done: () => void): void {
     const revision = Math.max(1, machine.state.mvcc.revision - this.#random.below(20) + 2);
     machine.propose({ type: "compact", revision }, () => {

@@ -1,6 +1,5 @@
-// A disk that loses what was not synced: at a crash, some of the frames under
-// way are there and the rest is torn off. It may be full for a while, or break.
-// What a start finds is what the store's own log would (wal/, consensus/disk.ts).
+// A simulated disk with the recovery behaviour of wal/. A crash keeps a random prefix of the unsynced frames. It can
+// also be full or broken.
 
 import type { Entry, SnapshotMeta } from "../entry.ts";
 import type { HardState, StoredState } from "../types.ts";
@@ -31,7 +30,7 @@ export class SimDisk {
   readonly #random: Random;
   readonly #schedule: Schedule;
   readonly #events: DiskEvents;
-  /** What a start would find. */
+  /** The durable state. */
   #snapshot: SavedState | undefined;
   #base: SnapshotMeta;
   #hardState: HardState;
@@ -39,14 +38,13 @@ export class SimDisk {
   /** Written, not synced. */
   #pending: Frame[] = [];
   #syncing = false;
-  /** It refused a write, and is let alone. */
+  /** Set after a failed write, until retry() or discard(). */
   #failed = false;
   #broken = false;
-  /** The hard state of writes that were given up goes along with the next. */
-  #owed: HardState | undefined;
+  /** The hard state of discarded writes. It is added to the next write. */
+  #unsavedHardState: HardState | undefined;
   /** Crashes so far: a sync that a crash interrupted must not end later. */
   #epoch = 0;
-  /** Takes no write for now. */
   full = false;
   /** Milliseconds that a sync takes. */
   latency: () => number;
@@ -71,7 +69,7 @@ export class SimDisk {
     this.#start();
   }
 
-  /** A snapshot that the member took itself; the log before it goes. */
+  /** Saves a local snapshot, and drops the log before it. */
   save(saved: SavedState): void {
     if (saved.meta.index <= Math.max(this.#base.index, this.#snapshot?.meta.index ?? 0)) return;
     this.#snapshot = saved;
@@ -79,35 +77,35 @@ export class SimDisk {
     this.#entries = this.#entries.filter((e) => e.index > saved.meta.index);
   }
 
-  /** Fails with the next write, some of which may be there, and then always, until the process starts anew. */
+  /** Fails all writes until a restart. The first may be partly stored. */
   break(): void {
     this.#broken = true;
   }
 
-  /** Tries again what was refused. */
+  /** Retries the failed writes. */
   retry(): void {
     if (this.#broken) return;
     this.#failed = false;
     this.#start();
   }
 
-  /** Gives up what was refused, and all after it. */
+  /** Drops the failed writes, and all queued after them. */
   discard(): void {
-    this.#owed = this.#pending.findLast((f) => f.hardState)?.hardState ?? this.#owed;
+    this.#unsavedHardState = this.#pending.findLast((f) => f.hardState)?.hardState ?? this.#unsavedHardState;
     this.#pending = [];
     this.#failed = false;
   }
 
-  /** The power goes: of the frames under way, the first few are there. */
+  /** Simulates a power loss. */
   crash(): void {
     this.#epoch++;
     if (!this.#failed) this.#keepSome();
     this.#pending = [];
-    this.#owed = undefined;
+    this.#unsavedHardState = undefined;
     this.#syncing = this.#failed = this.#broken = false;
   }
 
-  /** What the log has behind a snapshot that is newer than its start is handed out as it is. */
+  /** Entries after the snapshot are returned unchanged, even if they predate its installation. */
   read(): { stored: StoredState; snapshot: SavedState | undefined } {
     const snapshot = this.#snapshot;
     if (snapshot && snapshot.meta.index > this.#base.index) {
@@ -125,7 +123,7 @@ export class SimDisk {
     this.#syncing = true;
     this.#after(() => {
       if (this.full || this.#broken) return this.#fail();
-      // A snapshot is put in place by itself, and then the log begins anew.
+      // Installing a snapshot and resetting the log are separate steps.
       const next = this.#pending[0]!.snapshot;
       if (next && this.#snapshot !== next) {
         this.#snapshot = next;
@@ -169,8 +167,8 @@ export class SimDisk {
       this.#base = snapshot.meta;
       this.#entries = [];
     }
-    const state = hardState ?? this.#owed;
-    this.#owed = undefined;
+    const state = hardState ?? this.#unsavedHardState;
+    this.#unsavedHardState = undefined;
     if (state) this.#hardState = state;
     const first = entries.find((e) => e.index > this.#base.index);
     if (!first) return;

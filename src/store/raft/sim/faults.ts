@@ -1,13 +1,13 @@
-// What goes wrong in a history, and what operators do meanwhile.
+// Injects random faults and operator actions.
 
 import { isVoter, membersOf } from "../configuration.ts";
 import type { Configuration } from "../entry.ts";
 import type { ConfChange, MemberChange, Status } from "../types.ts";
+import type { SimCluster } from "./cluster.ts";
+import { FaultSequences } from "./fault-sequences.ts";
 import type { Machine } from "./machine.ts";
-import type { Weather } from "./network.ts";
-import { Plots } from "./plots.ts";
+import type { NetworkConditions } from "./network.ts";
 import type { Random } from "./random.ts";
-import type { Site } from "./site.ts";
 
 const faults = {
   crash: 6,
@@ -33,86 +33,86 @@ const faults = {
 type Fault = keyof typeof faults;
 type Weights = Record<Fault, number>;
 
-/** Each history has some faults more often than others, and some not at all: what needs a lot of one kind is found too. */
+/** Each run boosts some faults and disables others, which finds bugs that need many of one kind. */
 function weightsOf(random: Random): Weights {
   const weights = { ...faults };
   for (const fault of Object.keys(weights) as Fault[]) {
     if (fault !== "heal" && fault !== "restart") weights[fault] *= random.pick([0, 1, 1, 1, 5]);
   }
-  // A few are little else than plots.
+  // Some runs consist mostly of fault sequences.
   if (random.chance(0.4)) weights.plot = 60;
   return weights;
 }
 
 export class Faults {
-  readonly #site: Site;
+  readonly #cluster: SimCluster;
   readonly #weights: Weights;
-  readonly #plots: Plots;
-  #over = false;
+  readonly #sequences: FaultSequences;
+  #ended = false;
 
-  constructor(site: Site) {
-    this.#site = site;
-    this.#plots = new Plots(site);
-    this.#weights = weightsOf(site.random);
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+    this.#sequences = new FaultSequences(cluster);
+    this.#weights = weightsOf(cluster.random);
   }
 
   /** @param pause longest time in milliseconds between two faults */
   start(pause: number): void {
-    const { schedule, random } = this.#site;
+    const { schedule, random } = this.#cluster;
     schedule.after(random.between(0, pause), () => {
-      if (this.#over) return;
-      if (!this.#plots.busy || random.chance(0.2)) this.#do(random.weighted(this.#weights));
+      if (this.#ended) return;
+      if (!this.#sequences.busy || random.chance(0.2)) this.#do(random.weighted(this.#weights));
       this.start(pause);
     });
   }
 
   status(machine: Machine, status: Status): void {
-    this.#plots.happens(machine, "status", status);
-    if (status.role === "leader") this.#hunt(machine);
+    this.#sequences.onEvent(machine, "status", status);
+    if (status.role === "leader") this.#disruptLeader(machine);
     else this.#retire(machine);
   }
 
   commits(machine: Machine): void {
-    this.#plots.happens(machine, "commit");
+    this.#sequences.onEvent(machine, "commit");
   }
 
   configured(machine: Machine): void {
-    this.#plots.happens(machine, "configuration");
+    this.#sequences.onEvent(machine, "configuration");
   }
 
-  /** Strikes between the parts of an installation. */
+  /** May crash a machine in the middle of a snapshot installation. */
   installs(machine: Machine): void {
-    const { schedule, random } = this.#site;
-    if (!this.#over && random.chance(0.2)) schedule.after(random.between(0, 5), () => this.#reboot(machine));
+    const { schedule, random } = this.#cluster;
+    if (!this.#ended && random.chance(0.2)) schedule.after(random.between(0, 5), () => this.#reboot(machine));
   }
 
-  /** Whoever sees a change applied may rely on it, and switch off the members that it removes. */
+  /** An operator may shut down removed members as soon as the change is applied. */
   removes(machine: Machine, ids: readonly bigint[]): void {
-    const { schedule, random } = this.#site;
-    for (const m of this.#site.machines()) if (ids.includes(m.id)) this.#retire(m, m !== machine);
-    if (!this.#over && random.chance(0.2)) schedule.after(random.between(0, 3), () => this.#reboot(machine));
+    const { schedule, random } = this.#cluster;
+    for (const m of this.#cluster.machines()) if (ids.includes(m.id)) this.#retire(m, m !== machine);
+    if (!this.#ended && random.chance(0.2)) schedule.after(random.between(0, 3), () => this.#reboot(machine));
   }
 
-  /** One that leads, or that led when it was removed, goes on until the others can do without it. */
+  /** A removed leader keeps running until it is dismissed. */
   #retire(machine: Machine, known = false): void {
-    const { retires, schedule, random } = this.#site;
-    const goes = () => !machine.retired && !machine.leads && (machine.isOut ? machine.raft?.dismissed : known);
-    if (!retires || !goes()) return;
+    const { retires, schedule, random } = this.#cluster;
+    const canRetire = () => !machine.retired && !machine.leads && (machine.isRemoved ? machine.raft?.dismissed : known);
+    if (!retires || !canRetire()) return;
     schedule.after(random.pick([0, random.between(0, 300)]), () => {
-      if (goes()) machine.retire();
+      if (canRetire()) machine.retire();
     });
   }
 
-  /** Strikes at who comes to lead: before it has told anybody, or soon after. */
-  #hunt(machine: Machine): void {
-    const { schedule, random, hunts } = this.#site;
-    if (!hunts || this.#over || this.#plots.busy) return;
+  /** Isolates or crashes a new leader, immediately or soon after its election. */
+  #disruptLeader(machine: Machine): void {
+    const { schedule, random, disruptsLeaders } = this.#cluster;
+    if (!disruptsLeaders || this.#ended || this.#sequences.busy) return;
     if (random.chance(0.4)) {
       this.#isolate(machine);
-      schedule.after(random.between(50, 800), () => this.#site.network.heal());
+      schedule.after(random.between(50, 800), () => this.#cluster.network.heal());
     } else if (random.chance(0.7)) {
       schedule.after(random.between(0, random.pick([10, 40])), () => {
-        if (!machine.up || this.#over) return;
+        if (!machine.up || this.#ended) return;
         machine.crash();
         schedule.after(random.between(50, 800), () => {
           if (!machine.up) machine.start();
@@ -122,19 +122,19 @@ export class Faults {
   }
 
   #newestLeader(): Machine | undefined {
-    const leaders = this.#site.machines().filter((m) => m.leads);
+    const leaders = this.#cluster.machines().filter((m) => m.leads);
     return leaders.sort((a, b) => b.raft!.status.term - a.raft!.status.term)[0];
   }
 
-  /** All that was broken works again. */
-  end(calm: Weather): void {
-    const { network, machines } = this.#site;
-    this.#over = true;
-    this.#plots.end();
+  /** Repairs all faults. */
+  end(calm: NetworkConditions): void {
+    const { network, machines } = this.#cluster;
+    this.#ended = true;
+    this.#sequences.end();
     network.heal();
-    network.weather = calm;
+    network.conditions = calm;
     for (const m of machines()) {
-      m.disk.latency = () => this.#site.random.between(0.1, 3);
+      m.disk.latency = () => this.#cluster.random.between(0.1, 3);
       m.disk.full = false;
       if (m.disk.broken && m.up) m.crash();
       if (!m.up) m.start();
@@ -142,8 +142,8 @@ export class Faults {
   }
 
   #do(fault: Fault): void {
-    const { random, network, electionMillis } = this.#site;
-    const machines = this.#site.machines();
+    const { random, network, electionMillis } = this.#cluster;
+    const machines = this.#cluster.machines();
     const machine = random.pick(machines);
     switch (fault) {
       case "crash":
@@ -167,7 +167,7 @@ export class Faults {
         break;
       }
       case "coup":
-        this.#coup(machines);
+        this.#forceElection(machines);
         break;
       case "oneWay":
         for (const from of machines) {
@@ -178,7 +178,7 @@ export class Faults {
         network.heal();
         break;
       case "weather":
-        network.weather = randomWeather(random);
+        network.conditions = randomConditions(random);
         break;
       case "slowDisk": {
         const slow = random.between(1, electionMillis);
@@ -187,7 +187,7 @@ export class Faults {
       }
       case "fullDisk": {
         machine.disk.full = true;
-        const { schedule } = this.#site;
+        const { schedule } = this.#cluster;
         schedule.after(random.between(10, random.pick([100, 1000])), () => {
           machine.disk.full = false;
         });
@@ -196,7 +196,7 @@ export class Faults {
       case "brokenDisk":
         if (!machine.up) break;
         machine.disk.break();
-        this.#site.schedule.after(random.between(0, 3 * electionMillis), () => {
+        this.#cluster.schedule.after(random.between(0, 3 * electionMillis), () => {
           if (machine.disk.broken && machine.up) machine.crash();
         });
         break;
@@ -213,12 +213,12 @@ export class Faults {
         this.#change(machines);
         break;
       case "plot":
-        this.#plots.begin();
+        this.#sequences.begin();
     }
   }
 
   #partition(machines: readonly Machine[]): void {
-    const { random, network } = this.#site;
+    const { random, network } = this.#cluster;
     const side = new Map(machines.map((m) => [m.id, random.chance(0.5)]));
     for (const a of machines) {
       for (const b of machines) if (a !== b && side.get(a.id) !== side.get(b.id)) network.cut(a.id, b.id);
@@ -226,7 +226,7 @@ export class Faults {
   }
 
   #reboot(machine: Machine): void {
-    const { schedule, random } = this.#site;
+    const { schedule, random } = this.#cluster;
     if (!machine.up) return;
     machine.crash();
     schedule.after(random.between(0, 30), () => {
@@ -234,29 +234,29 @@ export class Faults {
     });
   }
 
-  /** A machine with a few others, or alone. */
+  /** Partitions off a machine, possibly with a few others. */
   #isolate(machine: Machine): void {
-    const { random, network, machines } = this.#site;
-    const apart = random.pick([0, 0.3]);
-    const side = machines().filter((m) => m === machine || random.chance(apart));
+    const { random, network, machines } = this.#cluster;
+    const joinChance = random.pick([0, 0.3]);
+    const side = machines().filter((m) => m === machine || random.chance(joinChance));
     for (const a of side) {
       for (const b of machines()) {
         if (side.includes(b)) continue;
         network.cut(a.id, b.id);
-        if (apart === 0 || random.chance(0.7)) network.cut(b.id, a.id);
+        if (joinChance === 0 || random.chance(0.7)) network.cut(b.id, a.id);
       }
     }
   }
 
-  /** A leader is cut off, and others want to lead sooner than they may. */
-  #coup(machines: readonly Machine[]): void {
-    const { schedule, random } = this.#site;
+  /** Isolates the leader, and makes others campaign early. */
+  #forceElection(machines: readonly Machine[]): void {
+    const { schedule, random } = this.#cluster;
     const leader = this.#newestLeader();
     if (!leader) return;
     if (random.chance(0.4)) leader.transfer(random.pick(machines).id);
     else if (random.chance(0.5)) for (const m of machines) if (m !== leader) this.#reboot(m);
     schedule.after(random.between(0, 10), () => {
-      if (!this.#over) this.#isolate(leader);
+      if (!this.#ended) this.#isolate(leader);
     });
     for (let i = 0; i < 3; i++) {
       schedule.after(random.between(5, 60), () => {
@@ -266,9 +266,9 @@ export class Faults {
     }
   }
 
-  /** Asks any machine that thinks it leads, also one that is wrong. */
+  /** Proposes a conf change on a leader, which may be stale. */
   #change(machines: readonly Machine[]): void {
-    const { random } = this.#site;
+    const { random } = this.#cluster;
     const leader = random.shuffled(machines).find((m) => m.leads);
     if (!leader) return;
     const change = this.#choose(leader.raft!.configuration, machines);
@@ -276,13 +276,13 @@ export class Faults {
   }
 
   #choose(c: Configuration, machines: readonly Machine[]): ConfChange | undefined {
-    const { random } = this.#site;
+    const { random } = this.#cluster;
     const context = new Uint8Array(0);
     if (c.outgoing.length > 0) return { changes: [], transition: "auto", context };
     const members = membersOf(c);
-    // Who is to be switched off is not asked in again.
-    const spare = this.#site.retires ? [] : machines.filter((m) => !members.includes(m.id));
-    const newcomer = () => (spare.shift() ?? this.#site.newMachine()).id;
+    // Machines that will be shut down are not added again.
+    const spare = this.#cluster.retires ? [] : machines.filter((m) => !members.includes(m.id));
+    const newcomer = () => (spare.shift() ?? this.#cluster.newMachine()).id;
     const changes: MemberChange[] = [];
     const add = () => changes.push({ type: random.chance(0.6) ? "addLearner" : "addVoter", id: newcomer() });
     const remove = () => changes.push({ type: "remove", id: random.pick(members) });
@@ -304,14 +304,14 @@ export class Faults {
       else if (random.chance(0.8)) remove();
       else demote();
     }
-    // Keep enough of those that are up to go on with.
+    // At least one current voter must remain.
     const leavesVoters = c.voters.some((id) => isVoter(c, id) && !changes.some((ch) => ch.id === id && ch.type !== "addVoter"));
     if (changes.length === 0 || !leavesVoters || changes.some((a, i) => changes.findIndex((b) => b.id === a.id) !== i)) return undefined;
     return { changes, transition: random.pick(["auto", "auto", "joint", "explicit"] as const), context };
   }
 }
 
-function randomWeather(random: Random): Weather {
+function randomConditions(random: Random): NetworkConditions {
   const from = random.between(0.1, random.chance(0.2) ? 30 : 5);
   return {
     from,

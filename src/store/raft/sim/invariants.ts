@@ -1,5 +1,4 @@
-// What must hold at every step of every history (figure 3 of the Raft paper),
-// as an observer who sees all members checks it.
+// Checks Raft's safety properties (figure 3 of the Raft paper) at every step, with a view of all members.
 
 import type { StateMachine } from "../../state/machine.ts";
 import type { Change } from "../../testing/revisions.ts";
@@ -13,7 +12,6 @@ export class Violation extends Error {
 
 interface Seen {
   entry: Entry;
-  /** Of the entry before it. */
   prevTerm: number;
 }
 
@@ -23,13 +21,13 @@ export class Observer {
   readonly #leaders = new Map<number, bigint>();
   /** By index, then by term. */
   readonly #appended: Map<number, Seen>[] = [];
-  /** By index: the term of the entry that some member knows to be committed, and that member's, which is that of the commit or a later one. */
+  /** By index: the committed entry's term, and the lowest term in which a member saw it committed. */
   readonly #committed: ({ term: number; by: number } | undefined)[] = [];
-  /** By index: what some member applied first. */
+  /** By index: the entry that was first applied. */
   readonly #applied: Entry[] = [];
-  /** Proposals that whoever made them was told are in no log. */
+  /** Proposals that were reported as dropped. */
   readonly #refused = new Set<number>();
-  /** What the store's history is, revision by revision, by who applied each first. */
+  /** The store's changes in revision order. */
   readonly history: Change[] = [];
   #revision = 1;
 
@@ -38,7 +36,7 @@ export class Observer {
     return Math.max(0, this.#committed.length - 1);
   }
 
-  /** Election safety, and leader completeness: `has` tells the term of an entry of its log, or Infinity if a snapshot has it. */
+  /** Checks election safety and leader completeness. `has` returns the term of a log entry, or Infinity if it is in a snapshot. */
   leads(id: bigint, { term }: Status, has: (index: number) => number | undefined): void {
     const other = this.#leaders.get(term);
     if (other === id) return;
@@ -57,9 +55,8 @@ export class Observer {
   }
 
   /**
-   * Log matching: an index and a term name one entry, and one entry before it.
-   * Asked of what leaves a member and of what it finds on its disk: what it
-   * only thought before a crash is nobody's business.
+   * Checks log matching: an index and a term identify an entry and its predecessor. It only covers entries that were
+   * sent or recovered from disk.
    */
   appends(id: bigint, { term }: Position, entries: readonly Entry[]): void {
     let prevTerm = term;
@@ -82,7 +79,7 @@ export class Observer {
     }
   }
 
-  /** Nobody takes another entry for committed at an index, in whatever term it hears of it. */
+  /** Checks that all members commit the same entry at an index. */
   commits(id: bigint, index: number, term: number | undefined, by: number): void {
     if (term === undefined) throw new Violation(`${id} commits entry ${index}, which it has not got`);
     const seen = this.#committed[index];
@@ -107,7 +104,7 @@ export class Observer {
     this.#refused.add(proposal);
   }
 
-  /** What is applied was not refused. */
+  /** Checks that a dropped proposal is never applied. */
   appliesProposal(id: bigint, proposal: number): void {
     if (this.#refused.has(proposal)) throw new Violation(`${id} applies proposal ${proposal}, which was refused`);
   }
@@ -117,7 +114,7 @@ export class Observer {
     if (index < least) throw new Violation(`stale read: ${id} may read at ${index}, and ${least} were committed before it asked`);
   }
 
-  /** Writes down what a member's state has come to, before a compaction forgets it. */
+  /** Records new revisions before they are compacted. */
   records({ mvcc }: StateMachine): void {
     while (this.#revision < mvcc.revision) {
       const revision = ++this.#revision;

@@ -1,17 +1,16 @@
-// A simulated process: the shell of one member around the real core and the
-// store's real state machine, as consensus/driver.ts is.
+// A simulated process. It drives the real Raft core and state machine, as consensus/driver.ts does.
 import { decodeCommand } from "../../model/codec.ts";
 import type { Command } from "../../model/command.ts";
 import { Refused } from "../../mvcc/errors.ts";
 import type { TxnRequest } from "../../mvcc/types.ts";
 import { StateMachine } from "../../state/machine.ts";
-import { membersOf, nobody } from "../configuration.ts";
+import { emptyConfiguration, membersOf } from "../configuration.ts";
 import { type Configuration, type Entry, EntryType, type ReadMode } from "../entry.ts";
 import { Raft } from "../raft.ts";
 import type { ConfChange, Ready, Status, StoredState } from "../types.ts";
 import { type Frame, type SavedState, SimDisk } from "./disk.ts";
 import { Violation } from "./invariants.ts";
-import type { Parcel } from "./network.ts";
+import type { Packet } from "./network.ts";
 import { type Answer, Requests, TAG, tagOf } from "./requests.ts";
 import { load, save } from "./snapshots.ts";
 import type { World } from "./world.ts";
@@ -30,20 +29,20 @@ export class Machine {
   #state = new StateMachine();
   #epoch = 0;
   #stoppedUntil = 0;
-  /** What came while the process was stopped. */
+  /** Inputs that arrived while the process was stopped. */
   #backlog: (() => void)[] = [];
   readonly #requests: Requests;
   /** The terms of its log, by index; below the base, a snapshot has it all. */
   #terms: number[] = [];
   #base = 0;
   #commit = 0;
-  /** As of what is applied. */
+  /** The applied configuration. */
   #configuration: Configuration;
   /** Snapshots received, by index, until Raft says what to do with them. */
   #received = new Map<number, SavedState>();
   /** Those being installed, by write. */
   readonly #installs = new Map<number, SavedState>();
-  /** Is a member no more, and never starts again. */
+  /** Whether it was removed and permanently shut down. */
   retired = false;
 
   constructor(world: World<Machine>, id: bigint, stored: StoredState) {
@@ -123,7 +122,7 @@ export class Machine {
     });
   }
 
-  /** Somebody saw that it is a member no more, and switches it off for good. */
+  /** Shuts a removed member down permanently. */
   retire(): void {
     this.#world.trace(() => `${this.id} is switched off for good`);
     if (this.up) this.crash();
@@ -131,7 +130,7 @@ export class Machine {
   }
 
   /** Steps a message. */
-  receive({ message, state }: Parcel): void {
+  receive({ message, state }: Packet): void {
     this.#input((raft) => {
       if (message.type === "snapshot" && state) this.#received.set(message.meta.index, state);
       raft.step(message);
@@ -145,17 +144,17 @@ export class Machine {
 
   /** Answers a read when the state includes all that was committed when it was asked for. */
   read(txn: TxnRequest, mode: ReadMode, answer: (answer: Answer) => void): void {
-    this.ask(
+    this.readIndex(
       mode,
       () => answer({ ok: this.#state.read(txn) }),
       (refused) => answer({ refused }),
     );
   }
 
-  /** A read of nothing, which only has to be allowed. */
-  ask(mode: ReadMode, done: () => void = () => {}, refuse: (why: string) => void = () => {}): void {
-    const least = this.#world.observer.committed;
-    this.#input((raft) => this.#requests.read(raft, mode, least, done, refuse));
+  /** Requests a read index without reading anything. */
+  readIndex(mode: ReadMode, done: () => void = () => {}, refuse: (why: string) => void = () => {}): void {
+    const minIndex = this.#world.observer.committed;
+    this.#input((raft) => this.#requests.read(raft, mode, minIndex, done, refuse));
   }
 
   change(change: ConfChange): void {
@@ -173,7 +172,7 @@ export class Machine {
     });
   }
 
-  /** Timers fire that were held up. */
+  /** Delivers several ticks at once. */
   burst(ticks: number): void {
     this.#input((raft) => this.#tick(raft, ticks));
   }
@@ -201,7 +200,7 @@ export class Machine {
     return this.#offset + this.#world.schedule.now * this.#rate;
   }
 
-  /** Runs in this life of the process, or not at all. */
+  /** Schedules a callback that a crash cancels. */
   #after(millis: number, run: () => void): void {
     const epoch = this.#epoch;
     this.#world.schedule.after(millis, () => {
@@ -211,7 +210,7 @@ export class Machine {
 
   #scheduleTick(): void {
     const { random, options } = this.#world;
-    // Timers may be late, and make up for it, or for more than that.
+    // Ticks may be late, or come in bursts.
     const late = random.chance(0.02) ? random.between(0, options.tickMillis) : 0;
     const ticks = random.chance(0.002) ? 1 + random.below(20) : 1;
     this.#after(options.tickMillis / this.#rate + late, () => {
@@ -236,11 +235,11 @@ export class Machine {
   }
 
   #pump(raft: Raft): void {
-    for (let ready = raft.ready(); ready; ready = raft.ready()) this.#carryOut(raft, ready);
+    for (let ready = raft.ready(); ready; ready = raft.ready()) this.#processReady(raft, ready);
     this.#committed(raft);
   }
 
-  #carryOut(raft: Raft, ready: Ready): void {
+  #processReady(raft: Raft, ready: Ready): void {
     const { trace, events } = this.#world;
     if (ready.status) this.#status(ready.status);
     if (ready.configuration) {
@@ -256,7 +255,7 @@ export class Machine {
     for (const message of ready.messages) this.#send(raft, message);
     for (const entry of ready.committed) this.#apply(raft, entry);
     if (ready.committed.length > 0) raft.appliedTo(ready.committed.at(-1)!.index);
-    for (const refused of ready.refused) this.#requests.notTaken(raft, refused);
+    for (const refused of ready.refused) this.#requests.onDropped(raft, refused);
     for (const { context, index } of ready.reads) this.#requests.mayRead(context, index);
     this.#requests.answerReads(() => this.#state.index);
   }
@@ -304,7 +303,7 @@ export class Machine {
     raft.durable(write);
   }
 
-  /** As the driver does: what nobody else can have is taken back; what others may commit waits until the disk takes it. */
+  /** As in the driver, unreplicated entries are retracted, and others are retried. */
   #failed(raft: Raft, frames: readonly Frame[], broken: boolean): void {
     this.#world.trace(() => `the disk of ${this.id} ${broken ? "breaks" : "is full"}`);
     const alone = this.leads && membersOf(raft.configuration).every((id) => id === this.id);
@@ -331,7 +330,7 @@ export class Machine {
     }
     const state = save(this.#state, raft);
     const arrives = state && network.send({ message: { ...message, meta: state.meta }, state });
-    // The transport hears how it ended, sooner or later than Raft.
+    // The transport may report the result before or after the follower's response.
     this.#after((arrives ?? 20) + random.between(0, 20), () => this.#input(() => raft.reportSnapshot(message.to, arrives !== undefined)));
   }
 
@@ -342,7 +341,7 @@ export class Machine {
     if (entry.index !== Math.max(expected, this.#base + 1) && entry.index !== expected) {
       throw new Violation(`${this.id} applies entry ${entry.index} after ${this.#state.index}`);
     }
-    if (entry.type !== EntryType.normal) this.#state.pass(entry.index, entry.term);
+    if (entry.type !== EntryType.normal) this.#state.advance(entry.index, entry.term);
     if (entry.type === EntryType.confChange) this.#configured(raft.metaAt(entry.index)!.configuration);
     if (entry.type !== EntryType.normal) return;
     const tag = tagOf(entry);
@@ -371,9 +370,9 @@ export class Machine {
     this.#state = load(saved, this.#clock());
   }
 
-  /** Whether it has applied that it is a member no more. */
-  get isOut(): boolean {
-    return this.#configuration !== nobody && !membersOf(this.#configuration).includes(this.id);
+  /** Whether it has applied its own removal. */
+  get isRemoved(): boolean {
+    return this.#configuration !== emptyConfiguration && !membersOf(this.#configuration).includes(this.id);
   }
 }
 

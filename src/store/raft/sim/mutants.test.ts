@@ -1,6 +1,5 @@
-// What the tests are worth: a mistake in our source has to change what a script
-// says, and to break an invariant in some simulated history. Mistakes that only
-// one history in hundreds shows: `bun run sim --mutants`.
+// Mutation testing: each injected bug must change a script's output and violate an invariant in the simulator. `bun run
+// sim --mutants` also covers the rare ones.
 import { expect, test } from "bun:test";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
@@ -8,7 +7,7 @@ import { type Mutant, mutants } from "./mutants.ts";
 
 const SEEDS = 250;
 
-/** What lies in the core, and not in what the simulation does to it, scripts show too. */
+/** Scripts only detect mutations of the core, not of the simulator. */
 const isCore = (m: Mutant) => m.edits.every((e) => !e.file.startsWith("sim/"));
 
 async function run(index: number): Promise<{ script?: string; seed?: number }> {
@@ -20,7 +19,7 @@ async function run(index: number): Promise<{ script?: string; seed?: number }> {
   return JSON.parse(await new Response(p.stdout).text());
 }
 
-test("each mistake is noticed: by a script if it is one of the core, and by a history if it is not rare", async () => {
+test("each mutant is detected by a script if it is in the core, and by the simulator unless it is rare", async () => {
   const queue = [...mutants.entries()];
   const missed: string[] = [];
   const worker = async () => {

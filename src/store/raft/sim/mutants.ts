@@ -1,11 +1,9 @@
-// Mistakes that implementations of Raft have made or could make, each as a
-// change of our source: what the simulator is worth shows in whether it finds
-// them.
+// Known and plausible Raft bugs, as edits of this source. The simulator should detect each.
 
 export interface Edit {
   /** Below src/store/raft. */
   file: string;
-  /** Stands there once. */
+  /** Must occur exactly once. */
   find: string;
   replace: string;
 }
@@ -13,9 +11,9 @@ export interface Edit {
 export interface Mutant {
   name: string;
   edits: readonly Edit[];
-  /** Takes the simulator more seeds than a test has time for: hundreds, or a few thousand. */
+  /** Detecting it takes hundreds or thousands of seeds, too many for a test. */
   rare?: boolean;
-  /** A history that has shown it, to be tried first; what it takes from the first on changes with the simulator. */
+  /** A seed that has detected it, which is tried first. */
   shownBy?: number;
 }
 
@@ -78,7 +76,7 @@ export const mutants: readonly Mutant[] = [
   {
     rare: true,
     name: "the leader counts itself before its disk does",
-    edits: [{ file: "leader.ts", find: "this.tracker.agreed(disk.durable, ", replace: "this.tracker.agreed(log.last, " }],
+    edits: [{ file: "leader.ts", find: "this.tracker.quorumValue(disk.durable, ", replace: "this.tracker.quorumValue(log.last, " }],
   },
   {
     name: "a vote for a log that is behind",
@@ -127,7 +125,7 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: "quorum.ts",
-        find: "return outgoing.length === 0 ? incoming : Math.min(incoming, reached(outgoing, progressOf));",
+        find: "return outgoing.length === 0 ? incoming : Math.min(incoming, majorityValue(outgoing, progressOf));",
         replace: "return incoming;",
       },
     ],
@@ -140,7 +138,11 @@ export const mutants: readonly Mutant[] = [
     name: "two membership changes at once",
     shownBy: 18,
     edits: [
-      { file: "leader.ts", find: 'if (commit < this.#lastConfChange || !this.#hasCommittedInTerm) return "change-pending";', replace: "" },
+      {
+        file: "leader.ts",
+        find: 'if (commit < this.#pendingConfIndex || !this.#hasCommittedInTerm) return "change-pending";',
+        replace: "",
+      },
     ],
   },
   {
@@ -154,7 +156,7 @@ export const mutants: readonly Mutant[] = [
       {
         file: "leader.ts",
         find: "    else this.#reads.add({ from, context, mode });",
-        replace: "    else this.#answer({ from, context, mode }, this.node.commit);",
+        replace: "    else this.#respondToRead({ from, context, mode }, this.node.commit);",
       },
     ],
   },
@@ -165,7 +167,7 @@ export const mutants: readonly Mutant[] = [
       {
         file: "reads.ts",
         find: "this.#waiting.push(request);",
-        replace: "if (this.#asked.length > 0) this.#asked.push(request);\n    else this.#waiting.push(request);",
+        replace: "if (this.#inflight.length > 0) this.#inflight.push(request);\n    else this.#waiting.push(request);",
       },
     ],
   },
@@ -191,12 +193,12 @@ export const mutants: readonly Mutant[] = [
   {
     rare: true,
     name: "a lease is kept while leadership is handed over",
-    edits: [{ file: "leader.ts", find: "this.#leaseGiven = true;", replace: "" }],
+    edits: [{ file: "leader.ts", find: "this.#leaseRevoked = true;", replace: "" }],
   },
   {
     rare: true,
     name: "followers vote although they hear from a leader, who holds a lease",
-    edits: [{ file: "election.ts", find: "if (!m.transfer && node.isLed) return;", replace: "" }],
+    edits: [{ file: "election.ts", find: "if (!m.transfer && node.inLease) return;", replace: "" }],
   },
   {
     rare: true,
@@ -212,7 +214,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: "a lost append is never sent again",
     shownBy: 96,
-    edits: [{ file: "leader.ts", find: "p.nudge = p.match < this.node.log.last;", replace: "" }],
+    edits: [{ file: "leader.ts", find: "p.needsResend = p.match < this.node.log.last;", replace: "" }],
   },
   {
     rare: true,
@@ -220,8 +222,8 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: "leader.ts",
-        find: "this.#farewell !== undefined && this.node.commit >= this.#farewell",
-        replace: "this.#farewell !== undefined",
+        find: "this.#stepDownIndex !== undefined && this.node.commit >= this.#stepDownIndex",
+        replace: "this.#stepDownIndex !== undefined",
       },
     ],
   },
@@ -285,19 +287,19 @@ export const mutants: readonly Mutant[] = [
     edits: [
       {
         file: "quorum.ts",
-        find: "const incoming = reached(voters, progressOf);",
-        replace: "const incoming = reached([...voters, ...configuration.learners], progressOf);",
+        find: "const incoming = majorityValue(voters, progressOf);",
+        replace: "const incoming = majorityValue([...voters, ...configuration.learners], progressOf);",
       },
     ],
   },
   {
     rare: true,
     name: "a change of members is applied before the disk knows that it is committed",
-    edits: [{ file: "raft.ts", find: "if (!isSaved && configuredAt > this.#handed)", replace: "if (false)" }],
+    edits: [{ file: "raft.ts", find: "if (!isSaved && configuredAt > this.#applying)", replace: "if (false)" }],
   },
   {
     name: "a leader that is removed takes another change before it goes",
     shownBy: 106066,
-    edits: [{ file: "leader.ts", find: 'if (this.#farewell !== undefined) return "change-pending";', replace: "" }],
+    edits: [{ file: "leader.ts", find: 'if (this.#stepDownIndex !== undefined) return "change-pending";', replace: "" }],
   },
 ];

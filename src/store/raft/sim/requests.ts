@@ -1,5 +1,4 @@
-// What a simulated process was asked, and has not answered yet: proposals, by
-// their tags, and reads.
+// A simulated process's pending proposals and reads.
 import { encodeCommand } from "../../model/codec.ts";
 import type { Command } from "../../model/command.ts";
 import type { Entry, ReadMode } from "../entry.ts";
@@ -10,15 +9,15 @@ import type { World } from "./world.ts";
 export type Answer = { ok: unknown } | { refused: string };
 
 interface PendingRead {
-  /** All that was committed when it was asked for. */
-  least: number;
+  /** The commit index when the read started. */
+  minIndex: number;
   index: number | undefined;
-  /** The state includes it. */
+  /** Called once the read index is applied. */
   done: () => void;
   refuse: (why: string) => void;
 }
 
-/** Bytes in front of a command that tell it from all others. */
+/** The size of the unique tag in front of a command. */
 export const TAG = 8;
 
 export const tagOf = ({ data }: Entry): number => new DataView(data.buffer, data.byteOffset).getFloat64(0);
@@ -26,7 +25,7 @@ export const tagOf = ({ data }: Entry): number => new DataView(data.buffer, data
 export class Requests {
   readonly #id: bigint;
   readonly #world: Pick<World<never>, "random" | "observer" | "unique">;
-  /** Runs in this life of the process, or not at all. */
+  /** Schedules a callback that a crash cancels. */
   readonly #later: (millis: number, run: () => void) => void;
   readonly #proposals = new Map<number, (answer: Answer) => void>();
   /** Passed on to the leader, by context. */
@@ -39,7 +38,6 @@ export class Requests {
     this.#later = later;
   }
 
-  /** Nobody is answered any more. */
   clear(): void {
     this.#proposals.clear();
     this.#forwarded.clear();
@@ -62,7 +60,7 @@ export class Requests {
     if ("refused" in proposed) this.refuse(tag, proposed.refused);
   }
 
-  /** Whoever proposed is told that it never will be applied. */
+  /** Reports a proposal as dropped. */
   refuse(tag: number, refused: string): void {
     this.#world.observer.refuses(tag);
     this.answer(tag, { refused });
@@ -73,8 +71,8 @@ export class Requests {
     this.#proposals.delete(tag);
   }
 
-  /** What another did not take is proposed again, or given up. */
-  notTaken(raft: Raft, { context, refusal }: RefusedProposal): void {
+  /** Retries or fails a forwarded proposal that was dropped. */
+  onDropped(raft: Raft, { context, refusal }: RefusedProposal): void {
     const forwarded = this.#forwarded.get(context);
     if (!forwarded) return;
     this.#forwarded.delete(context);
@@ -83,16 +81,16 @@ export class Requests {
     this.#later(random.between(0, 50), () => this.#propose(raft, forwarded.tag, forwarded.data));
   }
 
-  /** @param least what was committed when the read was asked for */
-  read(raft: Raft, mode: ReadMode, least: number, done: () => void, refuse: (why: string) => void): void {
+  /** @param minIndex the commit index when the read started */
+  read(raft: Raft, mode: ReadMode, minIndex: number, done: () => void, refuse: (why: string) => void): void {
     const context = this.#world.unique();
-    this.#reads.set(context, { least, index: undefined, done, refuse });
+    this.#reads.set(context, { minIndex, index: undefined, done, refuse });
     if (raft.readIndex(context, mode)) return;
     this.#reads.delete(context);
     refuse("no-leader");
   }
 
-  /** What was asked of the leader before may never be answered. */
+  /** Fails the reads that were sent to the previous leader. */
   leaderChanged(): void {
     for (const [context, read] of this.#reads) {
       if (read.index !== undefined) continue;
@@ -101,15 +99,15 @@ export class Requests {
     }
   }
 
-  /** The read may be answered from there on. */
+  /** Records a read's index. */
   mayRead(context: number, index: number): void {
     const read = this.#reads.get(context);
     if (!read) return;
-    this.#world.observer.reads(this.#id, index, read.least);
+    this.#world.observer.reads(this.#id, index, read.minIndex);
     read.index = index;
   }
 
-  /** Answers the reads that the state, applied up to there, includes. */
+  /** Completes the reads whose index is applied. */
   answerReads(applied: () => number): void {
     for (const [context, read] of this.#reads) {
       if (read.index === undefined || read.index > applied()) continue;

@@ -1,5 +1,4 @@
-// Virtual time: what is to happen, in the order of its time, and of its
-// planning where times are equal.
+// An event queue in virtual time. Events with equal times run in the order of scheduling.
 
 import { Heap } from "../../model/heap.ts";
 
@@ -26,7 +25,7 @@ export class Schedule {
     this.#heap.push({ at: this.#now + delay, order: this.#order++, run });
   }
 
-  /** Runs until there is nothing left before this time, or `done` says so; returns whether it did. */
+  /** Runs events until this time, or until `done` returns true. Returns whether it did. */
   run(until: number, done: () => boolean = () => false): boolean {
     while (!done()) {
       const first = this.#heap.first;

@@ -21,12 +21,12 @@ test(`every invariant holds in ${histories} histories of crashes, partitions, me
 }, 600_000);
 
 test("a seed is one history, the same every time", () => {
-  const told = () => {
+  const traceOf = () => {
     const lines: string[] = [];
     const summary = simulate(42, { trace: (at, line) => lines.push(`${at} ${line}`) });
     return { summary, lines };
   };
-  const first = told();
+  const first = traceOf();
   expect(first.lines.length).toBeGreaterThan(20);
-  expect(told()).toEqual(first);
+  expect(traceOf()).toEqual(first);
 });

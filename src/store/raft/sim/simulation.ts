@@ -1,11 +1,11 @@
-// One seed, one history: members, clients and faults in virtual time, checked
-// at every step and as a whole at the end.
+// A deterministic simulation of members, clients and faults in virtual time. It checks invariants at every step, and
+// the whole history at the end.
 import { bootstrap, joining, membersOf } from "../configuration.ts";
 import { Clients } from "./clients.ts";
 import { Faults } from "./faults.ts";
 import { Observer, Violation } from "./invariants.ts";
 import { Machine } from "./machine.ts";
-import { calm, SimNetwork } from "./network.ts";
+import { healthyNetwork, SimNetwork } from "./network.ts";
 import { Random } from "./random.ts";
 import { Schedule } from "./schedule.ts";
 import type { World } from "./world.ts";
@@ -23,14 +23,14 @@ export interface Summary {
 }
 
 export interface SimulationOptions {
-  /** Told what happens, with the virtual time in milliseconds. */
+  /** Called for each event, with the virtual time in milliseconds. */
   trace?: (at: number, line: string) => void;
 }
 
 const TICK = 20;
 const ELECTION = 10;
-const CHAOS = 4000;
-/** By when, after everything works again, everybody must have made progress. */
+const FAULT_DURATION = 4000;
+/** The cluster must make progress within this time after all faults are repaired. */
 const RECOVERY = 200 * ELECTION * TICK;
 
 /**
@@ -57,12 +57,12 @@ class Simulation {
     this.#random = new Random(seed);
     const random = this.#random;
     const schedule = this.#schedule;
-    const network = new SimNetwork(random, schedule, (to, parcel) => this.#machines.find((m) => m.id === to)?.receive(parcel));
+    const network = new SimNetwork(random, schedule, (to, packet) => this.#machines.find((m) => m.id === to)?.receive(packet));
     let unique = 0;
-    // Leaders that fall as soon as they rise leave logs that differ, the more so if messages are small.
-    const hunts = random.chance(0.2);
+    // Short-lived leaders produce diverging logs, especially with small messages.
+    const disruptsLeaders = random.chance(0.2);
     const drift = random.pick([0.1, 0.1, 0.3]);
-    const small = hunts || random.chance(0.5);
+    const small = disruptsLeaders || random.chance(0.5);
     this.#world = {
       random,
       schedule,
@@ -75,7 +75,7 @@ class Simulation {
         heartbeatTicks: random.pick([1, 2]),
         // Limits that short histories reach.
         maxInflight: small ? random.pick([1, 2, 4]) : 256,
-        maxMessageBytes: small ? random.pick(hunts ? [1] : [1, 200, 1000]) : 512 * 1024,
+        maxMessageBytes: small ? random.pick(disruptsLeaders ? [1] : [1, 200, 1000]) : 512 * 1024,
         maxUncommittedBytes: small ? 2000 : 1 << 28,
         catchUpEntries: random.pick([0, 5, 50, 5000]),
         catchUpBytes: random.pick([500, 5000, 1 << 26]),
@@ -97,14 +97,14 @@ class Simulation {
       schedule,
       network,
       electionMillis: ELECTION * TICK,
-      hunts,
+      disruptsLeaders,
       retires: random.chance(0.5),
       write: (machine) => this.#clients.poke(machine),
       machines: () => this.#machines,
       newMachine: () => this.#add(joining()),
       trace: this.#world.trace,
     });
-    const count = random.pick(hunts ? [3, 5, 5] : [1, 2, 3, 3, 3, 3, 4, 5, 5]);
+    const count = random.pick(disruptsLeaders ? [3, 5, 5] : [1, 2, 3, 3, 3, 3, 4, 5, 5]);
     const ids = Array.from({ length: count }, (_, i) => BigInt(i + 1));
     for (const _ of ids) this.#add(bootstrap(ids));
   }
@@ -113,10 +113,10 @@ class Simulation {
     const { trace } = this.#world;
     this.#clients.start(this.#random.pick([1, 4, 10]), this.#random.pick([10, 30, 100]));
     this.#faults.start(this.#random.pick([40, 120, 300]));
-    this.#doubt();
-    this.#schedule.run(CHAOS);
+    this.#probeLeaders();
+    this.#schedule.run(FAULT_DURATION);
     trace(() => "everything works again");
-    this.#faults.end(calm);
+    this.#faults.end(healthyNetwork);
     this.#clients.stop();
     this.#recover();
     const best = this.#upToDate();
@@ -131,13 +131,13 @@ class Simulation {
     };
   }
 
-  /** Asks whoever thinks it leads, most of all when others do so too. */
-  #doubt(): void {
+  /** Sends reads to detect stale leaders, mostly while there are several. */
+  #probeLeaders(): void {
     this.#schedule.after(this.#random.between(2, 8), () => {
       const leaders = this.#machines.filter((m) => m.leads);
-      const asked = leaders.length > 1 ? leaders : this.#random.chance(0.03) ? [this.#random.pick(this.#machines)] : [];
-      for (const m of asked) if (!m.stopped || this.#random.chance(0.1)) m.ask(this.#random.chance(0.8) ? "lease" : "quorum");
-      this.#doubt();
+      const targets = leaders.length > 1 ? leaders : this.#random.chance(0.03) ? [this.#random.pick(this.#machines)] : [];
+      for (const m of targets) if (!m.stopped || this.#random.chance(0.1)) m.readIndex(this.#random.chance(0.8) ? "lease" : "quorum");
+      this.#probeLeaders();
     });
   }
 
@@ -153,19 +153,19 @@ class Simulation {
     return up.length > 0 ? up : this.#machines;
   }
 
-  /** Who leads in the newest term. */
+  /** Returns the leader with the highest term. */
   #leader(): Machine | undefined {
     const leaders = this.#machines.filter((m) => m.leads);
     return leaders.sort((a, b) => b.raft!.status.term - a.raft!.status.term)[0];
   }
 
-  /** A leader, every member of its configuration at its commit index, and every one of them answering. */
+  /** Waits until there is a leader, and all members have caught up and respond. */
   #recover(): void {
     const deadline = this.#schedule.now + RECOVERY;
     if (!this.#schedule.run(deadline, () => this.#settled())) throw new Violation(`progress: ${this.#stuck()}`);
     const probed = new Set<Machine>();
     const answered = new Set<Machine>();
-    // Who is a member may still change by what was proposed before.
+    // Earlier proposals may still change the membership.
     const allAnswer = () => {
       for (const m of this.#members()) {
         if (probed.has(m)) continue;
@@ -205,17 +205,17 @@ class Simulation {
     return this.#members()[0]!;
   }
 
-  /** All members hold the same. */
+  /** Checks that all members have the same state. */
   #compare(): void {
     const members = this.#members();
-    const [first, ...others] = members.map((m) => pictureOf(m));
+    const [first, ...others] = members.map((m) => dumpState(m));
     for (const [i, other] of others.entries()) {
       if (other !== first) throw new Violation(`members ${members[0]!.id} and ${members[i + 1]!.id} differ`);
     }
   }
 }
 
-/** As far apart as Raft is told that clocks may be, now and then one against all others. */
+/** Generates clock rates within the allowed drift. Sometimes one is slowest and all others are fastest. */
 function ratesOf(random: Random, drift: number): () => number {
   const slowest = 0.95;
   const fastest = (slowest / (1 - drift)) * 0.999;
@@ -226,8 +226,8 @@ function ratesOf(random: Random, drift: number): () => number {
 
 const all = Uint8Array.of(0);
 
-/** All that a member's state holds, and since when. */
-function pictureOf({ state: { mvcc } }: Machine): string {
+/** Serializes a member's keys and revisions. */
+function dumpState({ state: { mvcc } }: Machine): string {
   const { kvs } = mvcc.range({ key: all, end: all });
   return JSON.stringify([
     mvcc.revision,

@@ -10,7 +10,7 @@ export function save(state: StateMachine, raft: Raft): SavedState | undefined {
   return meta && { meta, chunks: Array.from(snapshotOf(state).chunks, copyOf) };
 }
 
-/** A new state machine. @param now milliseconds, to date the leases */
+/** Creates a state machine from a snapshot. Leases run from `now`, in milliseconds. */
 export function load(saved: SavedState | undefined, now: number): StateMachine {
   const state = new StateMachine();
   if (!saved) return state;

@@ -1,7 +1,5 @@
-// `bun mutant.ts INDEX SEEDS`: puts a mistake into our source, and runs the
-// scripts of testdata/ and, if SEEDS is not 0, the seed that is known to show
-// it and so many others, until one fails. Prints
-// {"script"}, {"seed", "error"}, or {} if nothing shows it.
+// `bun mutant.ts INDEX SEEDS` applies a mutation, and runs the scripts in testdata/ and up to SEEDS simulations. It
+// prints {"script"}, {"seed", "error"}, or {} if nothing detects the mutation.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { mutants } from "../sim/mutants.ts";
@@ -40,10 +38,10 @@ async function failingScript(): Promise<string | undefined> {
   });
 }
 
-async function failingSeed(most: number): Promise<{ seed?: number; error?: string }> {
-  if (most === 0) return {};
+async function failingSeed(count: number): Promise<{ seed?: number; error?: string }> {
+  if (count === 0) return {};
   const { simulate } = await import("../sim/simulation.ts");
-  const seeds = Array.from({ length: most }, (_, i) => i + 1);
+  const seeds = Array.from({ length: count }, (_, i) => i + 1);
   if (shownBy !== undefined) seeds.unshift(shownBy);
   for (const seed of seeds) {
     try {

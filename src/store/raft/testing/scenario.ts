@@ -52,8 +52,8 @@ export class Member {
 
 /** Milliseconds. */
 const TICK = 100;
-/** Rounds after which a script that comes to no rest is wrong. */
-const MOST_ROUNDS = 200;
+/** A script fails if it does not stabilize within this many rounds. */
+const MAX_ROUNDS = 200;
 
 export class Scenario {
   readonly #members = new Map<bigint, Member>();
@@ -69,7 +69,7 @@ export class Scenario {
     return out;
   }
 
-  say(line: string): void {
+  print(line: string): void {
     this.#out.push(line);
   }
 
@@ -96,7 +96,7 @@ export class Scenario {
   start(member: Member): void {
     const options: RaftConfig = { ...member.options, id: member.id, random: () => 0, clock: () => this.#clock + member.ahead };
     member.raft = new Raft(options, member.stored);
-    this.#carryOut(member);
+    this.#drainReady(member);
   }
 
   /** What was not synced is lost. */
@@ -119,15 +119,15 @@ export class Scenario {
     this.input(id, (raft) => raft.tick());
   }
 
-  /** Gives an input to a member, and carries out what comes of it. */
+  /** Gives an input to a member, and processes its Ready. */
   input<T>(id: bigint, run: (raft: Raft) => T): T | undefined {
     const member = this.member(id);
     if (!member.raft) {
-      this.say(`${id} is down`);
+      this.print(`${id} is down`);
       return undefined;
     }
     const result = run(member.raft);
-    this.#carryOut(member);
+    this.#drainReady(member);
     return result;
   }
 
@@ -139,20 +139,20 @@ export class Scenario {
     if (last && member.raft) {
       if (written.some((w) => w.snapshot)) member.raft.appliedTo(member.base.index);
       member.raft.durable(last.write);
-      this.#carryOut(member);
+      this.#drainReady(member);
     }
   }
 
-  /** The disk has no room for what it was given: a leader that nobody follows takes it back, others keep it for later. */
+  /** Simulates a full disk. A single member retracts the entries, and others keep them for a retry. */
   refuse(member: Member): void {
     const first = member.pending.flatMap((w) => w.entries)[0];
     const retracted = first !== undefined && member.raft!.retract(first.index);
-    this.say(`${member.id} ${retracted ? "takes back" : "keeps"} what its disk refuses`);
+    this.print(`${member.id} ${retracted ? "takes back" : "keeps"} what its disk refuses`);
     if (retracted) member.pending = [];
-    this.#carryOut(member);
+    this.#drainReady(member);
   }
 
-  /** A crash when a received snapshot is in place, and the log has not begun anew behind it. */
+  /** Crashes between installing a snapshot and resetting the log. */
   crashInstalling(member: Member): void {
     const snapshot = member.pending.findLast((w) => w.snapshot)?.snapshot;
     if (!snapshot) throw new Error(`${member.id} is not installing a snapshot`);
@@ -161,7 +161,7 @@ export class Scenario {
     this.crash(member);
   }
 
-  /** Delivers what is on its way, of these links only if there are any; not what comes of it. Returns how much there was. */
+  /** Delivers the pending messages, optionally only on these links, but not their responses. Returns their number. */
   deliver(links: readonly string[] = []): number {
     const linkOf = (m: Message) => `${m.from}->${m.to}`;
     const chosen = this.#network.filter((m) => links.length === 0 || links.includes(linkOf(m)));
@@ -170,61 +170,61 @@ export class Scenario {
     return chosen.length;
   }
 
-  /** Throws away what is on its way. */
+  /** Drops pending messages. */
   lose(links: readonly string[]): void {
     const lost = this.#network.filter((m) => links.length === 0 || links.includes(`${m.from}->${m.to}`));
     this.#network = this.#network.filter((m) => !lost.includes(m));
-    for (const m of lost) this.say(`${m.from}->${m.to} ${messageText(m)} (lost)`);
+    for (const m of lost) this.print(`${m.from}->${m.to} ${messageText(m)} (lost)`);
   }
 
   stabilize(): void {
     for (let round = 0; this.deliver() > 0; round++) {
-      if (round === MOST_ROUNDS) throw new Error(`no rest after ${MOST_ROUNDS} rounds`);
+      if (round === MAX_ROUNDS) throw new Error(`no rest after ${MAX_ROUNDS} rounds`);
     }
   }
 
   #arrive(m: Message, link: string): void {
     const member = this.#members.get(m.to);
     if (this.#cut.has(link) || !member?.raft) {
-      // Of those there are too many to tell.
-      if (m.type !== "heartbeat") this.say(`${link} ${messageText(m)} (lost)`);
+      // Lost heartbeats are too many to print.
+      if (m.type !== "heartbeat") this.print(`${link} ${messageText(m)} (lost)`);
       return;
     }
-    this.say(`${link} ${messageText(m)}`);
+    this.print(`${link} ${messageText(m)}`);
     member.raft.step(m);
-    this.#carryOut(member);
-    // The transport of a snapshot knows how it went.
+    this.#drainReady(member);
+    // The transport reports the result of a snapshot.
     if (m.type === "snapshot") this.#members.get(m.from)?.raft?.reportSnapshot(m.to, true);
   }
 
-  #carryOut(member: Member): void {
-    for (let ready = member.raft!.ready(); ready; ready = member.raft!.ready()) this.#one(member, ready);
+  #drainReady(member: Member): void {
+    for (let ready = member.raft!.ready(); ready; ready = member.raft!.ready()) this.#processReady(member, ready);
   }
 
-  #one(member: Member, ready: Ready): void {
+  #processReady(member: Member, ready: Ready): void {
     const { id } = member;
-    if (ready.status) this.say(`${id} is ${ready.status.role}, term ${ready.status.term}, leader ${ready.status.leader || "none"}`);
-    if (ready.snapshot) this.say(`${id} installs a snapshot at ${ready.snapshot.index}/${ready.snapshot.term}`);
+    if (ready.status) this.print(`${id} is ${ready.status.role}, term ${ready.status.term}, leader ${ready.status.leader || "none"}`);
+    if (ready.snapshot) this.print(`${id} installs a snapshot at ${ready.snapshot.index}/${ready.snapshot.term}`);
     if (ready.write !== undefined) this.#write(member, ready);
     if (ready.committed.length > 0) {
-      this.say(`${id} applies ${entriesText(ready.committed)}`);
+      this.print(`${id} applies ${entriesText(ready.committed)}`);
       member.raft!.appliedTo(ready.committed.at(-1)!.index);
     }
-    if (ready.configuration) this.say(`${id} has ${configurationText(ready.configuration)}`);
-    for (const read of ready.reads) this.say(`${id} may answer read ${read.context} at ${read.index}`);
-    for (const { refusal } of ready.refused) this.say(`${id} hears that its proposal is refused: ${refusal}`);
+    if (ready.configuration) this.print(`${id} has ${configurationText(ready.configuration)}`);
+    for (const read of ready.reads) this.print(`${id} may answer read ${read.context} at ${read.index}`);
+    for (const { refusal } of ready.refused) this.print(`${id} hears that its proposal is refused: ${refusal}`);
     this.#network.push(...ready.messages);
     if (!member.slow) this.sync(member);
   }
 
   #write(member: Member, { write, snapshot, hardState, entries }: Ready): void {
     const what = [hardState && hardStateText(hardState), entries.length > 0 && `[${entriesText(entries)}]`].filter(Boolean);
-    if (what.length > 0) this.say(`${member.id} writes ${what.join(" ")}`);
+    if (what.length > 0) this.print(`${member.id} writes ${what.join(" ")}`);
     member.pending.push({ write: write!, snapshot, hardState, entries });
   }
 }
 
-/** A member of a new cluster whose log has entries of these terms behind the start. */
+/** Returns a bootstrapped state whose log has entries with these terms. */
 export function withLog(voters: readonly bigint[], terms: readonly number[], term: number): StoredState {
   const { base } = bootstrap(voters);
   const entries = terms.map((t, i): Entry => ({ index: i + 2, term: t, type: 0, data: Buffer.from(`t${t}`) }));

@@ -1,7 +1,5 @@
-// The language of testdata/*.txt. A file is blocks with a blank line between:
-// commands, a line `----`, and what they bring about. Lines that begin with #
-// say why, and stand for nothing. `KUBUN_REWRITE=1 bun test` writes what comes
-// out in place of what should.
+// Runs the data-driven scripts in testdata/*.txt. Blank lines separate blocks, which have commands, a line `----`, and
+// the expected output. Lines that start with # are comments. `KUBUN_REWRITE=1 bun test` updates the output.
 import { bootstrap, joining } from "../configuration.ts";
 import type { ReadMode } from "../entry.ts";
 import type { ConfChange, MemberChange, RaftConfig } from "../types.ts";
@@ -48,8 +46,8 @@ function changeOf({ words }: Arguments): ConfChange {
 }
 
 function proposed(s: Scenario, result: object | undefined): void {
-  if (result && "refused" in result) s.say(`refused: ${result.refused}`);
-  if (result && "forwarded" in result) s.say(`forwarded to ${result.forwarded}`);
+  if (result && "refused" in result) s.print(`refused: ${result.refused}`);
+  if (result && "forwarded" in result) s.print(`forwarded to ${result.forwarded}`);
 }
 
 const each = (s: Scenario, words: readonly string[]) => (words.length > 0 ? words.map((w) => s.member(id(w))) : s.members);
@@ -64,7 +62,7 @@ const commands: Record<string, Command> = {
     const stored = log.length > 0 ? withLog(voters, log, Number(a.options.get("term") ?? log.at(-1))) : bootstrap(voters);
     for (const m of ids) s.add(m, stored, limitsOf(a));
   },
-  /** A member that knows nothing yet. */
+  /** add-joining ID: adds an empty member. */
   "add-joining": (s, a) => s.add(id(a.words[0]), joining(), limitsOf(a)),
   campaign: (s, a) => s.input(id(a.words[0]), (raft) => raft.campaign()),
   /** propose ID DATA… */
@@ -93,13 +91,13 @@ const commands: Record<string, Command> = {
   /** read ID quorum|lease NUMBER */
   read: (s, a) => {
     const known = s.input(id(a.words[0]), (raft) => raft.readIndex(Number(a.words[2]), a.words[1] as ReadMode));
-    if (known === false) s.say("no leader is known");
+    if (known === false) s.print("no leader is known");
   },
   "transfer-leadership": (s, a) => {
     const begun = s.input(id(a.words[0]), (raft) => raft.transferLeader(id(a.options.get("to"))));
-    if (begun === false) s.say("not begun");
+    if (begun === false) s.print("not begun");
   },
-  /** deliver [1->2 …]: what is on its way now. */
+  /** deliver [1->2 …]: delivers the pending messages. */
   deliver: (s, a) => {
     s.deliver(a.words);
   },
@@ -142,11 +140,11 @@ const commands: Record<string, Command> = {
   /** refuse-writes ID: the disk is full. */
   "refuse-writes": (s, a) => s.refuse(s.member(id(a.words[0]))),
   "crash-installing": (s, a) => s.crashInstalling(s.member(id(a.words[0]))),
-  /** meta ID INDEX…: what a snapshot as of these says of itself. */
+  /** meta ID INDEX…: prints the snapshot metadata at each index. */
   meta: (s, a) => {
     for (const index of a.words.slice(1)) {
       const meta = s.member(id(a.words[0])).raft!.metaAt(Number(index));
-      s.say(meta ? `${index}/${meta.term} ${configurationText(meta.configuration)}` : `${index} is not known`);
+      s.print(meta ? `${index}/${meta.term} ${configurationText(meta.configuration)}` : `${index} is not known`);
     }
   },
   sync: (s, a) => {
@@ -157,28 +155,28 @@ const commands: Record<string, Command> = {
   "report-snapshot": (s, a) => s.input(id(a.words[0]), (raft) => raft.reportSnapshot(id(a.words[1]), a.words[2] === "ok")),
   /** compact ID INDEX: as after a snapshot of the state. */
   compact: (s, a) => s.input(id(a.words[0]), (raft) => raft.compact(Number(a.words[1]))),
-  /** What happened so far is of no interest. */
+  /** Discards the output so far. */
   quiet: (s) => {
     s.takeOutput();
   },
   log: (s, a) => {
-    for (const m of each(s, a.words)) s.say(`${m.id}: ${m.entries.map(entryText).join(", ") || "empty"}; ${hardStateText(m.hardState)}`);
+    for (const m of each(s, a.words)) s.print(`${m.id}: ${m.entries.map(entryText).join(", ") || "empty"}; ${hardStateText(m.hardState)}`);
   },
   status: (s, a) => {
     for (const m of each(s, a.words)) {
-      if (!m.raft) s.say(`${m.id}: down`);
+      if (!m.raft) s.print(`${m.id}: down`);
       else {
         const { role, term, leader } = m.raft.status;
-        s.say(`${m.id}: ${role}, term ${term}, leader ${leader || "none"}, commit ${m.raft.commit} of ${m.raft.lastIndex}`);
+        s.print(`${m.id}: ${role}, term ${term}, leader ${leader || "none"}, commit ${m.raft.commit} of ${m.raft.lastIndex}`);
       }
     }
   },
   configuration: (s, a) => {
-    for (const m of each(s, a.words)) s.say(`${m.id}: ${configurationText(m.raft!.configuration)}`);
+    for (const m of each(s, a.words)) s.print(`${m.id}: ${configurationText(m.raft!.configuration)}`);
   },
   progress: (s, a) => {
     for (const f of s.member(id(a.words[0])).raft!.followers) {
-      s.say(`${f.id}: ${f.state} match=${f.match} next=${f.next}${f.learner ? " learner" : ""}${f.active ? "" : " inactive"}`);
+      s.print(`${f.id}: ${f.state} match=${f.match} next=${f.next}${f.learner ? " learner" : ""}${f.active ? "" : " inactive"}`);
     }
   },
 };
@@ -191,7 +189,7 @@ function run(scenario: Scenario, line: string): void {
   command(scenario, { words: words.filter((w) => !w.includes("=")), options });
 }
 
-/** Runs a script and returns it with what really comes out. */
+/** Runs a script, and returns it with the actual output. */
 export function rewrite(script: string): string {
   const scenario = new Scenario();
   const blocks = script.split(/\n\n+/).map((block) => {
@@ -204,7 +202,7 @@ export function rewrite(script: string): string {
       try {
         run(scenario, line);
       } catch (error) {
-        scenario.say(`error: ${(error as Error).message}`);
+        scenario.print(`error: ${(error as Error).message}`);
       }
     }
     return [...input, "----", scenario.takeOutput()].join("\n");

@@ -1,31 +1,31 @@
-// A store of ours and Debian's etcd side by side, to be asked the same.
+// Runs the store and Debian's etcd side by side, for differential tests.
 import { expect } from "bun:test";
 import { type Channel, connect } from "../../rpc/client.ts";
 import { Code, RpcError } from "../../rpc/model/types.ts";
 import { type RealEtcd, startEtcd } from "../../testing/etcd.ts";
 import type { StoreOptions } from "../mod.ts";
-import { Served } from "./served.ts";
+import { TestServer } from "./served.ts";
 
 /** The seeds of a run; KUBUN_STORE_SEEDS=7,8,9 takes others. */
 export const seedsOf = (...usual: number[]): number[] => process.env.KUBUN_STORE_SEEDS?.split(",").map(Number) ?? usual;
 
-/** Ids and terms of a cluster are its own. */
-const own = new Set(["$typeName", "$unknown", "clusterId", "memberId", "raftTerm"]);
+/** These fields differ between clusters. */
+const ignoredFields = new Set(["$typeName", "$unknown", "clusterId", "memberId", "raftTerm"]);
 
-/** An answer for comparison. */
+/** Normalizes a response for comparison. */
 export function plain(value: unknown): unknown {
   if (typeof value === "bigint") return String(value);
   if (value instanceof Uint8Array) return Buffer.from(value).toString("latin1");
   if (Array.isArray(value)) return value.map(plain);
   if (typeof value !== "object" || value === null) return value;
-  const fields = Object.entries(value).filter(([name]) => !own.has(name));
+  const fields = Object.entries(value).filter(([name]) => !ignoredFields.has(name));
   return Object.fromEntries(fields.map(([name, v]) => [name, plain(v)]));
 }
 
-/** What a call answers, or "Code: message" of what it fails with. */
-export async function outcome(asked: Promise<unknown>): Promise<unknown> {
+/** Returns a call's response, or its error as "Code: message". */
+export async function outcome(call: Promise<unknown>): Promise<unknown> {
   try {
-    return plain(await asked);
+    return plain(await call);
   } catch (error) {
     if (!(error instanceof RpcError)) throw error;
     return `${Code[error.code]}: ${error.message}`;
@@ -35,20 +35,20 @@ export async function outcome(asked: Promise<unknown>): Promise<unknown> {
 /** 0 is etcd's, 1 is ours. */
 export type Ask = (channel: Channel, side: 0 | 1) => Promise<unknown>;
 
-export class Sides implements AsyncDisposable {
+export class StorePair implements AsyncDisposable {
   readonly etcd: RealEtcd;
-  readonly ours: Served;
+  readonly ours: TestServer;
   readonly channels: readonly [Channel, Channel];
 
-  private constructor(etcd: RealEtcd, ours: Served) {
+  private constructor(etcd: RealEtcd, ours: TestServer) {
     this.etcd = etcd;
     this.ours = ours;
     this.channels = [connect({ host: "127.0.0.1", port: Number(etcd.endpoint.split(":")[1]) }), ours.channel];
   }
 
-  static async start(flags: readonly string[] = [], options: Partial<StoreOptions> = {}): Promise<Sides> {
-    const [etcd, ours] = await Promise.all([startEtcd(["--bcrypt-cost", "4", ...flags]), Served.start(options)]);
-    return new Sides(etcd, ours);
+  static async start(flags: readonly string[] = [], options: Partial<StoreOptions> = {}): Promise<StorePair> {
+    const [etcd, ours] = await Promise.all([startEtcd(["--bcrypt-cost", "4", ...flags]), TestServer.start(options)]);
+    return new StorePair(etcd, ours);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -60,7 +60,7 @@ export class Sides implements AsyncDisposable {
     return Promise.all([run(this.channels[0], 0), run(this.channels[1], 1)]);
   }
 
-  /** Asks both, and fails where they differ; what both say. */
+  /** Sends a request to both, asserts that the results are equal, and returns them. */
   async same(what: string, ask: Ask): Promise<unknown> {
     const [theirs, ours] = await this.both((channel, side) => outcome(ask(channel, side)));
     expect([what, ours]).toEqual([what, theirs]);

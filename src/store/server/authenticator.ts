@@ -1,11 +1,10 @@
-// Who calls: from the token in a call's metadata, or its client certificate.
-// While auth is off, this is one boolean.
+// Authenticates callers by the token in their metadata, or by their client certificate.
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import type { JwtTokens } from "../auth/jwt.ts";
 import { parseTokenOptions, type TokenOptions } from "../auth/options.ts";
 import { DEFAULT_COST } from "../auth/password.ts";
-import { type Author, anonymous } from "../auth/types.ts";
+import { type AuthInfo, anonymous } from "../auth/types.ts";
 import type { Member } from "../member/member.ts";
 import { Refused } from "../mvcc/errors.ts";
 
@@ -15,11 +14,11 @@ export interface AuthOptions {
   /** Milliseconds that an unused simple token lasts. Default 5 minutes, as etcd's. */
   tokenTtl?: number;
   bcryptCost?: number;
-  /** The common name of a client's certificate is its user, where it gives no token. */
+  /** Without a token, use the client certificate's common name as the user. */
   certificateUsers?: boolean;
 }
 
-export class Gate {
+export class Authenticator {
   readonly bcryptCost: number;
   readonly #member: Member;
   readonly #certificateUsers: boolean;
@@ -33,44 +32,40 @@ export class Gate {
     if (options.tokenTtl) member.state.auth.tokens.ttl = options.tokenTtl;
   }
 
-  /** Throws what is wrong with the keys of tokens. */
-  static async open(member: Member, options: AuthOptions = {}): Promise<Gate> {
+  /** Throws if the JWT keys are invalid. */
+  static async open(member: Member, options: AuthOptions = {}): Promise<Authenticator> {
     const token = options.token ?? parseTokenOptions("simple");
-    if (token.kind === "simple") return new Gate(member, options, undefined);
+    if (token.kind === "simple") return new Authenticator(member, options, undefined);
     const { JwtTokens } = await import("../auth/jwt.ts");
-    return new Gate(member, options, await JwtTokens.open(token));
+    return new Authenticator(member, options, await JwtTokens.open(token));
   }
 
-  /** Whether anything is checked. */
-  get on(): boolean {
+  get enabled(): boolean {
     return this.#member.state.auth.enabled;
   }
 
-  /**
-   * Runs what a client asks for as its user. Where the revision of auth
-   * changed on the way, once more with the new one; what is refused has changed nothing.
-   */
-  as<T>(call: HandlerContext, run: (by: Author) => Promise<T>): Promise<T> {
-    if (!this.on) return run(anonymous);
-    return this.#as(call, run);
+  /** Runs a request as the caller's user, and retries it if the auth revision changed meanwhile. */
+  runAs<T>(call: HandlerContext, run: (by: AuthInfo) => Promise<T>): Promise<T> {
+    if (!this.enabled) return run(anonymous);
+    return this.#runAs(call, run);
   }
 
-  async #as<T>(call: HandlerContext, run: (by: Author) => Promise<T>): Promise<T> {
+  async #runAs<T>(call: HandlerContext, run: (by: AuthInfo) => Promise<T>): Promise<T> {
     for (;;) {
-      const by = await this.author(call);
+      const by = await this.authenticate(call);
       try {
         return await run(by);
       } catch (error) {
         if (!(error instanceof Refused) || error.refusal !== "auth-old-revision") throw error;
-        const now = await this.author(call);
-        // A JWT stays as old as it is.
+        const now = await this.authenticate(call);
+        // A JWT's revision is fixed, so a retry cannot succeed.
         if (now.revision <= by.revision) throw error;
       }
     }
   }
 
   /** @throws Refused "invalid-auth-token" */
-  author(call: HandlerContext): Author | Promise<Author> {
+  authenticate(call: HandlerContext): AuthInfo | Promise<AuthInfo> {
     const headers = call.requestHeaders;
     const token = headers.get("token") ?? headers.get("authorization")?.replace(/^Bearer /, "");
     if (token !== undefined) return this.#ofToken(token);
@@ -80,12 +75,12 @@ export class Gate {
     return anonymous;
   }
 
-  /** Whether a call of gRPC with this certificate and no token would be its user's. */
+  /** Whether this certificate would authenticate a gRPC call that has no token. */
   wouldNameUser(certificate: Uint8Array): boolean {
-    return this.#certificateUsers && this.on && subjectOf(certificate).commonName !== "";
+    return this.#certificateUsers && this.enabled && subjectOf(certificate).commonName !== "";
   }
 
-  /** A token for a user whose password was checked at that revision. */
+  /** Issues a token for a user whose password has been verified. */
   async issue(user: string): Promise<string> {
     const { auth } = this.#member.state;
     if (this.#jwt) {
@@ -95,27 +90,27 @@ export class Gate {
     return (await this.#member.propose({ type: "auth", change: { do: "authenticate", user, token: randomLetters() } })).token!;
   }
 
-  #ofToken(token: string): Author | Promise<Author> {
+  #ofToken(token: string): AuthInfo | Promise<AuthInfo> {
     if (this.#jwt) {
       const found = this.#jwt.find(token);
-      return found instanceof Promise ? found.then(known) : known(found);
+      return found instanceof Promise ? found.then(requireValid) : requireValid(found);
     }
     const author = this.#ofSimple(token);
     if (author) return author;
     // It may have been given by another member, in an entry that this one has not applied yet.
     const index = Number(/^[^.]+\.(\d+)$/.exec(token)?.[1] ?? 0);
     if (index <= this.#member.state.index) throw new Refused("invalid-auth-token");
-    return Promise.resolve(this.#member.consensus.readBarrier()).then(() => known(this.#ofSimple(token)));
+    return Promise.resolve(this.#member.consensus.readBarrier()).then(() => requireValid(this.#ofSimple(token)));
   }
 
-  #ofSimple(token: string): Author | undefined {
+  #ofSimple(token: string): AuthInfo | undefined {
     const { auth } = this.#member.state;
     const user = auth.tokens.use(token, performance.now());
     return user === undefined ? undefined : { user, revision: auth.revision };
   }
 }
 
-function known(author: Author | undefined): Author {
+function requireValid(author: AuthInfo | undefined): AuthInfo {
   if (!author) throw new Refused("invalid-auth-token");
   return author;
 }
@@ -124,7 +119,7 @@ function randomLetters(): string {
   const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
   let token = "";
   while (token.length < 16) {
-    // Numbers past the last whole round of letters would favour some.
+    // Skip bytes from 208 (4 * 52) on, to avoid modulo bias.
     for (const n of crypto.getRandomValues(new Uint8Array(32))) if (n < 208 && token.length < 16) token += letters[n % 52];
   }
   return token;

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { Refused } from "../mvcc/errors.ts";
-import { byLeader } from "./by-leader.ts";
+import { runOnLeader } from "./forward.ts";
 
 /** A member that takes over while it waits for a leader. */
 function successor() {
@@ -16,8 +16,8 @@ function successor() {
 
 const nobody = () => Promise.reject(new Error("nobody is to be asked"));
 
-test("a member that becomes the leader while it waits for one does it itself", async () => {
-  expect(await byLeader(successor(), () => "done", nobody)).toBe("done");
+test("a member that becomes the leader while it waits for one handles the request itself", async () => {
+  expect(await runOnLeader(successor(), () => "done", nobody)).toBe("done");
 });
 
 test.each([
@@ -29,6 +29,6 @@ test.each([
     tries++;
     throw new Refused(refusal);
   };
-  await expect(byLeader(successor(), lead, nobody)).rejects.toThrow(new Refused(refusal).message);
+  await expect(runOnLeader(successor(), lead, nobody)).rejects.toThrow(new Refused(refusal).message);
   expect(tries).toBe(times);
 });

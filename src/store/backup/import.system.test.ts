@@ -1,4 +1,4 @@
-// The way in: our store starts from a snapshot of Debian's etcd, or from a copy of its backend.
+// Starts the store from a snapshot of Debian's etcd, or from a copy of its backend.
 
 import { afterAll, describe, expect, test } from "bun:test";
 import { copyFileSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
@@ -55,8 +55,8 @@ const sameHistory = async (a: StoreClient, b: StoreClient, from: number, last: s
   for (const [i, client] of [a, b].entries()) client.watch(all.key, { end: all.end, startRevision: from }, collectors[i]!);
   const whole = (c: Collector) => c.seen.some((e) => e.type === "delete" && text(e.kv.key) === last);
   for (const c of collectors) await c.until(whole, 20_000);
-  const told = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
-  expect(told(collectors[1])).toEqual(told(collectors[0]));
+  const summary = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
+  expect(summary(collectors[1])).toEqual(summary(collectors[0]));
 };
 
 describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
@@ -79,12 +79,12 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
     await ctl(root, "snapshot", "save", file);
 
     const status = await kubun("status", file, "-w", "json");
-    const { version, totalKey, ...told } = JSON.parse(status.out);
+    const { version, totalKey, ...summary } = JSON.parse(status.out);
     expect(version).toBe("");
     expect(totalKey).toBe(range.count);
     // Debian's counts the pairs of all buckets, as etcd did before 3.6.
-    const { totalKey: pairs, ...theirTold } = JSON.parse(await etcdctl("snapshot", "status", file, "-w", "json"));
-    expect(told).toEqual(theirTold);
+    const { totalKey: pairs, ...theirSummary } = JSON.parse(await etcdctl("snapshot", "status", file, "-w", "json"));
+    expect(summary).toEqual(theirSummary);
     expect(pairs).toBeGreaterThan(totalKey);
     const table = (await kubun("status", file, "-w", "table")).out;
     const theirTable = await etcdctl("snapshot", "status", file, "-w", "table");
@@ -133,7 +133,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
       await store.stop();
     }
 
-    // And the way back, users and all: what ours writes, Debian's etcd reads.
+    // Debian's etcd also reads our snapshot of it, including the users.
     const back = new Store({ dataDir: ourDir, listen: [{ host: "127.0.0.1", port: 0 }] });
     await back.start();
     const saved = await kubun("save", join(dir, "back.db"), "--endpoints", back.address!);
@@ -181,7 +181,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("from Debian's etcd", () => {
     }
   }, 60_000);
 
-  test("its data directory is refused, with the way that is open", async () => {
+  test("its data directory is rejected with migration advice", async () => {
     const theirDir = join(dir, "live");
     let hash: number;
     {

@@ -1,12 +1,11 @@
-// Faults in the order that hurts most: what chance alone brings together once
-// in thousands of histories. Each only cuts links, stops or crashes processes,
-// slows disks and asks for what an operator may ask for.
+// Worst-case sequences of faults, which random choice would produce once in thousands of runs. They only cut links,
+// stop or crash processes, slow disks, and make operator requests.
 import { membersOf } from "../configuration.ts";
 import type { MemberChange, Status } from "../types.ts";
+import type { SimCluster } from "./cluster.ts";
 import type { Machine } from "./machine.ts";
-import type { Site } from "./site.ts";
 
-const plots = {
+const weights = {
   olderTerm: 3,
   twoSuccessors: 3,
   halves: 3,
@@ -18,24 +17,24 @@ const plots = {
   install: 2,
 };
 
-/** Longest time in milliseconds that a plot waits for something to happen. */
-const PATIENCE = 900;
+/** The maximum wait for an event, in milliseconds. */
+const EVENT_TIMEOUT = 900;
 
 interface Awaited {
   is: (machine: Machine, what: "status" | "commit" | "configuration", status?: Status) => boolean;
   then: (machine: Machine) => void;
 }
 
-export class Plots {
-  readonly #site: Site;
+export class FaultSequences {
+  readonly #cluster: SimCluster;
   #awaited: Awaited | undefined;
   #busy = false;
 
-  constructor(site: Site) {
-    this.#site = site;
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
   }
 
-  /** Whether one is under way, which other faults would mostly spoil. */
+  /** Whether a sequence is running. Other faults would mostly spoil it. */
   get busy(): boolean {
     return this.#busy;
   }
@@ -46,10 +45,10 @@ export class Plots {
     const leader = this.#newestLeader();
     if (!leader) return;
     this.#busy = true;
-    const plot = this.#site.random.weighted(plots);
-    this.#site.trace(() => `plot ${plot}`);
-    this.#site.network.heal();
-    this[plot](leader);
+    const sequence = this.#cluster.random.weighted(weights);
+    this.#cluster.trace(() => `plot ${sequence}`);
+    this.#cluster.network.heal();
+    this[sequence](leader);
   }
 
   end(): void {
@@ -57,8 +56,8 @@ export class Plots {
     this.#busy = false;
   }
 
-  /** Something happened to a machine, and nobody else has heard. */
-  happens(machine: Machine, what: "status" | "commit" | "configuration", status?: Status): void {
+  /** Called for a machine's event before any other machine learns of it. */
+  onEvent(machine: Machine, what: "status" | "commit" | "configuration", status?: Status): void {
     const awaited = this.#awaited;
     if (!awaited?.is(machine, what, status)) return;
     this.#awaited = undefined;
@@ -66,12 +65,11 @@ export class Plots {
   }
 
   /**
-   * Figure 8 of the Raft paper: a leader's entry that nobody else has, another
-   * leader's at the same index, and the first one back, until it says that its
-   * old entry is committed; then the other again.
+   * Figure 8 of the Raft paper: two leaders append different entries at one index. The first returns until it commits,
+   * and then the second returns.
    */
   olderTerm(first: Machine): void {
-    const { network } = this.#site;
+    const { network } = this.#cluster;
     this.#isolate(first);
     this.#write(first);
     this.#whenLeads(first, (rival) => {
@@ -79,13 +77,13 @@ export class Plots {
       this.#later(5, 40, () => {
         network.heal();
         this.#isolate(rival);
-        this.#urge(first);
+        this.#keepCampaigning(first);
         this.#when(
           (m, what) => m === first && what === "commit" && m.leads,
           () => {
             network.heal();
             this.#isolate(first);
-            this.#urge(rival);
+            this.#keepCampaigning(rival);
             this.#whenLeads(first, () => this.#finish());
           },
         );
@@ -93,10 +91,10 @@ export class Plots {
     });
   }
 
-  /** A leader tells two others to take over, and whoever votes forgets it. */
+  /** A leader transfers leadership to two members, and voters crash before their votes are durable. */
   twoSuccessors(leader: Machine): void {
-    const { random } = this.#site;
-    const machines = random.shuffled(this.#site.machines());
+    const { random } = this.#cluster;
+    const machines = random.shuffled(this.#cluster.machines());
     const slow = random.between(2, 60);
     for (const m of machines) m.disk.latency = () => random.between(0.1, slow);
     for (const m of machines.filter((m) => m !== leader).slice(0, 2)) this.#later(0, 3, () => leader.transfer(m.id));
@@ -107,13 +105,13 @@ export class Plots {
     });
   }
 
-  /** Most voters are replaced, and the moment that the leader knows it, new and old ones lose sight of each other. */
+  /** Most voters are replaced. As soon as that commits, the new voters are partitioned from the old. */
   halves(leader: Machine): void {
-    const { random, network, machines } = this.#site;
+    const { random, network, machines } = this.#cluster;
     const { voters, outgoing } = leader.raft!.configuration;
     if (outgoing.length > 0 || machines().length > 10) return this.#finish();
     const leaving = random.shuffled(voters.filter((id) => id !== leader.id)).slice(0, random.pick([1, 2, 2, voters.length]));
-    const joining = (leaving.length > 0 ? leaving : [1n]).map(() => this.#site.newMachine());
+    const joining = (leaving.length > 0 ? leaving : [1n]).map(() => this.#cluster.newMachine());
     const changes: MemberChange[] = [
       ...joining.map(({ id }) => ({ type: "addVoter", id }) as const),
       ...leaving.map((id) => ({ type: "remove", id }) as const),
@@ -127,15 +125,15 @@ export class Plots {
           for (const b of machines()) if (side.has(a.id) !== side.has(b.id)) network.cut(a.id, b.id);
         }
         for (let i = 0; i < 4; i++) this.#later(10, 150, () => this.#write(leader));
-        for (const m of machines()) if (!side.has(m.id)) this.#urge(m);
-        this.#later(300, PATIENCE, () => this.#finish());
+        for (const m of machines()) if (!side.has(m.id)) this.#keepCampaigning(m);
+        this.#later(300, EVENT_TIMEOUT, () => this.#finish());
       },
     );
   }
 
-  /** The leader's disk is slow; when it says that something is committed, it forgets it, and so do others. */
+  /** A leader with a slow disk crashes right after a commit. */
   forgetfulLeader(leader: Machine): void {
-    const { random, machines } = this.#site;
+    const { random, machines } = this.#cluster;
     const slow = random.between(20, 150);
     leader.disk.latency = () => random.between(slow / 2, slow);
     this.#later(0, 20, () => {
@@ -156,9 +154,9 @@ export class Plots {
     });
   }
 
-  /** One that does not hear the leader wants to lead; once it may win, the leader hears nothing more. */
+  /** A partitioned member campaigns. Once it can win, the leader is isolated. */
   unawareLeader(leader: Machine): void {
-    const { random, network, machines } = this.#site;
+    const { random, network, machines } = this.#cluster;
     const others = random.shuffled(machines().filter((m) => m !== leader && m.up));
     const [rival] = others;
     if (!rival) return this.#finish();
@@ -167,7 +165,7 @@ export class Plots {
     if (before === "reboots") for (const m of others) this.#later(0, 30, () => this.#reboot(m, random.between(0, 8)));
     const all = random.chance(0.5);
     this.#later(0, 10, () => (all ? this.#isolate(leader) : network.cut(leader.id, rival.id)));
-    for (const m of all ? others : [rival]) this.#urge(m);
+    for (const m of all ? others : [rival]) this.#keepCampaigning(m);
     this.#when(
       (m, what, status) => m !== leader && what === "status" && (status?.role === "candidate" || status?.role === "leader"),
       (m) => {
@@ -179,9 +177,9 @@ export class Plots {
     );
   }
 
-  /** The leader sleeps while others elect another, and is asked at once when it wakes up. */
+  /** The leader is paused during an election, and gets requests as soon as it resumes. */
   nap(leader: Machine): void {
-    const { random, electionMillis } = this.#site;
+    const { random, electionMillis } = this.#cluster;
     leader.stop(random.between(0.9, 3) * electionMillis);
     this.#whenLeads(leader, (m) => {
       for (let i = 0; i < 3; i++) this.#later(1, 30, () => this.#write(m));
@@ -189,21 +187,21 @@ export class Plots {
     });
   }
 
-  /** The timers of all others fire as if they had not heard the leader for long, which hears nobody. */
+  /** The leader is isolated, and all other members get a burst of ticks. */
   hurry(leader: Machine): void {
-    const { random, machines } = this.#site;
+    const { random, machines } = this.#cluster;
     this.#isolate(leader);
     for (const m of machines()) if (m !== leader) m.burst(10 + random.below(15));
     this.#whenLeads(leader, (m) => {
       for (let i = 0; i < 3; i++) this.#later(1, 30, () => this.#write(m));
       this.#later(50, 300, () => this.#finish());
     });
-    for (const m of machines()) if (m !== leader) this.#urge(m);
+    for (const m of machines()) if (m !== leader) this.#keepCampaigning(m);
   }
 
-  /** The leader removes itself, with so many others that those who stay can't tell without it, and is not heard when it knows. */
+  /** The leader removes itself and other voters, and is isolated before the rest learn of the commit. */
   farewell(leader: Machine): void {
-    const { random } = this.#site;
+    const { random } = this.#cluster;
     const { voters, outgoing } = leader.raft!.configuration;
     if (outgoing.length > 0 || voters.length < 2) return this.#finish();
     const others = random.shuffled(voters.filter((id) => id !== leader.id)).slice(1 + random.below(2));
@@ -218,9 +216,9 @@ export class Plots {
     );
   }
 
-  /** A leader that nobody hears has a long log; others replace it by a snapshot, and it crashes over that. */
+  /** An isolated leader's long log is replaced by a snapshot, and it crashes during the installation. */
   install(leader: Machine): void {
-    const { random, network } = this.#site;
+    const { random, network } = this.#cluster;
     this.#isolate(leader);
     for (let i = 5 + random.below(20); i > 0; i--) this.#write(leader);
     this.#whenLeads(leader, (m) => {
@@ -240,31 +238,31 @@ export class Plots {
   }
 
   #write(machine: Machine): void {
-    this.#site.write(machine);
+    this.#cluster.write(machine);
   }
 
-  /** Until it leads, or the plot is over. */
-  #urge(machine: Machine): void {
+  /** Campaigns repeatedly, until the machine leads or the sequence ends. */
+  #keepCampaigning(machine: Machine): void {
     if (!this.#busy || machine.leads) return;
     machine.campaign();
-    this.#later(1, 8, () => this.#urge(machine));
+    this.#later(1, 8, () => this.#keepCampaigning(machine));
   }
 
-  #whenLeads(but: Machine, then: (machine: Machine) => void): void {
-    this.#when((m, what, status) => m !== but && what === "status" && status?.role === "leader", then);
+  #whenLeads(except: Machine, then: (machine: Machine) => void): void {
+    this.#when((m, what, status) => m !== except && what === "status" && status?.role === "leader", then);
   }
 
   #when(is: Awaited["is"], then: Awaited["then"]): void {
     const awaited = { is, then };
     this.#awaited = awaited;
-    this.#site.schedule.after(PATIENCE, () => {
+    this.#cluster.schedule.after(EVENT_TIMEOUT, () => {
       if (this.#awaited === awaited) this.#finish();
     });
   }
 
-  /** While the plot goes on. */
+  /** Schedules a step, which is skipped if the sequence has ended. */
   #later(from: number, to: number, run: () => void): void {
-    const { schedule, random } = this.#site;
+    const { schedule, random } = this.#cluster;
     schedule.after(random.between(from, to), () => {
       if (this.#busy) run();
     });
@@ -272,11 +270,11 @@ export class Plots {
 
   #finish(): void {
     this.end();
-    this.#site.network.heal();
+    this.#cluster.network.heal();
   }
 
   #isolate(machine: Machine): void {
-    const { network, machines } = this.#site;
+    const { network, machines } = this.#cluster;
     for (const m of machines()) {
       if (m === machine) continue;
       network.cut(machine.id, m.id);
@@ -287,13 +285,13 @@ export class Plots {
   #reboot(machine: Machine, millis: number): void {
     if (!machine.up) return;
     machine.crash();
-    this.#site.schedule.after(millis, () => {
+    this.#cluster.schedule.after(millis, () => {
       if (!machine.up) machine.start();
     });
   }
 
   #newestLeader(): Machine | undefined {
-    const leaders = this.#site.machines().filter((m) => m.leads);
+    const leaders = this.#cluster.machines().filter((m) => m.leads);
     return leaders.sort((a, b) => b.raft!.status.term - a.raft!.status.term)[0];
   }
 }

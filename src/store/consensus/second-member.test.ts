@@ -1,15 +1,15 @@
-// A member that was alone and gets company.
+// Adds a voter to a single-member cluster.
 import { expect, test } from "bun:test";
 import { until } from "../../testing/until.ts";
 import { bootstrap } from "../raft/configuration.ts";
 import { confChange, core, write } from "../testing/cores.ts";
 
-/** Milliseconds that a request may take with the timing of the cores. */
-const OLDEST = 5100;
+/** In milliseconds, for the timing in testing/cores.ts. */
+const REQUEST_TIMEOUT = 5100;
 
-test("what a lone member has in flight has its full time when another voter comes", async () => {
-  // A time of 0 would be too long ago.
-  await until("the clock is far enough", () => performance.now() > OLDEST);
+test("a single member's pending proposals keep their full timeout when a voter is added", async () => {
+  // Wait until a proposal with a start time of 0 would have expired.
+  await until("the clock is far enough", () => performance.now() > REQUEST_TIMEOUT);
   let disk = Promise.resolve();
   let heartbeats = 0;
   const lone = core(1n, bootstrap([1n]), {

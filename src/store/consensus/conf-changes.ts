@@ -1,50 +1,50 @@
-// Changes of the configuration, one after the other.
+// Proposes configuration changes, one at a time.
 import { Refused } from "../mvcc/errors.ts";
 import type { Position } from "../raft/entry.ts";
 import type { ConfChange, RaftCore } from "../raft/types.ts";
 import type { Deadlines } from "./deadlines.ts";
 
-interface Shell {
+interface Driver {
   applied(): number;
   stopped(): boolean;
-  /** Carries out what Raft was told to. */
+  /** Processes Raft's pending Ready. */
   pump(): void;
 }
 
-export class Changes {
+export class ConfChanges {
   readonly #raft: RaftCore;
   readonly #deadlines: Deadlines;
-  readonly #shell: Shell;
+  readonly #driver: Driver;
 
-  constructor(raft: RaftCore, deadlines: Deadlines, shell: Shell) {
+  constructor(raft: RaftCore, deadlines: Deadlines, driver: Driver) {
     this.#raft = raft;
     this.#deadlines = deadlines;
-    this.#shell = shell;
+    this.#driver = driver;
   }
 
-  /** Resolves with where it stands once it is applied; rejects with Refused, or with what `make` throws. */
+  /** Resolves with the entry's position once it is applied. Rejects with Refused, or with the error of `make`. */
   async change(make: () => ConfChange): Promise<Position> {
     const since = performance.now();
     for (;;) {
-      if (this.#shell.stopped()) throw new Refused("unavailable");
-      // A change that was forwarded could not be told apart from another's.
+      if (this.#driver.stopped()) throw new Refused("unavailable");
+      // Changes are not forwarded, because their entries do not identify the proposer.
       if (this.#raft.status.role !== "leader") throw new Refused("not-leader");
       const at = this.#propose(make);
       if (at) {
-        await this.#deadlines.reached(at, since);
+        await this.#deadlines.waitForEntry(at, since);
         return at;
       }
-      // The next entry that is applied may end the change that is under way.
-      await this.#deadlines.progress(since);
+      // The next applied entry may complete the pending change.
+      await this.#deadlines.waitForNextEntry(since);
     }
   }
 
-  /** Undefined while another change is under way, which the new one has to be made for: the state that it is made from must have it. */
+  /** Returns undefined while another change is pending, because `make` must see its result. */
   #propose(make: () => ConfChange): Position | undefined {
     const raft = this.#raft;
-    if (raft.metaAt(this.#shell.applied())?.configuration !== raft.configuration) return undefined;
+    if (raft.metaAt(this.#driver.applied())?.configuration !== raft.configuration) return undefined;
     const proposed = raft.proposeConfChange(make());
-    this.#shell.pump();
+    this.#driver.pump();
     if ("at" in proposed) return proposed.at;
     if ("forwarded" in proposed || proposed.refused === "transferring") throw new Refused("not-leader");
     if (proposed.refused === "invalid-change") throw new Refused("unhealthy");

@@ -1,25 +1,25 @@
-// What the administrator of an etcd does when it fills up, for a store that has none:
-// compact, defragment, disarm. Without it NOSPACE would stay for ever, also after a restart.
+// Does what an administrator would when etcd fills up: compact, defragment and disarm. Otherwise NOSPACE would persist,
+// even across restarts.
 import { logger } from "../../platform/log.ts";
 import type { Member } from "./member.ts";
 
 /** Milliseconds between two rounds. */
 const INTERVAL = 1000;
-/** Part of the quota below which writes are taken again: not so near that the next one raises the alarm anew. */
-const ROOMY = 0.9;
+/** The share of the quota below which the alarm is cleared. The margin keeps the next write from raising it again. */
+const DISARM_THRESHOLD = 0.9;
 
-export class Upkeep {
+export class AutoMaintenance {
   readonly #member: Member;
-  /** The least bytes in use since it compacted last. What is beyond that may be history. */
+  /** The lowest size since the last compaction. Anything above it may be history. */
   #floor = 0;
-  /** The revision of the round before, which watchers have had the time to see. */
-  #seen: number;
+  /** The previous round's revision, which watchers have had time to see. */
+  #previousRevision: number;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #stopped = false;
 
   constructor(member: Member) {
     this.#member = member;
-    this.#seen = member.state.mvcc.revision;
+    this.#previousRevision = member.state.mvcc.revision;
   }
 
   /** Resolves after the first round; others follow until stop(). */
@@ -39,20 +39,20 @@ export class Upkeep {
     const { state, quota, identity, failure } = this.#member;
     await this.#compact();
     state.mvcc.defragment();
-    // Only its own: whether another member's disk has room again, that one knows.
+    // Each member clears its own alarm, because only it knows whether its disk has space.
     const alarm = state.alarms.find((a) => a.kind === "nospace" && a.memberId === identity.memberId);
-    if (!alarm || failure !== undefined || state.size > ROOMY * quota) return;
+    if (!alarm || failure !== undefined || state.size > DISARM_THRESHOLD * quota) return;
     await this.#member.alarm(false, alarm);
     logger("etcd").info("Database is below its space quota; cleared the NOSPACE alarm", { size: state.size, quota });
   }
 
-  /** Drops the history once that may have taken half of the room that was left. */
+  /** Compacts once history may have used half of the remaining space. */
   async #compact(): Promise<void> {
     const { state, quota, consensus } = this.#member;
-    const revision = this.#seen;
-    this.#seen = state.mvcc.revision;
+    const revision = this.#previousRevision;
+    this.#previousRevision = state.mvcc.revision;
     this.#floor = Math.min(this.#floor, state.sizeInUse);
-    const isDue = state.sizeInUse > Math.min((this.#floor + quota) / 2, state.full ? ROOMY * quota : quota);
+    const isDue = state.sizeInUse > Math.min((this.#floor + quota) / 2, state.full ? DISARM_THRESHOLD * quota : quota);
     if (!isDue || !consensus.isLeader || revision <= state.mvcc.compactRevision) return;
     await this.#member.compact(revision, true);
     this.#floor = state.sizeInUse;

@@ -1,4 +1,4 @@
-// A member that a change leaves as the only one.
+// Shrinks a cluster to one member.
 import { expect, test } from "bun:test";
 import { until } from "../../testing/until.ts";
 import type { Host } from "../model/consensus.ts";
@@ -7,7 +7,7 @@ import { EntryType } from "../raft/entry.ts";
 import type { Message } from "../raft/messages.ts";
 import { type Core, confChange, core, write } from "../testing/cores.ts";
 
-/** Member 1 leads 2; what `lost` names between them does not arrive. */
+/** Starts members 1 (the leader) and 2. Messages for which `lost` returns true are dropped. */
 async function pair(lost: (message: Message) => boolean, host: Partial<Host> = {}): Promise<[Core, Core]> {
   const cores = new Map<bigint, Core>();
   const send = (message: Message) => {
@@ -25,7 +25,7 @@ async function pair(lost: (message: Message) => boolean, host: Partial<Host> = {
 
 const removeFirst = ({ consensus }: Core) => consensus.change(() => confChange("remove", 1n)).catch(() => {});
 
-test("a follower that is left as the only voter leads, though the leader that left died before it could say so", async () => {
+test("the last remaining voter becomes the leader even if the removed leader dies before the transfer", async () => {
   let dead = false;
   const [a, b] = await pair((m) => {
     dead ||= m.type === "timeoutNow";
@@ -33,20 +33,20 @@ test("a follower that is left as the only voter leads, though the leader that le
   });
   removeFirst(a);
   await until("the other one is the only voter", () => b.raft.configuration.voters.length === 1);
-  expect(b.consensus.alone).toBe(false);
-  // It goes to the leader that is gone.
+  expect(b.consensus.isSingleMember).toBe(false);
+  // This is forwarded to the dead leader.
   const forwarded = write(b).catch((error: Error) => error.message);
   await until("it leads", () => b.consensus.isLeader);
-  expect(b.consensus.alone).toBe(true);
+  expect(b.consensus.isSingleMember).toBe(true);
   await write(b);
   expect(await forwarded).toStartWith("etcdserver: request timed out");
   await Promise.all([a, b].map((c) => c.consensus.stop()));
 }, 30_000);
 
-test("who is left alone reads nothing before it has applied what was acknowledged by the leader that left", async () => {
+test("the last remaining voter serves no read before it has applied the writes that the removed leader acknowledged", async () => {
   let change = Number.POSITIVE_INFINITY;
   let barrier: Promise<void> | undefined;
-  // All but that what comes behind the change is committed, too.
+  // Drop only the messages that commit entries after the conf change.
   const lost = (m: Message) => {
     if (m.type === "append") for (const e of m.entries) if (e.type === EntryType.confChange) change = e.index;
     return "commit" in m && m.commit > change;
@@ -63,7 +63,7 @@ test("who is left alone reads nothing before it has applied what was acknowledge
   removeFirst(a);
   const written = await write(a);
   await until("the other one leads", () => b.consensus.isLeader);
-  expect(b.consensus.alone).toBe(true);
+  expect(b.consensus.isSingleMember).toBe(true);
   expect(barrier).toBeDefined();
   await barrier;
   expect(applied).toBeGreaterThanOrEqual(written);

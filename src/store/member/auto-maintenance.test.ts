@@ -4,14 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../../testing/until.ts";
 import { Store } from "../mod.ts";
-import { Upkeep } from "./upkeep.ts";
+import { AutoMaintenance } from "./auto-maintenance.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-upkeep-"));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
 const value = new Uint8Array(100_000);
 
-/** With room for about 40 values. */
+/** Opens a store whose quota fits about 40 values. */
 async function open(name: string, unattended = false) {
   const store = new Store({ dataDir: join(dir, name), quotaBackendBytes: 40 * value.length, unattended });
   await store.start();
@@ -23,9 +23,9 @@ async function open(name: string, unattended = false) {
   return { member: store.member, client, put, fill, [Symbol.asyncDispose]: () => store.stop() };
 }
 
-test("history stays while there is room, and goes before it fills the store", async () => {
+test("history is kept while there is space, and compacted before it fills the store", async () => {
   await using store = await open("history");
-  const upkeep = new Upkeep(store.member);
+  const upkeep = new AutoMaintenance(store.member);
   const first = await store.put("k");
   const past = () => store.client.range(Buffer.from("k"), { revision: first.revision });
   for (let i = 0; i < 200; i++) {
@@ -36,7 +36,7 @@ test("history stays while there is room, and goes before it fills the store", as
   await expect(past()).rejects.toThrow("compacted");
 });
 
-test("a store that was left with the alarm takes writes once it has started", async () => {
+test("a store that stopped with NOSPACE accepts writes after a restart", async () => {
   {
     await using before = await open("left");
     await expect(before.fill(() => "k")).rejects.toThrow("space exceeded");
@@ -45,7 +45,7 @@ test("a store that was left with the alarm takes writes once it has started", as
   expect((await store.put("k")).succeeded).toBe(true);
 });
 
-test("one that is full of objects refuses writes until some are deleted, and keeps the others", async () => {
+test("a store full of live objects rejects writes until some are deleted, and keeps the others", async () => {
   await using store = await open("objects", true);
   await expect(store.fill((i) => `${i % 2 ? "kept" : "gone"}/${i}`)).rejects.toThrow("space exceeded");
   const { mvcc } = store.member.state;

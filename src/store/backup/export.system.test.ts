@@ -1,5 +1,4 @@
-// The way out: Debian's etcdctl takes a snapshot of our store and restores it,
-// and Debian's etcd starts from that with all that was in ours.
+// Takes and restores a snapshot of the store with Debian's etcdctl, and starts Debian's etcd from it.
 
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -33,7 +32,7 @@ async function etcdctl(...args: string[]): Promise<string> {
 const hashOf = async (endpoint: string) => JSON.parse(await etcdctl("--endpoints", endpoint, "endpoint", "hashkv", "-w", "json"))[0].HashKV;
 
 describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd", () => {
-  test("has every key, revision and lease, and the hash of what it was taken from", async () => {
+  test("has every key, revision and lease, and the same hash", async () => {
     const store = new Store({ dataDir: join(dir, "ours"), listen: [{ host: "127.0.0.1", port: 0 }] });
     await store.start();
     try {
@@ -69,8 +68,8 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd",
       theirs.watch(all.key, { end: all.end, startRevision: 151 }, fromTheirs);
       const whole = (c: Collector) => c.seen.some((e) => text(e.kv.key) === "empty");
       for (const collector of [fromOurs, fromTheirs]) await collector.until(whole, 20_000);
-      const told = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
-      expect(told(fromTheirs)).toEqual(told(fromOurs));
+      const eventLines = (c: Collector) => c.seen.map((e) => `${e.type} ${text(e.kv.key)} ${e.kv.modRevision} ${e.kv.value.length}`);
+      expect(eventLines(fromTheirs)).toEqual(eventLines(fromOurs));
       await expect(theirs.range(bytes("k1"), { revision: 140 })).rejects.toThrow("required revision has been compacted");
 
       const lease = await etcdctl("--endpoints", etcd.endpoint, "lease", "timetolive", id.toString(16), "--keys");
@@ -108,7 +107,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd",
       }
       const peak = () => Number(/VmHWM:\s+(\d+) kB/.exec(readFileSync(`/proc/${child.pid}/status`, "utf8"))![1]) * 1024;
       const file = join(dir, "large.db");
-      // The first write in a megabyte of values again, and all along.
+      // Keep writing while the snapshot is saved.
       let saving = true;
       const before = peak();
       const saved = etcdctl("--endpoints", url!, "snapshot", "save", file).finally(() => (saving = false));
@@ -120,7 +119,7 @@ describe.skipIf(lacks("etcd", "etcdctl"))("a snapshot of ours in Debian's etcd",
       expect(status.totalSize).toBeGreaterThan(COUNT * 1100);
       expect(status.revision).toBeGreaterThan(COUNT / 100);
       expect(status.revision).toBeLessThan(revision);
-      // Holding the file, or a copy of the values, would be all of it.
+      // Buffering the file or copying the values would use at least its full size.
       expect(grown).toBeLessThan(status.totalSize * 0.75);
       console.log(
         `a snapshot of ${Math.round(status.totalSize / 1e6)} MB raised the peak of the store's memory by ${Math.round(grown / 1e6)} MB`,

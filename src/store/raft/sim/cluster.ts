@@ -3,19 +3,19 @@ import type { SimNetwork } from "./network.ts";
 import type { Random } from "./random.ts";
 import type { Schedule } from "./schedule.ts";
 
-export interface Site {
+export interface SimCluster {
   random: Random;
   schedule: Schedule;
   network: SimNetwork;
   electionMillis: number;
-  /** Whoever comes to lead is struck soon. */
-  hunts: boolean;
-  /** Who is a member no more is switched off for good. */
+  /** Whether new leaders are isolated or crashed. */
+  disruptsLeaders: boolean;
+  /** Whether removed members are shut down permanently. */
   retires: boolean;
   machines(): readonly Machine[];
-  /** A client writes there. */
+  /** Makes a client write to this machine. */
   write(machine: Machine): void;
-  /** A machine that knows nothing, to be added as a member. */
+  /** Creates an empty machine that can be added as a member. */
   newMachine(): Machine;
   trace(line: () => string): void;
 }

@@ -1,4 +1,4 @@
-// Members that became such while another was away, and lead when it comes back.
+// Tests leaders that joined while another member was down.
 import { expect, test } from "bun:test";
 import type { StoreClient } from "../client/etcd.ts";
 import { until } from "../testing/until.ts";
@@ -20,8 +20,8 @@ async function addLeader(members: Members, name: string): Promise<void> {
   });
 }
 
-test("who was away follows a leader that it has never heard of", async () => {
-  // By default nobody is added while one is known to be away.
+test("a restarted member follows a leader that it does not know", async () => {
+  // By default, no member can be added while one is down.
   await using members = await Members.start(["a", "b", "c"], { strictReconfigCheck: false });
   await put(members.get("a").client(), "k1");
   await members.stop("c");
@@ -34,7 +34,7 @@ test("who was away follows a leader that it has never heard of", async () => {
   expect(leader.isLeader).toBe(true);
 }, 60_000);
 
-test("who takes an older snapshot, of before the leader was a member, follows it too", async () => {
+test("a member follows the leader after installing a snapshot from before the leader joined", async () => {
   await using members = await Members.start(["a", "b"], { snapshotCount: 10 });
   for (let i = 0; i < 30; i++) await put(members.get("a").client(), `k${i}`);
   await addLeader(members, "c");
@@ -49,7 +49,7 @@ test("who takes an older snapshot, of before the leader was a member, follows it
   expect(await count(d.client())).toBe(31);
 }, 60_000);
 
-test("what a caller says of where it is reached has to be URLs", () => {
+test("a caller's peer URLs must be valid", () => {
   const saying = (urls?: string) =>
     callerUrls({ requestHeaders: new Headers(urls === undefined ? {} : { "kubun-peer-urls": urls }) } as never);
   expect(saying()).toEqual([]);

@@ -1,0 +1,64 @@
+// Runs the garbage collector when the store becomes idle. The engine only collects on allocation, so an idle store
+// would keep the garbage of its last requests: 85 of 255 MiB after 100 000 pairs of 1 KB.
+import { collectGarbage } from "../../platform/runtime/memory.ts";
+
+export interface IdleGcOptions {
+  /** Bytes that were written or freed since the start. */
+  used(): number;
+  collect?(): void;
+  /** Milliseconds without activity after which the store is idle. Default 1000. */
+  idleDelay?: number;
+  /** The growth of `used` that justifies a collection. Default 16 MiB. */
+  thresholdBytes?: number;
+  /** A collection that takes more milliseconds doubles the threshold, up to sixteen times. Default 100. */
+  maxPause?: number;
+  /** A monotonic clock in milliseconds. */
+  now?(): number;
+}
+
+export class IdleGc {
+  readonly #used: () => number;
+  readonly #collect: () => void;
+  readonly #idleDelay: number;
+  readonly #maxPause: number;
+  readonly #now: () => number;
+  readonly #thresholdBytes: number;
+  /** The multiplier of the threshold. */
+  #factor = 1;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+  #usedAtCheck = 0;
+  #usedAtCollection = 0;
+
+  constructor(options: IdleGcOptions) {
+    const { used, collect = collectGarbage, idleDelay = 1000, thresholdBytes = 16 * 1024 * 1024, maxPause = 100 } = options;
+    this.#used = used;
+    this.#collect = collect;
+    this.#idleDelay = idleDelay;
+    this.#thresholdBytes = thresholdBytes;
+    this.#maxPause = maxPause;
+    this.#now = options.now ?? (() => performance.now());
+  }
+
+  /** Something was written or freed. */
+  wake(): void {
+    this.#timer ??= setTimeout(() => this.#check(), this.#idleDelay).unref();
+  }
+
+  stop(): void {
+    clearTimeout(this.#timer);
+  }
+
+  #check(): void {
+    this.#timer = undefined;
+    const used = this.#used();
+    const busy = used !== this.#usedAtCheck;
+    this.#usedAtCheck = used;
+    if (busy) return this.wake();
+    if (used - this.#usedAtCollection < this.#thresholdBytes * this.#factor) return;
+    this.#usedAtCollection = used;
+    const began = this.#now();
+    this.#collect();
+    // A slow collection may be due to a busy machine, so fast ones lower the threshold again.
+    this.#factor = this.#now() - began > this.#maxPause ? Math.min(16, this.#factor * 2) : Math.max(1, this.#factor / 2);
+  }
+}

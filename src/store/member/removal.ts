@@ -1,0 +1,88 @@
+// Decides when a removed member stops. The others may need its vote or its log to learn that the removal is committed
+// (raft/types.ts). So it stays until Raft dismisses it, every peer confirms the removal, or a timeout passes.
+
+import { logger } from "../../platform/log.ts";
+import type { Transport } from "../peer/transport.ts";
+import type { StateMachine } from "../state/machine.ts";
+import type { Identity } from "../wal/format.ts";
+
+/** The maximum wait, in election timeouts. */
+const MAX_WAIT_ELECTIONS = 10;
+/** In milliseconds. */
+const POLL_INTERVAL = 200;
+/** Milliseconds for pending responses to be sent before the member stops. */
+const STOP_DELAY = 500;
+
+interface RemovalHost {
+  readonly identity: Identity;
+  readonly state: StateMachine;
+  readonly transport: Pick<Transport, "probeRemoval">;
+  readonly running: boolean;
+  onRemoved(): void;
+}
+
+export class Removal {
+  readonly #member: RemovalHost;
+  readonly #timeout: number;
+  readonly #confirmedBy = new Set<bigint>();
+  #done: PromiseWithResolvers<void> | undefined;
+  #pollTimer: ReturnType<typeof setInterval> | undefined;
+  #timeoutTimer: ReturnType<typeof setTimeout> | undefined;
+
+  /** @param electionTimeout milliseconds */
+  constructor(member: RemovalHost, electionTimeout: number) {
+    this.#member = member;
+    this.#timeout = MAX_WAIT_ELECTIONS * electionTimeout;
+  }
+
+  get begun(): boolean {
+    return this.#done !== undefined;
+  }
+
+  /** Whether the applied state contains this member's removal. */
+  get isApplied(): boolean {
+    return this.#member.state.membership.wasRemoved(this.#member.identity.memberId);
+  }
+
+  /** Resolves when the member may stop. */
+  begin(): Promise<void> {
+    if (this.#done) return this.#done.promise;
+    const { memberId } = this.#member.identity;
+    logger("etcd").warn("The member has been permanently removed from the cluster", { member: memberId.toString(16) });
+    this.#done = Promise.withResolvers();
+    this.#pollTimer = setInterval(() => this.#poll(), POLL_INTERVAL);
+    this.#timeoutTimer = setTimeout(() => this.end(), this.#timeout);
+    return this.#done.promise;
+  }
+
+  /** Stops the member as soon as that is safe. */
+  leave(): void {
+    if (this.begun || !this.#member.running) return;
+    this.begin().then(() => {
+      if (this.#member.running) setTimeout(() => this.#member.onRemoved(), STOP_DELAY);
+    });
+  }
+
+  /** Records that a peer rejected this member as removed. */
+  confirm(by: bigint): void {
+    this.leave();
+    this.#confirmedBy.add(by);
+    if (this.#others().every((id) => this.#confirmedBy.has(id))) this.end();
+  }
+
+  /** Ends the wait, if there is one. Idempotent. */
+  end(): void {
+    clearInterval(this.#pollTimer);
+    clearTimeout(this.#timeoutTimer);
+    this.#done?.resolve();
+  }
+
+  #others(): bigint[] {
+    const { state, identity } = this.#member;
+    return state.membership.members.flatMap(({ id }) => (id === identity.memberId ? [] : [id]));
+  }
+
+  #poll(): void {
+    for (const id of this.#others()) if (!this.#confirmedBy.has(id)) this.#member.transport.probeRemoval(id);
+  }
+}

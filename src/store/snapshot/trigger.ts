@@ -1,0 +1,34 @@
+/** The per-entry overhead in the log, in bytes. */
+const ENTRY_OVERHEAD = 48;
+
+/**
+ * Decides when to take a snapshot. A fixed entry count would get ever more expensive as the store grows, so the log
+ * must also have grown by half the state's size. This keeps write amplification within 3, and startup reads within 1.5
+ * times the snapshot.
+ */
+export class SnapshotTrigger {
+  readonly #entries: number;
+  #index = 0;
+  #bytes = 0;
+
+  /** @param entries the minimum number between two snapshots */
+  constructor(entries: number) {
+    this.#entries = entries;
+  }
+
+  /** An entry of the log was applied, or replayed at the start. */
+  applied(dataBytes: number): void {
+    this.#bytes += dataBytes + ENTRY_OVERHEAD;
+  }
+
+  /** @param stateBytes the estimated size of a snapshot */
+  due(index: number, stateBytes: number): boolean {
+    return index - this.#index >= this.#entries && this.#bytes * 2 >= stateBytes;
+  }
+
+  /** Restarts the count at this index. */
+  reset(index: number): void {
+    this.#index = index;
+    this.#bytes = 0;
+  }
+}
