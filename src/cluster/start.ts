@@ -20,6 +20,7 @@ import { type ClusterStatus, controlSocket, serveControl } from "./processes/sta
 import { restartProblems, restartsOf } from "./processes/supervisor.ts";
 import type { Progress, StepEvent } from "./progress/progress.ts";
 import { StartMonitor } from "./progress/start-monitor.ts";
+import { takeDown } from "./take-down.ts";
 
 const log = logger("kubun");
 
@@ -112,7 +113,6 @@ export async function startExclusively(
     return await startMonitored(before, progress, interrupt, (monitor) => start(monitor).finally(() => unit));
   } catch (error) {
     if (keepsPods) throw error;
-    const { takeDown } = await import("./take-down.ts");
     await takeDown(dir).catch((e: unknown) => log.error(`Failed to clean up after a failed start; run ${remedy("down")}`, e));
     throw error;
   }

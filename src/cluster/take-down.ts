@@ -4,9 +4,12 @@
 
 import { UsageError } from "../api/options/usage-error.ts";
 import { Firewall } from "../network/firewall/firewall.ts";
+import { removeCgroup } from "../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../platform/linux/mount.ts";
 import { removeTree } from "../platform/remove-tree.ts";
 import { isLinux } from "../platform/system.ts";
+import { heal } from "./hosts/hosts.ts";
+import { removeHosts } from "./hosts/namespaces.ts";
 import { removeBridge } from "./machine/bridge.ts";
 import { restoreMachine } from "./machine/machine.ts";
 import { unmountRuntimeFs } from "./machine/runtime-fs.ts";
@@ -20,34 +23,31 @@ import { type Ending, endPrograms } from "./node/end-programs.ts";
 import { removeContainers } from "./node/remove-containers.ts";
 import { endGroup } from "./processes/process-group.ts";
 import { endMainProcess } from "./processes/supervisor.ts";
+import { takeDownInside } from "./rootless/namespaces.ts";
 
 /** Returns false where there is no cluster. */
 export async function takeDown(dir: DataDir, ending: Ending = {}): Promise<boolean> {
   const cluster = dir.read();
   if (!cluster) return false;
   if (cluster.rootless?.cgroup && !isRootless()) {
-    await (await import("./rootless/namespaces.ts")).takeDownInside(dir, cluster, ending.gracePeriod);
+    await takeDownInside(dir, cluster, ending.gracePeriod);
     return true;
   }
   await endMainProcess(dir, cluster);
   await Promise.all([endGroup(dir, "addon"), endGroup(dir, "balancer"), endGroup(dir, "node")]);
   const homes = nodeHomes(dir, cluster);
   // Programs in pods may need the network to end well.
-  if (process.getuid?.() === 0) await (await import("./hosts/hosts.ts")).heal(cluster);
+  if (process.getuid?.() === 0) await heal(cluster);
   if (process.getuid?.() === 0 && (cluster.controlPlanes ?? 1) > 1) {
     await endGroup(dir, "control-plane");
     // Hosts of nodes have containers, which end first.
-    if (homes.length < 2) await (await import("./hosts/namespaces.ts")).removeHosts(cluster.id);
+    if (homes.length < 2) await removeHosts(cluster.id);
   }
   if (process.getuid?.() === 0 && homes.length > 0) {
     await endPrograms(homes, cluster, ending);
     for (const home of homes) await removeContainers(home, cluster);
-    if (homes.length > 1 || cluster.network) await (await import("./hosts/namespaces.ts")).removeHosts(cluster.id);
-    const [proxy, felix, { removeCgroup }] = await Promise.all([
-      import("../proxy/mod.ts"),
-      import("../calico/felix/mod.ts"),
-      import("../platform/linux/cgroup.ts"),
-    ]);
+    if (homes.length > 1 || cluster.network) await removeHosts(cluster.id);
+    const [proxy, felix] = await Promise.all([import("../proxy/mod.ts"), import("../calico/felix/mod.ts")]);
     await proxy.cleanup(proxyTable(cluster.id));
     await new Firewall(machinesTag(cluster.id)).close();
     for (const table of [policyTable, flowTable]) await felix.cleanup(table(cluster.id));

@@ -9,6 +9,7 @@ import { printAll } from "../platform/output.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
 import { interruptible } from "./model/interruptible.ts";
+import { runAsMappedRoot } from "./model/mapped-root.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
 
 const note = (line: string): void => void process.stderr.write(`${line}\n`);
@@ -41,7 +42,7 @@ export default command({
       );
     if (cluster.owner && !isRoot()) throw needsRoot("only root can read this cluster's keys");
     checkMayChange(cluster);
-    if (cluster.rootless && !isRoot()) return (await import("./model/mapped-root.ts")).runAsMappedRoot(process.argv.slice(2));
+    if (cluster.rootless && !isRoot()) return runAsMappedRoot(process.argv.slice(2));
     const summary = new Summary();
     const content = interruptible(encodeArchive(summary.count(readState(dir, cluster, { volumes: values.volumes, note }))));
     if (target === "-") {

@@ -5,6 +5,7 @@ import { nodeNameOf } from "../api/rules/node-name.ts";
 import type { ResourceSource } from "../calico/bgp/mod.ts";
 import { bgpOptions } from "../calico/bgp/settings.ts";
 import { datastoreTransport } from "../calico/model/datastore-transport.ts";
+import { cleanup } from "../calico/node/cleanup.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -42,7 +43,6 @@ export default command({
     if (process.getuid?.() !== 0) throw needsRoot("calico bgp needs root to change the kernel's routes");
     const { BgpNode, PROTOCOL } = await import("../calico/bgp/mod.ts");
     if (o.cleanup) {
-      const { cleanup } = await import("../calico/node/cleanup.ts");
       await cleanup({ protocol: PROTOCOL, links: [], tables: [] });
       return 0;
     }

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { knownClusters } from "../cluster/catalog/catalog.ts";
 import { byName } from "../cluster/catalog/select.ts";
 import { cloneCluster } from "../cluster/clone/clone.ts";
+import { checkKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
 import { needsRootToRun } from "../cluster/model/cluster-file.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { isRoot, isRootless } from "../cluster/model/owner.ts";
@@ -13,8 +14,10 @@ import { isLinux } from "../platform/system.ts";
 import { type ClusterChoice, clusterToStart, findCluster } from "./model/find-cluster.ts";
 import { bool, command, optionalText, UsageError } from "./model/flags.ts";
 import { preloadDetached } from "./model/main-process.ts";
+import { runAsMappedRoot } from "./model/mapped-root.ts";
 import { checkMayChange, needsRoot } from "./model/sudo.ts";
 import { timeFlag } from "./model/time.ts";
+import { upWith } from "./up.ts";
 
 /** A name or, with a slash in it, a directory. */
 function choiceOf(word: string): ClusterChoice {
@@ -41,7 +44,6 @@ export async function cloneInto(
   checkMayChange(cluster);
   if (!isRoot() && cluster.rootless) {
     const at = options.at === undefined ? [] : [`--at=${new Date(options.at).toISOString()}`];
-    const { runAsMappedRoot } = await import("./model/mapped-root.ts");
     const code = await runAsMappedRoot(["clone", "--start=false", ...at, dir.path, options.name ?? target.path]);
     if (code !== 0) throw new Error(`failed to clone the cluster in ${dir.path}`);
     return [];
@@ -73,7 +75,7 @@ export default command({
   async run({ at, start, kubeconfig }, [source, target]) {
     if (!source || !target) throw new UsageError("clone needs a cluster and a name for its copy: kubun clone SOURCE NAME");
     if (kubeconfig !== undefined && !start) throw new UsageError("--kubeconfig can't be used with --start=false: pass it to 'kubun up'");
-    if (kubeconfig !== undefined) await (await import("../cluster/kubeconfig/kubeconfig.ts")).checkKubeconfig(kubeconfig);
+    if (kubeconfig !== undefined) await checkKubeconfig(kubeconfig);
     const { dir, name } = clusterToStart(choiceOf(target));
     const argv = [
       "--detach",
@@ -87,7 +89,6 @@ export default command({
     // The user's own command goes on from here.
     if (isRootless()) return;
     if (!start) return void process.stdout.write(`Start it with ${startRemedy(dir)}.\n`);
-    const { upWith } = await import("./up.ts");
     return await upWith(argv, preloaded).catch((error: unknown) => {
       process.stderr.write(
         `The clone was created but did not start. ${startRemedy(dir)} tries again, and ${remedy("down --purge", dir)} deletes it.\n`,

@@ -5,6 +5,7 @@ import { leaveKubeconfigs } from "../cluster/kubeconfig/kubeconfig.ts";
 import type { DataDir } from "../cluster/model/data-dir.ts";
 import { nodeHomes } from "../cluster/model/node-layout.ts";
 import { impatient } from "../cluster/node/end-programs.ts";
+import { removeAsMappedRoot } from "../cluster/rootless/id-map.ts";
 import { takeDown } from "../cluster/take-down.ts";
 import { clusterFlags, locateCluster, whyMissing } from "./model/find-cluster.ts";
 import { bool, command, integer, UsageError } from "./model/flags.ts";
@@ -15,7 +16,6 @@ async function purge(dir: DataDir): Promise<string> {
   for (const problem of await leaveKubeconfigs(dir)) process.stderr.write(`failed to remove the cluster from a kubeconfig: ${problem}\n`);
   const cluster = dir.read();
   if (cluster?.rootless) {
-    const { removeAsMappedRoot } = await import("../cluster/rootless/id-map.ts");
     await removeAsMappedRoot(nodeHomes(dir, cluster).map((home) => home.dir));
   }
   const others = await dir.purge();

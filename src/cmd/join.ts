@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { SERVERS_FILE } from "../cluster/control-plane/machines/server-list.ts";
 import { discover, parseServer } from "../cluster/join/discovery.ts";
 import { checkSameCluster, enroll, enrollAgain, type WorkerChoices } from "../cluster/join/enroll.ts";
+import { tryDeregister } from "../cluster/join/leave.ts";
 import { isWorker, type WorkerFile } from "../cluster/join/worker-dir.ts";
 import { enableRuntimeFs } from "../cluster/machine/runtime-fs.ts";
 import type { ClusterSettings } from "../cluster/model/cluster-settings.ts";
@@ -18,6 +19,7 @@ import { checkChanges as checkSettingChanges, givenSettings } from "../cluster/m
 import { stateDir } from "../cluster/model/state-dir.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
+import { takeDown } from "../cluster/take-down.ts";
 import { type JoinToken, parseToken } from "../cluster/tokens/text.ts";
 import { setLogWriter, setVerbosity } from "../platform/log.ts";
 import { preflight } from "./doctor/preflight.ts";
@@ -113,7 +115,6 @@ async function prepareRestart(dir: DataDir, cluster: WorkerFile, token: JoinToke
 
 /** Leaves nothing of a first start that failed, on the machine or in the cluster. */
 async function undoJoin(dir: DataDir, isNewNode: boolean): Promise<void> {
-  const [{ takeDown }, { tryDeregister }] = await Promise.all([import("../cluster/take-down.ts"), import("../cluster/join/leave.ts")]);
   await takeDown(dir, { gracePeriod: 0 });
   // A Node that this machine was to replace stays as it is.
   if (isNewNode) for (const line of await tryDeregister(dir)) process.stderr.write(`${line}\n`);

@@ -3,6 +3,7 @@
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { settingsOf } from "../api/options/settings.ts";
+import { LeaderElector } from "../client/leaderelection.ts";
 import { electionOptions } from "../client/settings.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import type { Component } from "../platform/component.ts";
@@ -31,7 +32,6 @@ export async function runAsLeader(
   component: Component,
   o: FlagValues<ReturnType<typeof leaderFlags>>,
 ): Promise<number> {
-  const { LeaderElector } = await import("../client/leaderelection.ts");
   const end = new AbortController();
   const failed = Promise.withResolvers<never>();
   const options = {

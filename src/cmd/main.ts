@@ -5,6 +5,7 @@ import { compileSoon } from "../platform/runtime/jit.ts";
 import { shrinkWhenIdle } from "../platform/runtime/memory.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { extendPath } from "../platform/runtime/which.ts";
+import { candidates } from "./completion/candidates.ts";
 import { installPackages, packagesByCommand } from "./doctor/packages.ts";
 import { displayName } from "./model/component-names.ts";
 import { withConfigFlag, withFile } from "./model/flag-file.ts";
@@ -16,7 +17,9 @@ import { whileWorking } from "./model/working.ts";
 import { aliases, commandOf } from "./names.ts";
 import { endWithStarter } from "./starter.ts";
 import { tellSuddenEnd } from "./sudden-end.ts";
+import { unknownCommand } from "./suggest.ts";
 import { commands, groups } from "./table.ts";
+import version from "./version.ts";
 
 const START = `kubun: Kubernetes on Bun
 
@@ -41,21 +44,19 @@ function groupOf([first = "", ...rest]: readonly string[]): string[] {
 }
 
 /** Lists a group's commands. Throws where anything but --help follows the group's name. */
-async function overviewOf(group: readonly string[], rest: readonly string[]): Promise<number> {
+function overviewOf(group: readonly string[], rest: readonly string[]): number {
   const asked = group.length > 0 && (rest[0] === "--help" || rest[0] === "-h");
-  if (rest.length > 0 && !asked) throw (await import("./suggest.ts")).unknownCommand(group, rest);
+  if (rest.length > 0 && !asked) throw unknownCommand(group, rest);
   process.stdout.write(overview([{ title: "Commands", rows: below(group) }], ""));
   return asked ? 0 : 2;
 }
 
 async function printVersions(): Promise<number> {
-  const { default: version } = await import("./version.ts");
   return (await version.run({ output: "text" }, [], new Set())) ?? 0;
 }
 
 /** For shells, which ask what may come next (completion/scripts.ts). */
 async function complete(words: readonly string[]): Promise<number> {
-  const { candidates } = await import("./completion/candidates.ts");
   const renamed = commands.flatMap((row) => (displayName(row.name) === row.name ? [] : { ...row, name: displayName(row.name) }));
   const { list, paths = "" } = await candidates([...commands, ...renamed], words);
   process.stdout.write([...list.map(({ text, help }) => `${text}\t${help}\n`), `:${paths}\n`].join(""));

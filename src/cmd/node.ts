@@ -1,14 +1,19 @@
 // `kubun node`: the process of one node of `up`.
 import { readFileSync } from "node:fs";
+import { ServerPool } from "../client/failover.ts";
 import type { LeafSpec } from "../cluster/certificates/pki.ts";
 import { type Certificate, Renewal } from "../cluster/certificates/renewal.ts";
 import { SERVERS_FILE, ServerList } from "../cluster/control-plane/machines/server-list.ts";
+import { ClusterConnection } from "../cluster/join/connection.ts";
+import { NodeIdentity } from "../cluster/join/identity.ts";
 import { nodeName } from "../cluster/model/node-layout.ts";
 import { issuedCredentials } from "../cluster/node/credentials.ts";
 import { firstHost, namespaceHost } from "../cluster/node/host.ts";
+import { machineHost } from "../cluster/node/machine-host.ts";
 import { type RunningNode, startNode } from "../cluster/node/node.ts";
 import { type NodeProcessFile, nodeFile, processDir } from "../cluster/node/process-file.ts";
 import { componentRows, serveControl } from "../cluster/processes/status-socket.ts";
+import { currentSettings } from "../cluster/tokens/published.ts";
 import { type PartStart, partCommand } from "./part.ts";
 
 const read = (file: string): string => readFileSync(file, "utf8");
@@ -24,9 +29,7 @@ async function startFirst({ dir, cluster, progress }: PartStart, file: NodeProce
   };
   const credentials = issuedCredentials(node, follow, servers.pool);
   servers.follow(credentials.agent);
-  const host = cluster.joinedControlPlane
-    ? await (await import("../cluster/node/machine-host.ts")).machineHost(dir, cluster, file.ip)
-    : firstHost(dir, cluster, file.hostNetworks ?? []);
+  const host = cluster.joinedControlPlane ? await machineHost(dir, cluster, file.ip) : firstHost(dir, cluster, file.hostNetworks ?? []);
   return startNode(credentials, host, file.settings, progress);
 }
 
@@ -36,12 +39,6 @@ async function startWorker(
   file: NodeProcessFile,
   undo: AsyncDisposableStack,
 ): Promise<RunningNode> {
-  const [{ ServerPool }, { ClusterConnection }, { NodeIdentity }, { currentSettings }] = await Promise.all([
-    import("../client/failover.ts"),
-    import("../cluster/join/connection.ts"),
-    import("../cluster/join/identity.ts"),
-    import("../cluster/tokens/published.ts"),
-  ]);
   const host = namespaceHost(dir, cluster, index, file.ip);
   const connection = new ClusterConnection(undo.use(new ServerPool({ servers: [file.server] })), read(dir.file("pki/ca.crt")));
   const identity = new NodeIdentity({ connection, nodeName: nodeName(cluster, index), address: file.ip, dir: host.dir, token: file.token });
@@ -61,9 +58,7 @@ export default partCommand({
       import("../kubelet/server/server.ts"),
       import("../runtime/mod.ts"),
       import("../rpc/client.ts"),
-      import("../proxy/mod.ts"),
       import("../calico/felix/mod.ts"),
-      import("../provisioner/mod.ts"),
     ]),
   async start(part) {
     const { dir, cluster, index } = part;

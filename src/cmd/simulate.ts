@@ -6,7 +6,7 @@ import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { readTextFile } from "../platform/text-file.ts";
-import { type Stage, simulationOptions } from "../simulation/mod.ts";
+import { Simulation, type Stage, simulationOptions } from "../simulation/mod.ts";
 import { stageShape } from "../simulation/stage/types.ts";
 import { bool, command, type Flag, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
@@ -56,8 +56,7 @@ export default command({
     const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
       userAgent: "kubun-simulation",
     });
-    const { Simulation } = await import("../simulation/mod.ts");
-    let simulation: InstanceType<typeof Simulation>;
+    let simulation: Simulation;
     try {
       simulation = new Simulation({ transport, stages, allNodes: o["all-nodes"], ...settingsOf(simulationOptions, o) });
     } catch (error) {

@@ -3,6 +3,8 @@
 import type { ChildProcess } from "node:child_process";
 import { LATEST_VERSION } from "../api/version.ts";
 import { checkMemberOptions } from "../cluster/control-plane/machines/membership.ts";
+import { addKubeconfig, checkKubeconfig } from "../cluster/kubeconfig/kubeconfig.ts";
+import { enableRuntimeFs } from "../cluster/machine/runtime-fs.ts";
 import { LOCAL } from "../cluster/model/bind-address.ts";
 import type { ClusterFile } from "../cluster/model/cluster-file.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
@@ -19,6 +21,7 @@ import { isRootless } from "../cluster/model/user.ts";
 import { isReleased } from "../cluster/processes/launch.ts";
 import { preloadProcesses } from "../cluster/processes/preload.ts";
 import { cancelRestart, isRestarting } from "../cluster/processes/supervisor.ts";
+import { settle } from "../cluster/settle.ts";
 import { checkEncryption } from "../cluster/spec/encryption.ts";
 import { settingRows } from "../cluster/spec/table.ts";
 import { setVerbosity } from "../platform/log.ts";
@@ -26,6 +29,7 @@ import { interpretUntilReady } from "../platform/runtime/jit.ts";
 import { isDeno } from "../platform/runtime/runtime.ts";
 import { isLinux } from "../platform/system.ts";
 import type { NodeFacts } from "./doctor/node-facts.ts";
+import { preflight } from "./doctor/preflight.ts";
 import { connectKubectl } from "./model/connect-kubectl.ts";
 import { consoleLine } from "./model/console-line.ts";
 import { clusterToStart } from "./model/find-cluster.ts";
@@ -69,7 +73,6 @@ function checkRuntimeAndUser(options: UpOptions): void {
 
 /** Throws UsageError, before anything is created, if the node could not run pods here. */
 async function checkMachine(options: UpOptions, dir: DataDir, stored: ClusterFile | undefined): Promise<NodeFacts> {
-  const { preflight } = await import("./doctor/preflight.ts");
   const facts = await preflight(dir, { runtime: chooseRuntime(options), dualStack: hasIPv6(stored ?? options) });
   await checkNetwork({ ...stored, ...options.settings, network: options.network }, options.containerRuntimeEndpoint);
   return facts;
@@ -124,7 +127,7 @@ async function up(
   // Any free port is the one that the cluster has.
   if (asked.port === 0) said.delete("port");
   const options = keepSettings(asked, stored, said);
-  if (given.has("kubeconfig")) await (await import("../cluster/kubeconfig/kubeconfig.ts")).checkKubeconfig(options.kubeconfig);
+  if (given.has("kubeconfig")) await checkKubeconfig(options.kubeconfig);
   // Also in a process that restarts after a crash, and reads a file that may have changed.
   checkEncryption({ ...stored, ...settings }, stored, dir);
   if (values["detached-child"]) return runAsDetachedChild(mainProcess(options, said));
@@ -150,7 +153,7 @@ async function up(
     if (wanted !== planes)
       throw new UsageError(`--control-planes ${wanted}: the cluster in ${dir.path} runs with ${planes}: run ${remedy("down")} first`);
     const kubeconfig = given.has("kubeconfig") ? options.kubeconfig : stored.kubeconfig;
-    if (given.has("kubeconfig")) await (await import("../cluster/kubeconfig/kubeconfig.ts")).addKubeconfig(dir, stored, kubeconfig);
+    if (given.has("kubeconfig")) await addKubeconfig(dir, stored, kubeconfig);
     process.stdout.write(`already running at ${stored.server} (process ${stored.pid})\n${await hint(kubeconfig, dir.path)}`);
     return 0;
   }
@@ -166,9 +169,8 @@ async function up(
   if (etcd) await (await import("../cluster/control-plane/external-etcd.ts")).lookAt(etcd);
   if (upgrade) process.stdout.write(`upgrading from Kubernetes ${versionOf(stored)} to ${upgrade}\n`);
   if (stored) await cancelRestart(dir, stored);
-  const { settle } = await import("../cluster/settle.ts");
   for (const note of settle(options, dir, said)) process.stdout.write(`${note}\n`);
-  if (node?.overlay) (await import("../cluster/machine/runtime-fs.ts")).enableRuntimeFs(dir);
+  if (node?.overlay) enableRuntimeFs(dir);
   const main = mainProcess(keepSettings(asked, dir.read(), said), said);
   return detaches ? detach(main, childArgv, preloaded) : runInForeground(main, values.v);
 }

@@ -2,6 +2,7 @@
 import { DEFAULT_VERSION, type KubernetesVersion, kubernetesVersions, releaseOf, versionInfo } from "../api/version.ts";
 import { isDeno, runtime } from "../platform/runtime/runtime.ts";
 import { VERSION } from "../platform/version.ts";
+import { VERSION as etcd } from "../store/model/version.ts";
 import type { Flag } from "./model/flags.ts";
 
 /** --version of Kubernetes' components: "false", "true" or "raw". */
@@ -29,8 +30,7 @@ export function printKubernetesVersion(kind: string, version: KubernetesVersion 
 export const FLANNEL_VERSION = "0.28.9";
 
 /** Every version there is to know, by name. */
-export async function versions(): Promise<Record<string, string>> {
-  const { VERSION: etcd } = await import("../store/model/version.ts");
+export function versions(): Record<string, string> {
   return {
     kubun: VERSION,
     Kubernetes: releaseOf(DEFAULT_VERSION),

@@ -9,7 +9,7 @@ export default command({
   examples: [["kubun version -o json", "Print the versions as JSON"]],
   flags: { output },
   async run({ output }) {
-    const all = await versions();
+    const all = versions();
     const lines = Object.entries(all).map(([name, version]) => `${name} ${version}\n`);
     process.stdout.write(output === "json" ? `${JSON.stringify(all, null, 2)}\n` : lines.join(""));
   },

@@ -8,6 +8,7 @@ import { clusterOfOne, createStore, REVISION_BUMP } from "../../store/backup/cre
 import { planeDir } from "../control-plane/several.ts";
 import { markGrowing } from "../control-plane/store-growth.ts";
 import { lockChoices, type Neighbour } from "../machine/neighbours.ts";
+import { unmountRuntimeFs } from "../machine/runtime-fs.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { type DataDir, isClusterFile } from "../model/data-dir.ts";
 import { nodeV6, rangesOf } from "../model/dual-stack.ts";
@@ -99,7 +100,7 @@ async function complete(dir: DataDir, draft: Draft): Promise<ClusterFile> {
 
 async function removeUnfinished(dir: DataDir): Promise<void> {
   if (!existsSync(dir.file(UNFINISHED))) return;
-  if (existsSync(dir.file(RUNTIME_FS))) (await import("../machine/runtime-fs.ts")).unmountRuntimeFs(dir);
+  if (existsSync(dir.file(RUNTIME_FS))) unmountRuntimeFs(dir);
   const leftovers = dir.contents().filter((name) => name !== UNFINISHED && isClusterFile(name));
   for (const name of [...leftovers, UNFINISHED]) await removeTree(dir.file(name));
 }

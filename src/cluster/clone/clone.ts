@@ -12,6 +12,7 @@ import type { DataDir } from "../model/data-dir.ts";
 import { nodeHomes, nodeName } from "../model/node-layout.ts";
 import { encryptFromTheStart } from "../spec/encryption.ts";
 import { withoutIdentity } from "./identity.ts";
+import { copyVolumes, shareImages } from "./node-files.ts";
 import type { Snapshot } from "./rewind.ts";
 import { cloneSettings } from "./settings.ts";
 import { encryptionOf, readSource, type SourceOptions } from "./source.ts";
@@ -44,7 +45,6 @@ async function copyNodeFiles(
   note: CloneOptions["note"],
 ): Promise<{ copied: string[]; volumes: number }> {
   if (nodeHomes(source, cluster).length === 0) return { copied: [], volumes: 0 };
-  const { copyVolumes, shareImages } = await import("./node-files.ts");
   const volumes = copyVolumes(source, clone, note);
   if (volumes > 0 && cluster.pid !== undefined)
     note("Volumes were copied while pods ran; for a consistent copy of a database, stop its pods first.");

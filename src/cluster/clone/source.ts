@@ -11,6 +11,7 @@ import { HISTORY_DIR } from "../model/history-settings.ts";
 import { planeDirs } from "../model/members.ts";
 import { type ClusterSpec, ENCRYPTION_FILE, ownEncryptionConfig } from "../model/spec.ts";
 import type { Snapshot } from "./rewind.ts";
+import { rewind } from "./rewind.ts";
 
 export interface SourceOptions {
   /** Milliseconds since the epoch: the objects as they were then. */
@@ -51,7 +52,7 @@ export async function readSource(dataDir: string, cluster: ClusterFile, { at, no
   if (at !== undefined) {
     const histories = planeDirs(dataDir).map((dir) => join(dir, HISTORY_DIR));
     const isRunning = await isServed(cluster);
-    snapshot.objects = await (await import("./rewind.ts")).rewind(
+    snapshot.objects = await rewind(
       snapshot,
       at,
       histories.filter((dir) => existsSync(dir)),

@@ -4,10 +4,12 @@
 import { featuresOf } from "../../api/features/gates.ts";
 import { familyOf } from "../../api/rules/ip.ts";
 import type { ApiServer, ApiServerOptions } from "../../apiserver/mod.ts";
+import { LoadBalancerClaims } from "../../calico/kube-controllers/claims.ts";
 import type { Clock } from "../../client/clock.ts";
 import type { StoreClient } from "../../client/etcd.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { serveConsole } from "../../console/mod.ts";
+import { ControllerManager } from "../../controllers/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import type { ComponentGroup } from "../../platform/component-group.ts";
 import { logger } from "../../platform/log.ts";
@@ -128,11 +130,9 @@ export async function createApiServer(spec: ClusterSpec, pki: PlanePki, store: S
 type Transports = RunningPlane["transport"];
 
 async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transports, place: Placement): Promise<() => Measured> {
-  const { ControllerManager } = await import("../../controllers/mod.ts");
   const own = spec.controllerManagerArgs?.length
     ? await (await configuration()).controllerOptionsOf(spec, warnAs("kube-controller-manager"))
     : undefined;
-  const calico = spec.network?.name === "calico" ? await import("../../calico/kube-controllers/claims.ts") : undefined;
   const asAccount = (account: string) => transport(`system:serviceaccount:kube-system:${account}`, "system:serviceaccounts");
   return () =>
     new ControllerManager({
@@ -144,7 +144,8 @@ async function controllersOf(spec: ClusterSpec, pki: PlanePki, transport: Transp
       clusterCidr: rangesOf(spec, "podCidr").join(),
       loadBalancerCidr: isEnabled(spec, "load-balancers") ? rangesOf(spec, "serviceCidr").join() : "",
       loadBalancerNodeIp: (spec.loadBalancerAddress === "node" ? nodeAddress(familyOf(spec.serviceCidr)) : spec.loadBalancerAddress) ?? "",
-      loadBalancerClaims: calico && new calico.LoadBalancerClaims(transport("system:kube-controller-manager"), place.clock),
+      loadBalancerClaims:
+        spec.network?.name === "calico" ? new LoadBalancerClaims(transport("system:kube-controller-manager"), place.clock) : undefined,
       components: monitoredComponents(spec, place),
       ...featuresOf(spec),
       clock: place.clock,

@@ -1,6 +1,7 @@
 // A component of which one instance works at a time, in a process that goes on
 // when it loses the lead: it stands for election again.
 import { setTimeout as delay } from "node:timers/promises";
+import { LeaderElector } from "../../client/leaderelection.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
 import { logger } from "../../platform/log.ts";
@@ -50,7 +51,6 @@ export class LeaderElected implements Component {
   /** Resolves once the component works only while it holds the lease. */
   async standForElection(identity: string): Promise<void> {
     if (this.#running) return;
-    const { LeaderElector } = await import("../../client/leaderelection.ts");
     this.#leading = false;
     await this.#component?.stop();
     this.#running = this.#run(LeaderElector, identity);

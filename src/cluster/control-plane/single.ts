@@ -22,6 +22,7 @@ import { controlPlane } from "./control-plane.ts";
 import { ControlPlaneMachine, type MachineOptions } from "./machines/machine.ts";
 import { electionIdentity, readMembership } from "./machines/membership.ts";
 import type { MemberPlace } from "./machines/store-member.ts";
+import { testParts } from "./test-controls.ts";
 
 export interface ControlPlane {
   pki: Pki;
@@ -95,9 +96,7 @@ export async function startControlPlane(
     ]);
     const client = store.component.client();
     group.adopt(serveStore(cluster.runDir, client));
-    const test = cluster.testing
-      ? (await import("./test-controls.ts")).testParts(client, { hasRealNodes: !options.controlPlaneOnly })
-      : undefined;
+    const test = cluster.testing ? testParts(client, { hasRealNodes: !options.controlPlaneOnly }) : undefined;
     const { api, transport, standForElection } = await controlPlane(cluster, certificates, test?.store ?? client, {
       group,
       clock: test?.clock,

@@ -3,6 +3,9 @@
 
 import { choice } from "../../api/options/option.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
+import { bridge as bridgeNetwork } from "../../network/bridge.ts";
+import { tryDevice } from "../../network/host.ts";
+import { none } from "../../network/none.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import { recreateRemedy } from "./remedy.ts";
 import type { ClusterSpec, NetworkChoice } from "./spec.ts";
@@ -62,8 +65,8 @@ const flagsOf = (network: NetworkChoice) =>
 
 /** The network of a cluster; flannel's code is loaded where it has that. */
 export async function podNetwork({ network = bridge, wireguard }: Pick<ClusterSpec, "network" | "wireguard">): Promise<PodNetwork> {
-  if (network.name === "bridge") return (await import("../../network/bridge.ts")).bridge;
-  if (network.name === "none") return (await import("../../network/none.ts")).none;
+  if (network.name === "bridge") return bridgeNetwork;
+  if (network.name === "none") return none;
   if (network.name !== "flannel") return (await import("../../calico/pod-network.ts")).calicoNetwork;
   return (await import("../../flannel/pod-network.ts")).flannelNetwork(wireguard ? "wireguard" : network.backend);
 }
@@ -75,7 +78,7 @@ export async function checkNetwork(
 ): Promise<void> {
   if (endpoint !== "" && network.name !== "bridge" && network.name !== "none")
     throw new UsageError(`${flagsOf(network)}: ${endpoint} connects pods as its own CNI configuration says: leave one of them out`);
-  const failed = wireguard ? await (await import("../../network/host.ts")).tryDevice("wireguard") : undefined;
+  const failed = wireguard ? await tryDevice("wireguard") : undefined;
   if (failed !== undefined)
     throw new UsageError(
       `--wireguard: this machine's kernel has no WireGuard (${failed}): try 'modprobe wireguard', or use Linux 5.6 or later`,

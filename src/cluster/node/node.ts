@@ -15,6 +15,8 @@ import { makePrivateDirectory } from "../../platform/linux/private-directory.ts"
 import { logger } from "../../platform/log.ts";
 import { realPath } from "../../platform/real-path.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
+import { Proxy as KubeProxy } from "../../proxy/mod.ts";
+import { hostPortPlugin } from "../../runtime/cni/hostport.ts";
 import { nodeAddons } from "../addons/table.ts";
 import { claimsWithin } from "../machine/claims.ts";
 import { forwarding, forwardingV6 } from "../machine/sysctls.ts";
@@ -103,16 +105,15 @@ async function startComponents(
     transport: () => agent,
   });
   // The embedded runtime opens host ports itself.
-  const ports = settings.runtime === "containerd" ? await import("../../runtime/cni/hostport.ts") : undefined;
+  const ports = settings.runtime === "containerd" ? [hostPortPlugin] : [];
   const cniConfDir = cniConfDirOf(host);
-  const connectPods = () => writeCniConfig(cniConfDir, [...network.plugins(), ...(ports ? [ports.hostPortPlugin] : [])]);
+  const connectPods = () => writeCniConfig(cniConfDir, [...network.plugins(), ...ports]);
   // Without a pod network of ours, the user's plugin writes the CNI configuration and enforces policies.
   const isOurs = cluster.network?.name !== "none";
   if (isOurs && !network.daemon) connectPods();
   const own = await argumentsOf(settings);
-  const [{ Kubelet }, { Proxy: KubeProxy }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
+  const [{ Kubelet }, { Felix, failsafePortsFor, ownAddresses }, addons, runtime] = await Promise.all([
     import("../../kubelet/mod.ts"),
-    import("../../proxy/mod.ts"),
     import("../../calico/felix/mod.ts"),
     nodeAddons(cluster, { nodeName, address: host.address, dir: host.dir, transport: agent }),
     makeRuntime(

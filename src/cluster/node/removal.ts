@@ -2,6 +2,7 @@
 
 import type { ApiTransport } from "../../client/transport.ts";
 import { removeNode } from "../../controllers/nodejoin/removal.ts";
+import { removeCgroup } from "../../platform/linux/cgroup.ts";
 import { detachAllUnder } from "../../platform/linux/mount.ts";
 import { removeTree } from "../../platform/remove-tree.ts";
 import { hostNetwork } from "../hosts/addresses.ts";
@@ -18,7 +19,6 @@ import { removeContainers } from "./remove-containers.ts";
 
 /** Takes nodes away from the machine: processes, containers, hosts and data. */
 export async function removeNodes(dir: DataDir, cluster: ClusterFile, homes: readonly NodeHome[]): Promise<void> {
-  const { removeCgroup } = await import("../../platform/linux/cgroup.ts");
   await endNodeProcesses(dir, Math.min(...homes.map((h) => h.index)));
   await endPrograms(homes, cluster);
   for (const home of homes) {

@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { removeTree } from "../../platform/remove-tree.ts";
+import { removeAllHostPorts } from "../../runtime/cni/hostport.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import type { NodeHome } from "../model/node-layout.ts";
@@ -17,7 +18,7 @@ export async function removeContainers(home: NodeHome, cluster: ClusterFile): Pr
       cniBinDirs: containerdPlugins(home).cniBinDirs,
     });
     // Further nodes have them in a network of their own, which goes as a whole.
-    if (home.index === 0) await (await import("../../runtime/cni/hostport.ts")).removeAllHostPorts(cluster.id);
+    if (home.index === 0) await removeAllHostPorts(cluster.id);
   } else if (cluster.runtime !== "external") {
     const { removeAll } = await import("../../runtime/mod.ts");
     const { root, runDir } = embeddedPaths(home);

@@ -1,5 +1,7 @@
 // Starts the control plane in this process, or its replicas in processes of their own.
 import { familyOf } from "../../api/rules/ip.ts";
+import { JoinListener } from "../control-plane/join-listener.ts";
+import { startControlPlanes } from "../control-plane/several.ts";
 import { type ControlPlane, startControlPlane } from "../control-plane/single.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { boundAddress, isWildcard, LOCAL, listenHosts } from "../model/bind-address.ts";
@@ -19,15 +21,7 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   const address = cluster.joinedControlPlane?.address ?? boundAddress(cluster) ?? cluster.nodeIp ?? nodeAddress(family) ?? "127.0.0.1";
   const starting =
     several && hosts
-      ? (await import("../control-plane/several.ts")).startControlPlanes(
-          options,
-          dir,
-          cluster,
-          hosts,
-          { ips, listen, address },
-          renewal,
-          progress,
-        )
+      ? startControlPlanes(options, dir, cluster, hosts, { ips, listen, address }, renewal, progress)
       : startControlPlane(options, dir, cluster, { ips, listen, address }, renewal, progress);
   void loadAhead(several ? "none" : cluster.etcd ? "outside" : "own");
   const plane = await starting;
@@ -35,7 +29,6 @@ export async function startPlane(start: Start, { nodeIp, hosts, firewall }: Mach
   start.shown.push(...plane.components);
   if (plane.machine) start.group.adopt(plane.machine);
   if (plane.listenAlso && (cluster.bindAddress ?? LOCAL) === LOCAL && !listen.some(isWildcard)) {
-    const { JoinListener } = await import("../control-plane/join-listener.ts");
     const api = plane.transport("system:kubun", "system:masters");
     const listener = new JoinListener(api, listen, () => cluster.nodeIp ?? nodeAddress(family), plane.listenAlso);
     start.group.adopt(listener);
@@ -61,14 +54,7 @@ export async function loadAhead(store: "own" | "outside" | "none"): Promise<void
     ...(store === "own" ? [import("../../store/mod.ts")] : []),
     ...(store === "outside" ? [import("../control-plane/external-etcd.ts")] : []),
     // Several control planes are processes of their own.
-    ...(store === "none"
-      ? []
-      : [
-          import("../../apiserver/mod.ts"),
-          import("../../apiserver/sockets.ts"),
-          import("../../controllers/mod.ts"),
-          import("../../scheduler/mod.ts"),
-        ]),
+    ...(store === "none" ? [] : [import("../../apiserver/mod.ts"), import("../../apiserver/sockets.ts"), import("../../scheduler/mod.ts")]),
   ];
   await Promise.allSettled(systems);
 }

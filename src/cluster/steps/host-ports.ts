@@ -4,7 +4,7 @@ import type { ControlPlane } from "../control-plane/single.ts";
 import { isWildcard } from "../model/bind-address.ts";
 import { nodeName } from "../model/node-layout.ts";
 import { isRootless } from "../model/owner.ts";
-import type { HostPorts } from "../rootless/host-ports.ts";
+import { HostPorts } from "../rootless/host-ports.ts";
 import type { Machine } from "./machine.ts";
 import type { Start } from "./start.ts";
 
@@ -12,7 +12,7 @@ import type { Start } from "./start.ts";
 export async function publishPorts(start: Start, { nodeIp }: Machine, plane: ControlPlane): Promise<HostPorts | undefined> {
   if (!isRootless()) return undefined;
   const { runDir, bindAddress = "" } = start.cluster;
-  const ports = new (await import("../rootless/host-ports.ts")).HostPorts(runDir, isWildcard(bindAddress) ? bindAddress : "127.0.0.1");
+  const ports = new HostPorts(runDir, isWildcard(bindAddress) ? bindAddress : "127.0.0.1");
   start.group.adopt(ports);
   start.shown.push(ports);
   await ports.start();

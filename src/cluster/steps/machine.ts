@@ -3,6 +3,7 @@
 import { bridgeName } from "../../network/bridge.ts";
 import type { PodNetwork } from "../../network/pod-network.ts";
 import type { HostNetwork } from "../hosts/addresses.ts";
+import { hostCidrOf, hostNetwork } from "../hosts/addresses.ts";
 import { hostBridge, makeHosts } from "../hosts/namespaces.ts";
 import { type BridgedNode, makeBridge } from "../machine/bridge.ts";
 import { firewallKeeper, prepareForPods } from "../machine/prepare.ts";
@@ -11,6 +12,7 @@ import type { ClusterSettings } from "../model/cluster-settings.ts";
 import { hostsV6 } from "../model/dual-stack.ts";
 import { podNetwork } from "../model/network-choice.ts";
 import { firstNodeIp, firstPodCidrs, type NodeHome, nodeHomes } from "../model/node-layout.ts";
+import { removeNodes } from "../node/removal.ts";
 import type { Start } from "./start.ts";
 
 export interface Machine {
@@ -42,7 +44,10 @@ export async function prepareMachine(start: Start): Promise<Machine> {
   const nodeIp = network && firstNodeIp(cluster.podCidr);
   // A network's daemon needs the link to other nodes before there are any.
   const linked = network !== undefined && cluster.network !== undefined;
-  const hosts = linked || (network && options.nodes > 1) || options.controlPlanes > 1 ? await hostNetworkOf(cluster) : undefined;
+  const hosts =
+    linked || (network && options.nodes > 1) || options.controlPlanes > 1
+      ? hostNetwork(hostCidrOf(cluster), hostsV6(cluster.ipv6))
+      : undefined;
   if (nodeIp) await makeBridge(cluster, firstNode(cluster));
   // The API server may listen on its address.
   if (hosts) await makeHosts(cluster, hosts, []);
@@ -53,14 +58,8 @@ export async function prepareMachine(start: Start): Promise<Machine> {
 async function removeSurplusNodes({ options, dir, cluster, progress }: Start): Promise<NodeHome[]> {
   const surplus = nodeHomes(dir, cluster).filter(({ index }) => index >= options.nodes);
   if (surplus.length === 0) return [];
-  const { removeNodes } = await import("../node/removal.ts");
   await progress.run("removing nodes", () => removeNodes(dir, cluster, surplus));
   return surplus;
-}
-
-async function hostNetworkOf(cluster: ClusterFile): Promise<HostNetwork> {
-  const { hostCidrOf, hostNetwork } = await import("../hosts/addresses.ts");
-  return hostNetwork(hostCidrOf(cluster), hostsV6(cluster.ipv6));
 }
 
 /** Lets the cluster's links through the machine's own firewall, and keeps watching it. Reports what it can't do. */

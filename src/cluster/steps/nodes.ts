@@ -13,6 +13,7 @@ import { firstNodeAddress, nodeHome, nodeName } from "../model/node-layout.ts";
 import { clusterSettings, type NodeSettings } from "../model/node-settings.ts";
 import { certificateSpecs } from "../node/credentials.ts";
 import { NodeProcesses } from "../node/processes.ts";
+import { forgetNodes } from "../node/removal.ts";
 import { CONTAINERD_SOCKET, runtimeSocket } from "../node/runtime.ts";
 import { fetchSettings, publishSettings } from "../tokens/published.ts";
 import type { Machine } from "./machine.ts";
@@ -24,7 +25,7 @@ export async function prepareNodes(start: Start, machine: Machine, plane: Contro
   const { cluster } = start;
   const { network, removed, firewall } = machine;
   const api = plane.transport("system:kubun", "system:masters");
-  if (removed.length > 0) await setup("node-removal", async () => (await import("../node/removal.ts")).forgetNodes(api, cluster, removed));
+  if (removed.length > 0) await setup("node-removal", () => forgetNodes(api, cluster, removed));
   if (cluster.joinedControlPlane) {
     machine.published = await fetchSettings(api);
     // The settings are the first machine's to publish, for as long as it belongs to the cluster.

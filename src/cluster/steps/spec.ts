@@ -5,10 +5,11 @@ import type { ClusterFile } from "../model/cluster-file.ts";
 import type { DataDir } from "../model/data-dir.ts";
 import { hasArguments, hasNodeArguments } from "../model/spec.ts";
 import { prepareEncryption } from "../spec/encryption.ts";
+import { copyInputs } from "../spec/files.ts";
 
 /** Returns the cluster as it has to be recorded before the API server starts. */
 export async function prepareSpec(cluster: ClusterFile, dir: DataDir): Promise<ClusterFile> {
-  if (hasArguments(cluster) || existsSync(dir.file("spec-files"))) await (await import("../spec/files.ts")).copyInputs(cluster, dir.path);
+  if (hasArguments(cluster) || existsSync(dir.file("spec-files"))) await copyInputs(cluster, dir.path);
   return { ...cluster, encryptionKey: prepareEncryption(cluster, dir) };
 }
 

@@ -4,6 +4,8 @@ import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { Renewal } from "../certificates/renewal.ts";
 import type { NodeArguments } from "../components/node.ts";
+import { planeDir } from "../control-plane/several.ts";
+import { markGrowing } from "../control-plane/store-growth.ts";
 import { noteKubeconfig } from "../kubeconfig/kubeconfig.ts";
 import { nodeAddress } from "../machine/address.ts";
 import { withMtu } from "../machine/mtu.ts";
@@ -41,10 +43,6 @@ export async function beginStart(wanted: UpOptions, given: ReadonlySet<string>, 
   const nodes = given.has("nodes") ? wanted.nodes : (cluster.nodes ?? wanted.nodes);
   const options = { ...wanted, nodes, controlPlanes: cluster.controlPlanes ?? 1 };
   if (options.controlPlanes > before && !cluster.etcd) {
-    const [{ markGrowing }, { planeDir }] = await Promise.all([
-      import("../control-plane/store-growth.ts"),
-      import("../control-plane/several.ts"),
-    ]);
     markGrowing(dir, planeDir(0));
   }
   // Before the first component starts, so that `down` finds everything after a crash.

@@ -3,6 +3,7 @@ import { featuresOf } from "../../api/features/gates.ts";
 import { ApiServer, type ApiServerOptions } from "../../apiserver/mod.ts";
 import type { Clock } from "../../client/clock.ts";
 import { testParts } from "../../cluster/control-plane/test-controls.ts";
+import { ControllerManager } from "../../controllers/mod.ts";
 import type { Component } from "../../platform/component.ts";
 import { ComponentGroup } from "../../platform/component-group.ts";
 import { type EnvtestSettings, envtestSettings } from "./mode.ts";
@@ -18,7 +19,6 @@ async function componentsOf(
   if (mode === "api") return [];
   // As an administrator, because a suite may choose authorization modes that know nothing of the controllers.
   const common = (name: string) => ({ transport: api.transport({ name, groups: ["system:masters", "system:authenticated"] }), clock });
-  const { ControllerManager } = await import("../../controllers/mod.ts");
   const controllers = new ControllerManager({
     ...common("system:kube-controller-manager"),
     ...featuresOf(options),

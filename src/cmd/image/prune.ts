@@ -1,6 +1,8 @@
 // `kubun image prune`
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command } from "../model/flags.ts";
+import { Buildah } from "./builders/buildah.ts";
+import { Docker } from "./builders/docker.ts";
 import { openTarget } from "./targets.ts";
 
 export default command({
@@ -20,8 +22,8 @@ Images that were pulled by digest have no tag either. 'kubun image list' shows b
   },
   async run(values) {
     if (values["build-cache"]) {
-      await (await import("./builders/buildah.ts")).Buildah.clearCache();
-      await (await import("./builders/docker.ts")).Docker.clearCache();
+      await Buildah.clearCache();
+      await Docker.clearCache();
     }
     await using target = await openTarget(values);
     const removed = [...(values.all ? await target.removeUnused() : []), ...(await target.prune())];

@@ -9,10 +9,13 @@ import { leaveSession } from "../../cluster/machine/systemd.ts";
 import type { ClusterFile } from "../../cluster/model/cluster-file.ts";
 import { type DataDir, isRunning } from "../../cluster/model/data-dir.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
+import { impatient } from "../../cluster/node/end-programs.ts";
 import { fetchStatus } from "../../cluster/processes/status-socket.ts";
 import { supervise } from "../../cluster/processes/supervisor.ts";
 import { Checklist } from "../../cluster/progress/checklist.ts";
 import { type DetachedMessage, DetachedProgress, type Progress } from "../../cluster/progress/progress.ts";
+import { takeDown } from "../../cluster/take-down.ts";
+import { check, libc } from "../../platform/ffi.ts";
 import { notify } from "../../platform/linux/systemd.ts";
 import { logger, setLogWriter } from "../../platform/log.ts";
 import { selfCommand } from "../../platform/program.ts";
@@ -69,7 +72,6 @@ export function preloadDetached(argv: readonly string[]): ChildProcess {
 
 /** The other end of `preloadDetached`: standard error goes to the log, as that of any detached process. */
 export async function redirectErrorsToLog(dir: DataDir): Promise<void> {
-  const { check, libc } = await import("../../platform/ffi.ts");
   const log = dir.openLog("kubun.log");
   check(libc().dup2(log, 2), "dup2");
   closeSync(log);
@@ -181,10 +183,6 @@ async function runUntilSignal(main: MainProcess, progress: Progress): Promise<nu
   // Ctrl-C is a person who is done; SIGTERM may be an upgrade, and containers outlive that.
   if (signal === "SIGINT" && !(progress instanceof DetachedProgress)) {
     process.stdout.write(`\nstopping the ${main.what} in ${dir.path} ...\n`);
-    const [{ takeDown }, { impatient }] = await Promise.all([
-      import("../../cluster/take-down.ts"),
-      import("../../cluster/node/end-programs.ts"),
-    ]);
     await takeDown(dir, impatient());
   }
   return 0;

@@ -1,5 +1,6 @@
 // `kubun store snapshot restore`: the way in for the data of a real etcd, with etcdutl's flags.
 import { storeOptions } from "../../store/member/settings.ts";
+import { BootstrapError } from "../../store/membership/bootstrap.ts";
 import { bool, command, integer, list, optionalText, text, UsageError } from "../model/flags.ts";
 import { explainFile, onlyFile } from "./arguments.ts";
 
@@ -31,10 +32,7 @@ export default command({
     if (values["mark-compacted"] !== values["bump-revision"] > 0)
       throw new UsageError("--mark-compacted required if --bump-revision > 0, and not without it");
     const dataDir = values["data-dir"] ?? `${name}.etcd`;
-    const [{ restoreSnapshot }, { BootstrapError }] = await Promise.all([
-      import("../../store/backup/restore.ts"),
-      import("../../store/membership/bootstrap.ts"),
-    ]);
+    const { restoreSnapshot } = await import("../../store/backup/restore.ts");
     try {
       const urls = values["initial-advertise-peer-urls"];
       const restored = await restoreSnapshot(path, {

@@ -1,5 +1,6 @@
 // `kubun store snapshot status`: what etcdutl tells of a snapshot, in its formats.
 import type { SnapshotStatus } from "../../store/backup/status.ts";
+import { snapshotStatus } from "../../store/backup/status.ts";
 import { choice, command } from "../model/flags.ts";
 import { explainFile, onlyFile } from "./arguments.ts";
 
@@ -53,10 +54,7 @@ export default command({
   maxArguments: 1,
   async run(values, args) {
     const path = onlyFile("status", args);
-    const [{ openSnapshot }, { snapshotStatus }] = await Promise.all([
-      import("../../store/backup/file.ts"),
-      import("../../store/backup/status.ts"),
-    ]);
+    const { openSnapshot } = await import("../../store/backup/file.ts");
     try {
       using file = openSnapshot(path);
       process.stdout.write(`${formats[values["write-out"]](snapshotStatus(file.db))}\n`);

@@ -18,6 +18,7 @@ import { remedy } from "../../cluster/model/remedy.ts";
 import { fetchSettings, publishClusterInfo } from "../../cluster/tokens/published.ts";
 import { createToken, listTokens, revokeToken } from "../../cluster/tokens/secrets.ts";
 import { caHashOf, formatToken } from "../../cluster/tokens/text.ts";
+import { closedChains } from "../../network/firewall/firewall.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, command, optionalText, text, UsageError } from "../model/flags.ts";
 import { checkMayChange } from "../model/sudo.ts";
@@ -61,7 +62,6 @@ async function untilAnswering(config: RestConfig, server: string): Promise<void>
 
 /** kubun opens no port to machines that have not joined. */
 async function noteFirewall(server: string): Promise<void> {
-  const { closedChains } = await import("../../network/firewall/firewall.ts");
   const closed = isRoot() ? await closedChains().catch(() => []) : [];
   const input = closed.find((chain) => /input/i.test(chain));
   if (input)

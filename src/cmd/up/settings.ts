@@ -13,6 +13,8 @@ import { type ClusterSpec, hasArguments, isEnabled } from "../../cluster/model/s
 import { absolutePath, storedPath } from "../../cluster/model/stored-path.ts";
 import type { UpOptions } from "../../cluster/model/up-options.ts";
 import { versionOf } from "../../cluster/model/upgrade.ts";
+import { checkArguments } from "../../cluster/spec/check.ts";
+import { mapSpecPaths } from "../../cluster/spec/files.ts";
 import { settingRows } from "../../cluster/spec/table.ts";
 import { UsageError } from "../model/flags.ts";
 
@@ -26,7 +28,6 @@ export async function settingsToStore(
 ): Promise<Settings> {
   const settings: Settings = givenSettings(settingRows, values, given);
   if (Object.keys(settings).length === 0) return settings;
-  const { mapSpecPaths } = await import("../../cluster/spec/files.ts");
   return mapSpecPaths(settings, (path, use) => (use === "node" ? absolutePath(".", path) : storedPath(absolutePath(".", path), dir.path)));
 }
 
@@ -65,6 +66,6 @@ export async function checkSettings(options: UpOptions, stored: ClusterFile | un
   const manifests = settings.manifests && settings.manifests !== stored?.manifests ? resolve(dir.path, settings.manifests) : undefined;
   if (manifests && !statSync(manifests, { throwIfNoEntry: false })?.isDirectory())
     throw new UsageError(`--manifests ${manifests}: no such directory: create it, or choose another`);
-  const warnings = hasArguments(spec) ? await (await import("../../cluster/spec/check.ts")).checkArguments(spec, dir.path) : [];
+  const warnings = hasArguments(spec) ? await checkArguments(spec, dir.path) : [];
   return [...droppedArguments(settingRows, settings, stored ?? {}), ...warnings];
 }

@@ -5,6 +5,7 @@ import { bool, choice, duration, integer, optionalText } from "../../../api/opti
 import type { Settings } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { AuditOptions } from "../../../apiserver/audit/mod.ts";
+import { ReviewClient } from "../../../apiserver/auth/webhooks/review-client.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 
 const MOST = 2 ** 31 - 1;
@@ -103,7 +104,6 @@ export async function auditOptions(
 }
 
 async function webhookOptions(o: Settings<typeof auditFlags>, path: string): Promise<AuditOptions["webhook"]> {
-  const { ReviewClient } = await import("../../../apiserver/auth/webhooks/review-client.ts");
   const client = await ReviewClient.open(path, { retriesUnreachable: true, backoff: o["audit-webhook-initial-backoff"] }).catch(
     (error: Error) => {
       throw new UsageError(`--audit-webhook-config-file: ${error.message}`);

@@ -5,6 +5,8 @@ import { bool, choice, duration, list, optionalText, text } from "../../../api/o
 import type { Settings } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { Authentication } from "../../../apiserver/auth/tokens/mod.ts";
+import { TokenWebhook } from "../../../apiserver/auth/tokens/webhook.ts";
+import { ReviewClient } from "../../../apiserver/auth/webhooks/review-client.ts";
 
 export const authenticationFlags = {
   "authentication-config": optionalText("FILE", "AuthenticationConfiguration file: JWT issuers and the paths that allow anonymous access"),
@@ -72,11 +74,7 @@ export async function openAuthentication(
   const issuer = issuerOf(o, ca ? read("oidc-ca-file", ca) : undefined);
   if (path && issuer) throw new UsageError("authentication-config file and oidc-* flags are mutually exclusive");
   if (!path && !issuer && !webhook) return undefined;
-  const [{ Authentication }, { TokenWebhook }, { ReviewClient }] = await Promise.all([
-    import("../../../apiserver/auth/tokens/mod.ts"),
-    import("../../../apiserver/auth/tokens/webhook.ts"),
-    import("../../../apiserver/auth/webhooks/review-client.ts"),
-  ]);
+  const { Authentication } = await import("../../../apiserver/auth/tokens/mod.ts");
   const named = (flag: string) => (error: Error) => {
     throw new UsageError(`--${flag}: ${error.message}`);
   };

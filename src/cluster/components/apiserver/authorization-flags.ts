@@ -4,6 +4,8 @@ import { choice, duration, optionalText } from "../../../api/options/option.ts";
 import type { Settings } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 import type { Authorization } from "../../../apiserver/auth/webhooks/mod.ts";
+import { ReviewClient } from "../../../apiserver/auth/webhooks/review-client.ts";
+import { AuthorizationWebhook } from "../../../apiserver/auth/webhooks/webhook.ts";
 import type { AuthorizationMode } from "../../../apiserver/model/settings.ts";
 
 export const authorizationFlags = {
@@ -41,11 +43,7 @@ export async function openAuthorization(
     throw new UsageError("authorization-mode Webhook's authorization config file not passed: --authorization-webhook-config-file");
   else if (webhook && !isAsked) throw new UsageError("cannot specify --authorization-webhook-config-file without mode Webhook");
   else if (!webhook) return undefined;
-  const [{ Authorization }, { AuthorizationWebhook }, { ReviewClient }] = await Promise.all([
-    import("../../../apiserver/auth/webhooks/mod.ts"),
-    import("../../../apiserver/auth/webhooks/webhook.ts"),
-    import("../../../apiserver/auth/webhooks/review-client.ts"),
-  ]);
+  const { Authorization } = await import("../../../apiserver/auth/webhooks/mod.ts");
   const named = (flag: string) => (error: Error) => {
     throw new UsageError(`--${flag}: ${error.message}`);
   };

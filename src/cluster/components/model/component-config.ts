@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { optionalText, takesBooleans } from "../../../api/options/option.ts";
 import { dashed, type Options } from "../../../api/options/settings.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
+import { applyMergePatch } from "../../../api/patch/merge.ts";
 import { readTextFile } from "../../../platform/text-file.ts";
 
 export interface ConfigKind {
@@ -104,7 +105,6 @@ function dropInsOf(dir: string): string[] {
 export async function readConfig(file: string | undefined, of: ConfigKind, flags: Options, dir?: string): Promise<Read> {
   let rest = file ? await parseConfig(file, of) : {};
   for (const dropIn of dir ? dropInsOf(dir) : []) {
-    const { applyMergePatch } = await import("../../../api/patch/merge.ts");
     rest = applyMergePatch(rest, await parseConfig(dropIn, of, "config-dir")) as typeof rest;
   }
   return flagsOfConfig(rest, of, flags, [file, dir].filter(Boolean).join(" or "));
