@@ -9,6 +9,7 @@ import { suggestPolicies } from "./flows/suggest.ts";
 import { userConfig, userKubeconfig } from "./model/api-config.ts";
 import { clusterFlags } from "./model/find-cluster.ts";
 import { bool, choice, command, integer, optionalText, UsageError } from "./model/flags.ts";
+import { exitWithReader } from "./model/reader.ts";
 import { output } from "./model/shared-flags.ts";
 import { columns } from "./model/text-table.ts";
 import { localTime, timeFlag } from "./model/time.ts";
@@ -103,7 +104,10 @@ export default command({
     note(recordingSince(answer));
     const isJson = o.output === "json";
     if (o.suggest) return suggest(answer, o.suggest, isJson);
-    if (o.follow) return void (await printAll(follow(ask, answer, isJson)));
+    if (o.follow) {
+      exitWithReader();
+      return void (await printAll(follow(ask, answer, isJson)));
+    }
     const flows = answer.flows.toReversed();
     if (isJson) process.stdout.write(`[${flows.map(jsonOf).join(",\n")}]\n`);
     else if (flows.length > 0) process.stdout.write(`${columns([headings, ...flows.map(rowOf)])}\n`);

@@ -10,6 +10,7 @@ import { type LogRecord, last, merged, records } from "./logs/records.ts";
 import { appended } from "./logs/tail.ts";
 import { clusterFlags, findCluster } from "./model/find-cluster.ts";
 import { bool, command, duration, integer, UsageError } from "./model/flags.ts";
+import { exitWithReader } from "./model/reader.ts";
 
 /** Names by which a component's parts log; undefined for all. Throws a UsageError for one that is not there. */
 function partsOf(name: string | undefined): readonly string[] | undefined {
@@ -74,6 +75,7 @@ export default command({
         for await (const record of records(from(lines), new Date())) if (isWanted(record)) yield shown(file, record);
       }
     }
+    if (o.follow) exitWithReader();
     await printAll(output());
   },
 });

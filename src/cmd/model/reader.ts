@@ -1,0 +1,16 @@
+import { libc, ptr } from "../../platform/ffi.ts";
+import { isLinux } from "../../platform/system.ts";
+
+/** Milliseconds. */
+const INTERVAL = 250;
+
+/**
+ * For a command that follows something and only reads: as `tail -f`, it exits with its reader,
+ * and not at its next write, which may never come.
+ */
+export function exitWithReader(): void {
+  if (!isLinux || process.stdout.isTTY) return;
+  // A struct pollfd for descriptor 1. It asks for no event, so only an error or a hangup counts.
+  const pollFd = Int32Array.of(1, 0);
+  setInterval(() => libc().poll(ptr(pollFd), 1n, 0) > 0 && process.exit(0), INTERVAL).unref();
+}
