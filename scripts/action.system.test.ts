@@ -16,17 +16,24 @@ const env = { ...process.env, ...files, RUNNER_TEMP: temp, KUBUN_HOME: join(temp
 const lines = (name: string) => readFileSync(join(temp, name), "utf8").trim().split("\n");
 const variables = (name: string): Record<string, string> => Object.fromEntries(lines(name).map((line) => line.split(/=(.*)/, 2)));
 
-test.skipIf(lacks("node"))("later steps find kubun and the cluster, and the end of the job deletes it", async () => {
-  const main = await run(["node", join(root, runs.main)], { env: { ...env, INPUT_ARGS: "--control-plane-only\n  --port 0" } });
-  try {
-    expect(main).toMatchObject({ code: 0 });
-    const step = { ...env, ...variables("ENV"), PATH: `${lines("PATH").join(":")}:${process.env.PATH}` };
-    expect(await mustRun(["sh", "-c", 'test -r "$KUBECONFIG" && kubun status'], { env: step })).toContain("kube-apiserver");
-  } finally {
-    await mustRun(["node", join(root, runs.post)], { env: { ...env, STATE_cluster: variables("STATE").cluster } });
-  }
-  expect(existsSync(variables("OUTPUT")["data-dir"]!)).toBe(false);
-});
+test.skipIf(lacks("node")).each(["", "--kubeconfig kc"])(
+  "later steps find kubun and the cluster, and the end of the job deletes it: %j",
+  async (flag) => {
+    const main = await run(["node", join(root, runs.main)], {
+      cwd: temp,
+      env: { ...env, INPUT_ARGS: `--control-plane-only\n  --port 0 ${flag}` },
+    });
+    try {
+      expect(main).toMatchObject({ code: 0 });
+      expect(variables("OUTPUT").kubeconfig).toEndWith(flag ? "/kc" : "/admin.kubeconfig");
+      const step = { ...env, ...variables("ENV"), PATH: `${lines("PATH").join(":")}:${process.env.PATH}` };
+      expect(await mustRun(["sh", "-c", 'test -r "$KUBECONFIG" && kubun status'], { env: step })).toContain("kube-apiserver");
+    } finally {
+      await mustRun(["node", join(root, runs.post)], { env: { ...env, STATE_cluster: variables("STATE").cluster } });
+    }
+    expect(existsSync(variables("OUTPUT")["data-dir"]!)).toBe(false);
+  },
+);
 
 test.skipIf(lacks("node"))("a wrong input fails the step with an annotation, and leaves nothing to delete", async () => {
   const { code, stdout } = await run(["node", join(root, runs.main)], { env: { ...env, INPUT_ARGS: "--name dev" } });

@@ -1,5 +1,5 @@
 // Installs kubun and starts a cluster: see action.yml.
-import { mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { emit, fail, input, run } from "./runner.mjs";
 
@@ -28,7 +28,8 @@ if (input("start") === "true") {
   // Before the start, so that a canceled job is cleaned up too.
   emit("STATE", `cluster=${JSON.stringify({ command, data })}`);
   if (!run([...command, "up", "--detach", `--data-dir=${data}`, ...args])) fail("Failed to start the cluster");
-  const kubeconfig = join(data, "admin.kubeconfig");
+  // --kubeconfig, or a file of --config, may have chosen another than the default.
+  const { kubeconfig } = JSON.parse(readFileSync(join(data, "cluster.json"), "utf8"));
   emit("ENV", `KUBECONFIG=${kubeconfig}\nKUBUN_CLUSTER=${data}`);
   emit("OUTPUT", `kubeconfig=${kubeconfig}\ndata-dir=${data}`);
 }
