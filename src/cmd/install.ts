@@ -5,6 +5,7 @@ import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { nearest } from "../api/options/nearest.ts";
 import { DataDir, isRunning } from "../cluster/model/data-dir.ts";
+import { editFile } from "../cluster/model/edit-file.ts";
 import { sudoUser } from "../cluster/model/owner.ts";
 import { fetchStatus } from "../cluster/processes/status-socket.ts";
 import { Checklist } from "../cluster/progress/checklist.ts";
@@ -69,7 +70,7 @@ async function writeSettings(root: string, { service: { name, load }, argv }: As
   const text = await settingsText(name, before, defaultsOf(name, root), flags);
   if (root === "") installPackages(packagesByCommand[name] ?? []);
   mkdirSync(dirname(file), { recursive: true });
-  const write = (content: string) => writeDurable(file, content, 0o600);
+  const write = (content: string) => (before === undefined ? writeDurable(file, content, 0o600) : editFile(file, content));
   write(text);
   return before === undefined || before === text ? undefined : () => write(before);
 }

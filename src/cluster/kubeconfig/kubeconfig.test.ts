@@ -3,6 +3,7 @@ import { createPrivateKey } from "node:crypto";
 import {
   chmodSync,
   existsSync,
+  linkSync,
   lstatSync,
   mkdirSync,
   mkdtempSync,
@@ -18,6 +19,7 @@ import { join } from "node:path";
 import { parse } from "yaml";
 import { loadKubeconfig } from "../../client/kubeconfig.ts";
 import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
+import { lacks } from "../../testing/needs.ts";
 import type { ClusterFile, RunState } from "../model/cluster-file.ts";
 import { DataDir } from "../model/data-dir.ts";
 import type { ClusterAccess } from "./entries.ts";
@@ -107,7 +109,7 @@ test("in a file of the user's, all that was there stays, and the new cluster is 
   for (const list of ["clusters", "contexts"]) expect(names(config[list])).toEqual(["prod", one.name, two.name]);
   expect(names(config.users)).toEqual(["me", one.name, two.name]);
   expect(config["current-context"]).toBe(two.name);
-  expect(statSync(file).mode & 0o777).toBe(0o600);
+  expect(statSync(file).mode & 0o777).toBe(0o644);
   expect(readdirSync(join(file, ".."))).toEqual(["config"]);
   expect(await loadKubeconfig(file, { context: one.name })).toMatchObject({ ca: one.caPem, cert: one.certPem, key: one.keyPem });
 
@@ -120,6 +122,7 @@ test("a file that only kubun wrote goes with its cluster, and one that is not th
   const file = fresh();
   await writeKubeconfig(file, one);
   expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
+  expect(statSync(file).mode & 0o777).toBe(0o600);
   await leaveKubeconfig(file, two.caPem);
   expect(existsSync(file)).toBe(true);
   await leaveKubeconfig(file, one.caPem);
@@ -224,3 +227,38 @@ test("renewal replaces the certificate and its key, and keeps all else and the m
   await renewKubeconfig(join(dir, "deleted/config"), renewed);
   expect(existsSync(join(dir, "deleted"))).toBe(false);
 });
+
+test.each([
+  ["hard", linkSync],
+  ["symbolic", symlinkSync],
+])("a %s link and the mode stay when a cluster is added and removed", async (_, link) => {
+  const file = fresh("");
+  chmodSync(file, 0o640);
+  link(file, `${file}.link`);
+  await writeKubeconfig(`${file}.link`, one);
+  expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
+  await leaveKubeconfig(`${file}.link`, one.caPem);
+  expect(readFileSync(file, "utf8")).toEndWith("users: []\n");
+  expect([statSync(`${file}.link`).ino, statSync(file).mode & 0o777]).toEqual([statSync(file).ino, 0o640]);
+});
+
+test("a link to a file that does not exist yet stays a link", async () => {
+  const [file, link] = [join(dir, "later"), join(dir, "dangling")];
+  symlinkSync(file, link);
+  await writeKubeconfig(link, one);
+  expect(readFileSync(file, "utf8")).toBe(kubeconfigText(one));
+});
+
+test.skipIf(lacks(["a user other than root", process.getuid?.() !== 0]))(
+  "the file's permissions decide, not those of its directory",
+  async () => {
+    const file = fresh(THEIRS);
+    chmodSync(file, 0o400);
+    await expect(writeKubeconfig(file, one)).rejects.toThrow("can't be changed: EACCES");
+    expect(readFileSync(file, "utf8")).toBe(THEIRS);
+    chmodSync(file, 0o600);
+    chmodSync(join(file, ".."), 0o500);
+    await writeKubeconfig(file, one).finally(() => chmodSync(join(file, ".."), 0o700));
+    expect(read(file)["current-context"]).toBe(one.name);
+  },
+);

@@ -1,7 +1,7 @@
 // Kubeconfigs that kubun writes. One may be a file that others write too, such as
 // ~/.kube/config: what is theirs stays, as with kind and minikube.
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { readText } from "../../platform/files.ts";
 import { logger } from "../../platform/log.ts";
@@ -70,7 +70,7 @@ export function writeKubeconfig(file: string, access: ClusterAccess, owner?: Own
     return entries.text();
   };
   const isForOwner = (current: Owner, text: string) => current.uid === 0 && text === fresh && !file.startsWith("/root/.kube/");
-  return changeShared(file, change, (current, text) => (owner && isForOwner(current, text) ? owner : current));
+  return changeShared(file, change, { ownerOf: (current, text) => (owner && isForOwner(current, text) ? owner : current) });
 }
 
 /** Puts a renewed certificate into a file that has an earlier one. All else stays as the user left it, and so does a file that was deleted. */
@@ -147,6 +147,7 @@ users: []
 export async function checkKubeconfig(file: string): Promise<void> {
   if (!existsSync(file)) return;
   await changeShared(file, async (before) => {
+    accessSync(file, constants.W_OK);
     if (before?.trim()) await Entries.read(file, before);
     return before;
   });
@@ -155,11 +156,11 @@ export async function checkKubeconfig(file: string): Promise<void> {
 /** Takes a cluster out of a file, by its authority. A file that kubun made, and in which nothing else is, goes. */
 export async function leaveKubeconfig(file: string, caPem: string, copyId?: string): Promise<void> {
   if (!existsSync(file)) return;
-  await changeShared(file, async (before) => {
+  const remove = async (before: string | undefined) => {
     if (!before?.includes(base64(caPem))) return before;
     const entries = await Entries.read(file, before);
     entries.remove({ caPem, copyId });
-    const after = entries.text();
-    return after === EMPTY ? undefined : after;
-  });
+    return entries.text();
+  };
+  await changeShared(file, remove, { empty: EMPTY });
 }

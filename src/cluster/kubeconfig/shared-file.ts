@@ -1,70 +1,79 @@
 // Changing a file that other programs change too, and that belongs to a user for
 // whom kubun may run as root.
-import { closeSync, existsSync, fchmodSync, fchownSync, lstatSync, openSync, realpathSync, rmSync, statSync } from "node:fs";
+import { closeSync, existsSync, fchownSync, lstatSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { UsageError } from "../../api/options/usage-error.ts";
-import { writeAtomic, writeDurable } from "../../platform/files.ts";
-import { copyAcl } from "../../platform/linux/acl.ts";
+import { writeAtomic } from "../../platform/files.ts";
+import { mountOf } from "../../platform/linux/mount-table.ts";
+import { realPath } from "../../platform/real-path.ts";
+import { isLinux } from "../../platform/system.ts";
 import { readTextFile } from "../../platform/text-file.ts";
-import { isRoot, makeDirectories, type Owner } from "../model/owner.ts";
+import { editFile } from "../model/edit-file.ts";
+import { isRoot, makeDirectories, type Owner, sudoUser } from "../model/owner.ts";
 
 /** Milliseconds after which a lock is one that a dead program left: it is held for one short write. */
 const PATIENCE = 3000;
 
+const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
+
+/** Whether the file is as kubun creates one. Links, a mount or another mode show that a user has set it up. */
+function isPlain(path: string): boolean {
+  const stats = lstatSync(path);
+  const isMounted = isLinux && mountOf(realPath(path))?.mountPoint === realPath(path);
+  return stats.isFile() && stats.nlink === 1 && (stats.mode & 0o777) === 0o600 && !isMounted;
+}
+
+export interface ChangeOptions {
+  /** Chooses the owner of a new file, or another for a plain one. */
+  ownerOf?: (current: Owner, text: string) => Owner;
+  /** A plain file that is left with this text is deleted. */
+  empty?: string;
+}
+
+function store(path: string, before: string | undefined, text: string, { ownerOf = (current) => current, empty }: ChangeOptions): void {
+  const file = realPath(path);
+  const current = statSync(before === undefined ? dirname(file) : file);
+  const { uid, gid } = isRoot() ? ownerOf(current, text) : current;
+  const create = () => writeAtomic(file, text, 0o600, (fd) => isRoot() && fchownSync(fd, uid, gid));
+  if (before === undefined || (uid !== current.uid && isPlain(path))) return create();
+  if (text === before) return;
+  if (text === empty && isPlain(path)) rmSync(file);
+  else editFile(file, text);
+}
+
 /**
- * Replaces the file's text by what `change` makes of it; undefined stands for no file.
- * The file is the owner's alone, and stays with whom it or its folder belongs to.
- * @param ownerOf chooses another owner for the new text
+ * Replaces the file's text by what `change` makes of it; undefined stands for no file. An existing file
+ * changes only its content. A new one is private, and belongs to the owner of its directory.
  * @throws UsageError with what the system says where it can't be read or written
  */
 export async function changeShared(
   path: string,
   change: (before: string | undefined) => Promise<string | undefined>,
-  ownerOf: (current: Owner, text: string) => Owner = (current) => current,
+  options: ChangeOptions = {},
 ): Promise<void> {
   try {
-    makeDirectories(dirname(path));
+    makeDirectories(dirname(path), sudoUser());
+    if (statSync(path, { throwIfNoEntry: false })?.isCharacterDevice()) throw new UsageError(`${path} can't be changed: it is a device`);
     const unlock = await lock(`${path}.lock`);
     try {
-      // A link, as from ~/.kube/config to where settings are kept, stays one.
-      const file = existsSync(path) ? realpathSync(path) : path;
-      const before = existsSync(file) ? readTextFile(file) : undefined;
+      const before = existsSync(path) ? readTextFile(path) : undefined;
       const after = await change(before);
-      if (after === undefined) return before === undefined ? undefined : rmSync(file);
-      const current = statSync(before === undefined ? dirname(file) : file);
-      // What a link leads to never changes its owner.
-      const { uid, gid } = before !== undefined && lstatSync(path).isSymbolicLink() ? current : ownerOf(current, after);
-      if (after === before && uid === current.uid) return;
-      writeAtomic(file, after, 0o600, (fd) => isRoot() && fchownSync(fd, uid, gid));
+      if (after !== undefined) store(path, before, after, options);
     } finally {
       unlock();
     }
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === undefined) throw error;
+    if (codeOf(error) === undefined) throw error;
     throw new UsageError(`${path} can't be changed: ${(error as Error).message}`);
   }
 }
 
-/** Replaces the text of a file, if it exists, and keeps its owner, mode and ACL. Throws what the system says. */
+/** As `changeShared`, for a file that exists. Most calls change nothing, and those take no lock. */
 export async function editShared(path: string, change: (before: string) => Promise<string>): Promise<void> {
   if (!existsSync(path)) return;
-  const file = realpathSync(path);
-  // Most calls change nothing, and need no lock.
-  const seen = readTextFile(file);
-  if ((await change(seen)) === seen) return;
-  const unlock = await lock(`${path}.lock`);
-  try {
-    const after = await change(readTextFile(file));
-    const { uid, gid, mode } = statSync(file);
-    writeDurable(file, after, 0o600, (fd) => {
-      fchownSync(fd, uid, gid);
-      fchmodSync(fd, mode & 0o777);
-      copyAcl(file, `/proc/self/fd/${fd}`);
-    });
-  } finally {
-    unlock();
-  }
+  const seen = readTextFile(path);
+  if ((await change(seen)) !== seen) await changeShared(path, async (before) => before && change(before));
 }
 
 /** As kubectl and kind do: who makes the file may write. */
@@ -74,7 +83,9 @@ async function lock(path: string): Promise<() => void> {
       closeSync(openSync(path, "wx", 0o600));
       return () => rmSync(path, { force: true });
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+      // A writable file may be mounted into a directory that is not.
+      if (codeOf(error) === "EACCES" || codeOf(error) === "EROFS") return () => {};
+      if (codeOf(error) !== "EEXIST") throw error;
       if (Date.now() > deadline) rmSync(path, { force: true });
     }
   }

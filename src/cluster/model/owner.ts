@@ -1,12 +1,12 @@
 // The user for whom root runs a cluster. That user has the admin kubeconfig, and
 // can use `status`, `logs` and `image` without sudo.
-import { chownSync, existsSync, statSync } from "node:fs";
+import { chownSync, existsSync, fchownSync, statSync } from "node:fs";
 import { basename, dirname } from "node:path";
 import { allowUser } from "../../platform/linux/acl.ts";
 import { openWithoutLinks } from "../../platform/linux/inside.ts";
-import { runSync } from "../../platform/process.ts";
+import { mustRun, runSync } from "../../platform/process.ts";
 import { realPath } from "../../platform/real-path.ts";
-import { isRoot, type Owner } from "./user.ts";
+import { isRoot, type Owner, sudoUser } from "./user.ts";
 
 export { invokingHome, isMachineRoot, isRoot, isRootless, type Owner, ROOTLESS_VARIABLE, sudoUser } from "./user.ts";
 
@@ -41,13 +41,43 @@ export function shareOpenFile(fd: number, owner: Owner | undefined, access: numb
   if (owner !== undefined && isRoot()) allowUser(`/proc/self/fd/${fd}`, owner.uid, access);
 }
 
-/** Creates a directory and its missing parents, which belong to whoever owns the directory above them. */
-export function makeDirectories(path: string): void {
+/**
+ * Creates a directory and its missing parents, which belong to whoever owns the directory above them.
+ *
+ * @param user gets them instead below a shared directory, such as /tmp
+ */
+export function makeDirectories(path: string, user?: Owner): void {
   if (existsSync(path)) return;
-  makeDirectories(dirname(path));
+  makeDirectories(dirname(path), user);
   using parent = openWithoutLinks(realPath(dirname(path)));
-  const { uid, gid } = statSync(parent.path);
+  const above = statSync(parent.path);
+  const isShared = above.mode & 0o002 || (above.mode & 0o020 && above.gid !== 0);
+  const { uid, gid } = user && isShared ? user : above;
   // Other users have to pass through root's, to reach what is shared with them.
   using made = parent.folder(basename(path), uid === 0 ? 0o755 : 0o750);
   if (isRoot()) chownSync(made.path, uid, gid);
 }
+
+/** Under sudo, gives a file that this process has just created for the user to them. */
+export function giveToSudoUser(fd: number): void {
+  const user = sudoUser();
+  try {
+    if (user) fchownSync(fd, user.uid, user.gid);
+  } catch (error) {
+    // FAT has no owners, and NFS may not trust root. The file is still worth having.
+    if (!["EPERM", "EINVAL", "ENOTSUP"].includes((error as NodeJS.ErrnoException).code ?? "")) throw error;
+  }
+}
+
+/** Gives a directory that root has filled to a user. Follows no symbolic link. */
+export async function giveTree(dir: string, user: Owner | undefined): Promise<void> {
+  if (user) await mustRun(["chown", "-hR", `${user.uid}:${user.gid}`, "--", dir]);
+}
+
+/** For programs and caches, which must stay root's in root's directories: `giveToSudoUser` only where that user can write. */
+export const giveIfUsersDirectory =
+  (dir: string) =>
+  (fd: number): void => {
+    const { uid, mode } = statSync(dir);
+    if (uid === sudoUser()?.uid || mode & 0o002) giveToSudoUser(fd);
+  };

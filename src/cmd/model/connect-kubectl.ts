@@ -1,8 +1,17 @@
 // What `up` prints last: how to reach the cluster.
+
+import { statSync } from "node:fs";
 import { kubeconfigHint } from "../../cluster/kubeconfig/hint.ts";
 import { contextName } from "../../cluster/kubeconfig/kubeconfig.ts";
 import type { ClusterFile, RunState } from "../../cluster/model/cluster-file.ts";
 import type { DataDir } from "../../cluster/model/data-dir.ts";
+import { shellWord } from "../../platform/shell-word.ts";
+
+/** An existing kubeconfig keeps its mode, also one that is too open for the key that it now has. */
+function warnIfPublic(file: string): void {
+  if ((statSync(file, { throwIfNoEntry: false })?.mode ?? 0) & 0o004)
+    process.stderr.write(`kubun: warning: ${file} has the cluster's admin key and is world-readable: run 'chmod o-r ${shellWord(file)}'\n`);
+}
 
 /**
  * Adds a named cluster to the user's kubeconfig, and returns the lines that say how kubectl finds the cluster.
@@ -12,10 +21,12 @@ import type { DataDir } from "../../cluster/model/data-dir.ts";
 export async function connectKubectl(dir: DataDir, kubeconfig: string): Promise<string> {
   const cluster = dir.read() as ClusterFile & RunState;
   const exportLine = kubeconfigHint(kubeconfig, cluster.runDir);
+  warnIfPublic(kubeconfig);
   if (!cluster.name || kubeconfig !== dir.file("admin.kubeconfig")) return exportLine;
   const context = contextName(dir.path, cluster.name);
   try {
     const file = await (await import("../../cluster/kubeconfig/admin.ts")).addToUserKubeconfig(dir, cluster);
+    warnIfPublic(file);
     return `\nkubectl's current context is now ${context}, in ${file}\n`;
   } catch (error) {
     return `\nThe context ${context} was not added to your kubeconfig: ${(error as Error).message}\n${exportLine}`;

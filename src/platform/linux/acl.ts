@@ -1,6 +1,6 @@
 // Gives one more user access to a file, and nobody else (acl(5)).
 import { chmodSync, chownSync, statSync } from "node:fs";
-import { check, cstring, Errno, errno, getXattr, libc, ptr } from "../ffi.ts";
+import { check, cstring, Errno, errno, getXattr, libc, listXattrs, ptr } from "../ffi.ts";
 
 /** From linux/posix_acl.h and posix_acl_xattr.h. */
 const Tag = { owner: 0x01, user: 0x02, group: 0x04, mask: 0x10, other: 0x20 } as const;
@@ -27,15 +27,17 @@ function encodeAcl(ownerPermissions: number, uid: number, permissions: number): 
   return bytes;
 }
 
-function setAcl(handle: string, acl: Uint8Array): number {
-  const [path, name] = [cstring(handle), cstring(ACCESS)];
-  return libc().setxattr(ptr(path), ptr(name), ptr(acl), BigInt(acl.length), 0);
+function setAttribute(handle: string, attribute: string, value: Uint8Array): number {
+  const [path, name, bytes] = [cstring(handle), cstring(attribute), cstring(value)];
+  return libc().setxattr(ptr(path), ptr(name), ptr(bytes), BigInt(value.length), 0);
 }
 
-/** Gives an open file, /proc/self/fd/N, the ACL of another on the same file system, if that has one. */
-export function copyAcl(from: string, handle: string): void {
-  const acl = getXattr(from, ACCESS);
-  if (acl) check(setAcl(handle, acl), "setting an ACL");
+/** Gives an open file, /proc/self/fd/N, the ACL, SELinux label and other extended attributes of another on the same file system. */
+export function copyXattrs(from: string, handle: string): void {
+  for (const name of listXattrs(from)) {
+    const value = getXattr(from, name);
+    if (value) check(setAttribute(handle, name, value), `setting ${name}`);
+  }
 }
 
 /**
@@ -47,7 +49,7 @@ export function copyAcl(from: string, handle: string): void {
 export function allowUser(handle: string, uid: number, permissions: number): void {
   const { mode, uid: owner } = statSync(handle);
   if (owner === uid) return;
-  const result = setAcl(handle, encodeAcl((mode >> 6) & 7, uid, permissions));
+  const result = setAttribute(handle, ACCESS, encodeAcl((mode >> 6) & 7, uid, permissions));
   if (result === 0 || errno() !== Errno.ENOTSUP) return void check(result, "setting an ACL");
   chmodSync(handle, mode & 0o1700);
   chownSync(handle, uid, -1);
