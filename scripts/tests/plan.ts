@@ -77,6 +77,7 @@ const runtimeIndependent: readonly string[] = [
   "services",
   "shared-host",
   "soak",
+  "sudo",
   "surroundings",
   "version-upgrade",
 ];

@@ -1,8 +1,8 @@
 // `kubun envtest`: a directory for KUBEBUILDER_ASSETS.
 import { createHash } from "node:crypto";
-import { mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { kubernetesVersion } from "../api/features/option.ts";
+import { giveIfUsersDirectory, invokingHome, makeDirectories, sudoUser } from "../cluster/model/owner.ts";
 import { readText, writeAtomic } from "../platform/files.ts";
 import { launcher } from "../platform/program.ts";
 import { shellWord } from "../platform/shell-word.ts";
@@ -39,11 +39,12 @@ export default command({
     const scripts = Object.entries(scriptsOf(version, mode));
     // Each copy of kubun has its own, so that projects do not change each other's.
     const copy = createHash("sha256").update(launcher()).digest("hex").slice(0, 8);
-    const dir = resolve(given ?? join(cacheDir(), "envtest", `${version}-${mode}-${copy}`));
+    const dir = resolve(given ?? join(cacheDir(invokingHome()), "envtest", `${version}-${mode}-${copy}`));
     const foreign = scripts.find(([name]) => readText(join(dir, name))?.startsWith(HEADER) === false);
     if (foreign) throw new UsageError(`${join(dir, foreign[0])} exists and was not written by kubun: choose another --dir`);
-    mkdirSync(dir, { recursive: true });
-    for (const [name, text] of scripts) if (readText(join(dir, name)) !== text) writeAtomic(join(dir, name), text, 0o755);
+    makeDirectories(dir, sudoUser());
+    for (const [name, text] of scripts)
+      if (readText(join(dir, name)) !== text) writeAtomic(join(dir, name), text, 0o755, giveIfUsersDirectory(dir));
     process.stdout.write(`${dir}\n`);
   },
 });

@@ -1,10 +1,10 @@
 // `kubun kubectl`: becomes a kubectl that fits the cluster.
 
-import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { releaseOf } from "../api/version.ts";
 import { readableKubeconfig } from "../cluster/kubeconfig/admin.ts";
 import { currentContext } from "../cluster/kubeconfig/user-config.ts";
+import { giveIfUsersDirectory, makeDirectories } from "../cluster/model/owner.ts";
 import { versionOf } from "../cluster/model/upgrade.ts";
 import { writeAtomic } from "../platform/files.ts";
 import { cacheDir, findKubectl } from "./kubectl/find.ts";
@@ -18,8 +18,13 @@ async function kubeconfigList({ dir, cluster }: Awaited<ReturnType<typeof findCl
   const path = file.includes(":") ? join(cluster.runDir, "kubeconfig") : file;
   if ((await currentContext([file]))?.name === context) return path;
   const selector = join(cacheDir(), `context-${cluster.id}.json`);
-  mkdirSync(cacheDir(), { recursive: true });
-  writeAtomic(selector, JSON.stringify({ apiVersion: "v1", kind: "Config", "current-context": context }));
+  makeDirectories(cacheDir());
+  writeAtomic(
+    selector,
+    JSON.stringify({ apiVersion: "v1", kind: "Config", "current-context": context }),
+    0o644,
+    giveIfUsersDirectory(cacheDir()),
+  );
   return `${selector}:${path}`;
 }
 

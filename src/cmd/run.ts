@@ -1,8 +1,10 @@
 // `kubun run`: a command with a cluster of its own.
 import { constants } from "node:os";
 import { resolve } from "node:path";
+import { sudoUser } from "../cluster/model/owner.ts";
 import { command, UsageError } from "./model/flags.ts";
 import { findProgram, forwardedSignals, runForwardingSignals } from "./model/foreground.ts";
+import { becomeUser, userEnvironment } from "./model/sudo-user.ts";
 import { runFlags, upArguments } from "./run/flags.ts";
 import { Keeper } from "./run/keeper-client.ts";
 
@@ -15,7 +17,7 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
   examples: [
     ["kubun run -- pytest", "Run tests against a control plane with a simulated node"],
     ["kubun run --keep-on-failure artifacts -- go test ./...", "Save logs, events and objects if the tests fail"],
-    ["kubun run --nodes 1 -- make e2e", "Use a node that runs containers"],
+    ["kubun run --as-user --nodes 1 -- make e2e", "Use a node that runs containers; under sudo, make still runs as you"],
     ["kubun run --from prepared -- cargo test", "Use a copy of the cluster prepared"],
   ],
   flags: runFlags,
@@ -24,16 +26,23 @@ By default the cluster has one simulated node, and needs neither root nor Linux.
   async run(values, [name, ...args]) {
     if (values.keeper) return (await import("./run/keeper.ts")).keep();
     if (name === undefined) throw new UsageError("name the command to run: kubun run -- COMMAND");
-    const program = findProgram(name);
+    const user = values["as-user"] ? sudoUser() : undefined;
+    const inherited = user ? userEnvironment(user) : process.env;
+    const program = findProgram(name, inherited);
     if (typeof program === "number") return program;
+    const [file = name, ...rest] = user ? [...becomeUser(user), program, ...args] : [name, ...args];
+    const path = user ? findProgram(file) : program;
+    if (typeof path === "number") return path;
+    const written = process.argv.slice(3);
+    const underSudo = ["run", ...(values["as-user"] ? [] : ["--as-user"]), ...written];
     const artifacts = values["keep-on-failure"];
-    const keeper = new Keeper({ up: upArguments(process.argv.slice(3)), from: values.from, artifacts: artifacts && resolve(artifacts) });
+    const keeper = new Keeper({ up: upArguments(written), underSudo, from: values.from, artifacts: artifacts && resolve(artifacts) });
     const interrupted = Promise.withResolvers<number>();
     for (const signal of forwardedSignals) process.on(signal, () => interrupted.resolve(128 + constants.signals[signal]));
     const started = await Promise.race([keeper.started, interrupted.promise]);
     if (typeof started === "number") return keeper.finish("interrupted").then(() => started);
-    const env = { ...process.env, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
-    const code = await runForwardingSignals(program, name, args, env, (pid) => keeper.runs(pid));
+    const env = { ...inherited, KUBECONFIG: started.kubeconfig, KUBUN_CLUSTER: started.dataDir };
+    const code = await runForwardingSignals(path, file, rest, env, (pid) => keeper.runs(pid));
     const isClean = await keeper.finish(code === 0 ? "passed" : "failed");
     return code || (isClean ? 0 : 1);
   },

@@ -12,7 +12,8 @@ import { Bucket, type S3Settings } from "../../platform/runtime/s3.ts";
 import { readTextFile } from "../../platform/text-file.ts";
 import { isS3, parseBackupLocation } from "../model/backup-settings.ts";
 import type { ClusterFile } from "../model/cluster-file.ts";
-import { makeDirectories, sudoUser } from "../model/owner.ts";
+import { giveToSudoUser, makeDirectories, sudoUser } from "../model/owner.ts";
+import { SYSTEM_STATE_DIR } from "../model/state-dir.ts";
 
 export interface Location {
   /** The path or URL of a file in it. */
@@ -35,9 +36,8 @@ function directory(dir: string): Location {
       const partial = `${path}.${randomBytes(4).toString("hex")}.partial`;
       await using file = await open(partial, "wx", 0o600);
       try {
-        // So that whoever ran sudo can copy it to another machine.
-        const user = sudoUser();
-        if (user && statSync(dirname(path)).uid === user.uid) await file.chown(user.uid, user.gid);
+        // The scheduled backups in root's state directory are the machine's.
+        if (!path.startsWith(`${SYSTEM_STATE_DIR}/`)) giveToSudoUser(file.fd);
         for await (const piece of content) await file.writeFile(piece);
         await fsync(file);
         renameSync(partial, path);
@@ -102,7 +102,7 @@ export function openLocation(text: string, s3Config: string | undefined, creates
     return { location: s3(bucket, path.map((part) => `${part}/`).join(""), s3Config), ...(name ? { name } : {}) };
   }
   const path = resolve(text);
-  if (creates && text.endsWith("/")) makeDirectories(path);
+  if (creates && text.endsWith("/")) makeDirectories(path, sudoUser());
   if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return { location: directory(path) };
   if (!existsSync(creates ? dirname(path) : path)) throw new UsageError(`${creates ? dirname(path) : path} does not exist`);
   return { location: directory(dirname(path)), name: basename(path) };

@@ -1,7 +1,12 @@
 // `kubun image build`
+
+import { existsSync } from "node:fs";
+import { open } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { normalise } from "../../api/rules/image-reference.ts";
 import type { Nodes } from "../../cluster/images/nodes.ts";
+import { giveToSudoUser } from "../../cluster/model/owner.ts";
+import { realPath } from "../../platform/real-path.ts";
 import type { Base } from "../../runtime/build/archive.ts";
 import { clusterFlags } from "../model/find-cluster.ts";
 import { bool, choice, command, type Flag, type FlagValues, text, UsageError } from "../model/flags.ts";
@@ -114,7 +119,12 @@ async function save(archive: string, names: readonly string[], file: string, scr
     import("../../runtime/build/archive.ts"),
     import("../../runtime/build/rewrite-archive.ts"),
   ]);
-  await withProgress("writing", () => "", saveArchive(await renamedArchive(archive, names, join(scratch, "renamed")), resolve(file)));
+  const renamed = await renamedArchive(archive, names, join(scratch, "renamed"));
+  if (!existsSync(file)) {
+    await using created = await open(realPath(file), "wx");
+    giveToSudoUser(created.fd);
+  }
+  await withProgress("writing", () => "", saveArchive(renamed, resolve(file)));
 }
 
 export default command({

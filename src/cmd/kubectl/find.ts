@@ -4,7 +4,7 @@ import { accessSync, constants, createWriteStream, existsSync, renameSync, rmSyn
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { makeDirectories } from "../../cluster/model/owner.ts";
+import { giveIfUsersDirectory, makeDirectories } from "../../cluster/model/owner.ts";
 import { outsideFetch } from "../../platform/outside-fetch.ts";
 import { run } from "../../platform/process.ts";
 
@@ -14,9 +14,9 @@ const TIMEOUT = 20_000;
 /** Set while a candidate is asked for its version, since it may be a script that runs `kubun kubectl`. */
 const PROBING = "KUBUN_PROBING_KUBECTL";
 
-export function cacheDir(): string {
+export function cacheDir(home: string = homedir()): string {
   const { KUBUN_HOME, XDG_CACHE_HOME = "" } = process.env;
-  return KUBUN_HOME ? resolve(KUBUN_HOME, "cache") : join(isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(homedir(), ".cache"), "kubun");
+  return KUBUN_HOME ? resolve(KUBUN_HOME, "cache") : join(isAbsolute(XDG_CACHE_HOME) ? XDG_CACHE_HOME : join(home, ".cache"), "kubun");
 }
 
 const minorOf = (version: string): number => Number(/^v1\.(\d+)/.exec(version)?.[1]);
@@ -77,7 +77,10 @@ async function download(url: string, file: string): Promise<void> {
     }
   }
   try {
-    await pipeline(hashed, createWriteStream(temporary, { flags: "wx", mode: 0o755, flush: true }));
+    await pipeline(
+      hashed,
+      createWriteStream(temporary, { flags: "wx", mode: 0o755, flush: true }).once("open", giveIfUsersDirectory(dirname(file))),
+    );
     const found = hash.digest("hex");
     if (found !== expected) throw new Error(`${withoutPassword(url)} has the SHA-256 checksum ${found}, not ${expected}`);
     renameSync(temporary, file);

@@ -25,8 +25,8 @@ function isExecutable(path: string): boolean {
 }
 
 /** The path of a command, or the exit code for one that cannot be run, after saying why. */
-export function findProgram(name: string): string | number {
-  const paths = name.includes("/") ? [resolve(name)] : (process.env.PATH ?? "").split(":").map((dir) => resolve(dir, name));
+export function findProgram(name: string, { PATH = "" }: NodeJS.ProcessEnv = process.env): string | number {
+  const paths = name.includes("/") ? [resolve(name)] : PATH.split(":").map((dir) => resolve(dir, name));
   const found = paths.find(isExecutable);
   if (found) return found;
   const exists = name.includes("/") && statSync(name, { throwIfNoEntry: false });

@@ -11,6 +11,7 @@ import { defaultConfig } from "../../client/kubeconfig.ts";
 import { builtin, pods } from "../../client/resources.ts";
 import { connectServices } from "../../client/services.ts";
 import type { ApiTransport, Target } from "../../client/transport.ts";
+import { giveTree, makeDirectories, sudoUser } from "../../cluster/model/owner.ts";
 import { columns } from "../model/text-table.ts";
 import type { Started } from "./protocol.ts";
 
@@ -94,7 +95,7 @@ async function saveState({ dataDir, kubeconfig }: Started, dir: string, note: No
 export async function saveArtifacts(cluster: Started, parent: string, isRunning: boolean): Promise<void> {
   const logs = join(cluster.dataDir, "log");
   if (!existsSync(logs)) return;
-  mkdirSync(parent, { recursive: true });
+  makeDirectories(parent, sudoUser());
   const dir = mkdtempSync(join(parent, `${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}-`));
   const problems: string[] = [];
   const note: Note = (what) => (error) => void problems.push(`${what}: ${error instanceof Error ? error.message : String(error)}\n`);
@@ -103,5 +104,6 @@ export async function saveArtifacts(cluster: Started, parent: string, isRunning:
   if (isRunning) await Promise.race([saveState(cluster, dir, note), late]).catch(note("API server"));
   cpSync(logs, join(dir, "logs"), { recursive: true });
   if (problems.length > 0) writeFileSync(join(dir, "errors.txt"), problems.join(""));
+  await giveTree(dir, sudoUser());
   process.stderr.write(`kubun: saved the cluster's ${isRunning ? "logs, events and objects" : "logs"} in ${dir}\n`);
 }

@@ -22,6 +22,7 @@ const passedOn: FlagTable = Object.fromEntries(
 const own = {
   from: optionalText("SOURCE", "name or data directory of a cluster to start a copy of, with its nodes and settings"),
   "keep-on-failure": optionalText("DIR", "if the command fails, save the logs, events and objects in a new directory below this one"),
+  "as-user": bool(false, "under sudo, run the command as the user who ran sudo, with their environment"),
   // Set for the process that starts and deletes the cluster.
   keeper: { ...bool(false, ""), hidden: true },
 };

@@ -5,6 +5,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as delay } from "node:timers/promises";
 import { type ProcessId, run, signal } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
+import { stepEnvironment } from "../model/typed-words.ts";
 import type { Order, Outcome, Started, ToKeeper } from "./protocol.ts";
 import { Scratch } from "./scratch.ts";
 
@@ -36,13 +37,13 @@ function readInput(): { order: Promise<Order | undefined>; outcome: Promise<Outc
 }
 
 /** Resolves with the exit code of the step that failed, or 0. */
-async function start({ up, from }: Order, { dataDir }: Scratch): Promise<number> {
+async function start({ up, from, underSudo }: Order, { dataDir }: Scratch): Promise<number> {
   const steps = [
     ...(from === undefined ? [] : [["clone", "--start=false", "--", from, dataDir]]),
     ["up", "--detach", `--data-dir=${dataDir}`, ...up],
   ];
   for (const step of steps) {
-    const { code, stderr } = await run(selfCommand(...step));
+    const { code, stderr } = await run(selfCommand(...step), { env: stepEnvironment(underSudo) });
     process.stderr.write(stderr);
     if (code !== 0) return code;
   }

@@ -4,6 +4,8 @@ import type { ProcessId } from "../../platform/process.ts";
 export interface Order {
   /** The flags of `up`. */
   up: readonly string[];
+  /** The command line to suggest if the cluster needs root. */
+  underSudo: readonly string[];
   from: string | undefined;
   /** Where to save the state of the cluster after a failure. */
   artifacts: string | undefined;

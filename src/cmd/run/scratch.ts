@@ -2,6 +2,7 @@
 import { closeSync, existsSync, lstatSync, mkdtempSync, openSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { Access, shareOpenFile, sudoUser } from "../../cluster/model/owner.ts";
 import { tryLock } from "../../platform/ffi.ts";
 import { run } from "../../platform/process.ts";
 import { selfCommand } from "../../platform/program.ts";
@@ -22,6 +23,7 @@ export class Scratch {
   static create(): Scratch {
     const scratch = new Scratch(mkdtempSync(join(tmpdir(), PREFIX)));
     tryLock(scratch.#fd);
+    shareOpenFile(scratch.#fd, sudoUser(), Access.search);
     return scratch;
   }
 

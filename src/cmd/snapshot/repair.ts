@@ -1,5 +1,9 @@
 // `kubun store repair`: keeps what is readable of a damaged store.
+
+import { statSync } from "node:fs";
+import { dirname } from "node:path";
 import { repairStore } from "../../cluster/backup/repair.ts";
+import { giveTree, isMachineRoot } from "../../cluster/model/owner.ts";
 import { remedy } from "../../cluster/model/remedy.ts";
 import { DirectoryLocked } from "../../store/wal/lock.ts";
 import { chosenCluster, clusterName, whyMissing } from "../model/find-cluster.ts";
@@ -31,6 +35,9 @@ export default command({
     });
     if (!repaired) return void process.stdout.write(`No damage found in ${located.dir.path}; nothing was changed.\n`);
     const { keys, losses, copies } = repaired;
+    // A member that runs as another user has to be able to open what root has written.
+    for (const dir of [...copies.map((copy) => dirname(copy)), ...(options.walDir ? [options.walDir] : [])])
+      if (isMachineRoot() && statSync(dir).uid !== 0) await giveTree(dir, statSync(dir));
     const lost =
       losses.length > 0 ? ["Damaged or lost:", ...losses.map((line) => `  ${line}`)] : ["No write was lost: most members were intact."];
     process.stdout.write(

@@ -2,10 +2,12 @@
 // real etcd, or of a data directory of ours that nobody runs. The file gets its
 // name once it is whole and on the disk.
 import { createHash } from "node:crypto";
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, statSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { dirname } from "node:path";
+import { giveToSudoUser } from "../../cluster/model/owner.ts";
 import { fdatasync } from "../../platform/durable.ts";
+import { realPath } from "../../platform/real-path.ts";
 import { bool, command, duration, optionalText, text, UsageError } from "../model/flags.ts";
 import { onlyFile } from "./arguments.ts";
 
@@ -47,7 +49,9 @@ export default command({
 /** Writes pieces of a snapshot, of which the last 32 bytes, however they are cut, are the hash of all before. */
 async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<void> {
   const { syncDirectory } = await import("../../platform/files.ts");
-  const part = `${path}.part`;
+  const target = realPath(path);
+  if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new UsageError(`${path} is not a regular file`);
+  const part = `${target}.part`;
   // An existing file would keep its mode and owner.
   rmSync(part, { force: true });
   const file = await open(part, "wx", 0o600);
@@ -65,9 +69,10 @@ async function write(path: string, pieces: AsyncIterable<Uint8Array>): Promise<v
     }
     if (size % 512 !== HASH_BYTES) throw new Error(`sha256 checksum not found [bytes: ${size}]`);
     if (!hash.digest().equals(held)) throw new Error("the snapshot does not match the checksum that the server sent");
+    giveToSudoUser(file.fd);
     await fdatasync(file.fd);
-    renameSync(part, path);
-    syncDirectory(dirname(resolve(path)));
+    renameSync(part, target);
+    syncDirectory(dirname(target));
     process.stdout.write(`Snapshot saved at ${path}\n`);
   } catch (error) {
     rmSync(part, { force: true });

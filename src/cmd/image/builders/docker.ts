@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { chownSync, copyFileSync, createWriteStream, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { mustRun } from "../../../platform/process.ts";
+import { giveTree } from "../../../cluster/model/owner.ts";
 import { removeTree } from "../../../platform/remove-tree.ts";
 import { writeArchive } from "../../../runtime/build/archive.ts";
 import { unpackArchive } from "../../../runtime/images/archive.ts";
@@ -47,7 +47,7 @@ export class Docker implements Builder {
     const file = ignore.length > 0 ? withIgnoreFile(dockerfile, ignore, join(inputs, "dockerfile")) : dockerfile;
     const { user } = this.#program;
     if (user && existsSync(inputs)) {
-      await this.#handOver(inputs);
+      await giveTree(inputs, this.#program.user);
       chownSync(scratch, user.uid, user.gid);
     }
     // The default driver cannot write an archive, so the image passes through the daemon, under a name that is not the user's.
@@ -72,16 +72,11 @@ export class Docker implements Builder {
       mkdirSync(partial, { mode: 0o700 });
       writeArchive(archive, "base", await image.export());
       await unpackArchive(archive, partial);
-      await this.#handOver(partial);
+      await giveTree(partial, this.#program.user);
       if (existsSync(dir)) await removeTree(partial);
       else renameSync(partial, dir);
     }
     return `${dir}@${(JSON.parse(readFileSync(join(dir, "index.json"), "utf8")) as Index).manifests[0]!.digest}`;
-  }
-
-  async #handOver(dir: string): Promise<void> {
-    const { user } = this.#program;
-    if (user) await mustRun(["chown", "-R", `${user.uid}:${user.gid}`, "--", dir]);
   }
 
   static clearCache(): Promise<void> {

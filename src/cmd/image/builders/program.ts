@@ -1,10 +1,10 @@
 // Runs Docker, Podman and Buildah, as this user or as the one who called sudo.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
-import { invokingHome, type Owner, sudoUser } from "../../../cluster/model/owner.ts";
+import { type Owner, sudoUser } from "../../../cluster/model/owner.ts";
 import { run } from "../../../platform/process.ts";
 import { which } from "../../../platform/runtime/which.ts";
+import { becomeUser, loginVariables } from "../../model/sudo-user.ts";
 
 /** Milliseconds that a daemon has to answer a question. */
 const PROBE_TIMEOUT = 20_000;
@@ -20,8 +20,7 @@ export class Program {
   constructor(name: string, options: readonly string[] = [], env: NodeJS.ProcessEnv = {}, user?: Owner) {
     this.name = name;
     this.user = user;
-    const becomeUser = user ? ["setpriv", `--reuid=${user.uid}`, `--regid=${user.gid}`, "--init-groups", "--"] : [];
-    this.#prefix = [...becomeUser, name, ...options];
+    this.#prefix = [...(user ? becomeUser(user) : []), name, ...options];
     this.#env = { ...process.env, ...env };
   }
 
@@ -67,8 +66,5 @@ export function waysToRun(name: string): Program[] {
   if (which(name) === undefined) return [];
   const user = sudoUser();
   if (user === undefined || which("setpriv") === undefined) return [new Program(name)];
-  const runtimeDir = `/run/user/${user.uid}`;
-  const login = process.env.SUDO_USER;
-  const env = { HOME: invokingHome(), USER: login, LOGNAME: login, XDG_RUNTIME_DIR: existsSync(runtimeDir) ? runtimeDir : undefined };
-  return [new Program(name, [], env, user), new Program(name)];
+  return [new Program(name, [], loginVariables(user), user), new Program(name)];
 }

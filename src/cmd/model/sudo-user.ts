@@ -1,0 +1,34 @@
+// Runs a program as the user who ran sudo.
+import { existsSync } from "node:fs";
+import { invokingHome, type Owner } from "../../cluster/model/user.ts";
+import { parentOf, procFile } from "../../platform/process-table.ts";
+
+/** The words in front of the program. */
+export const becomeUser = ({ uid, gid }: Owner): string[] => ["setpriv", `--reuid=${uid}`, `--regid=${gid}`, "--init-groups", "--"];
+
+/** The variables that sudo has set to root's. */
+export function loginVariables({ uid }: Owner): NodeJS.ProcessEnv {
+  const runtimeDir = `/run/user/${uid}`;
+  const login = process.env.SUDO_USER;
+  return { HOME: invokingHome(), USER: login, LOGNAME: login, XDG_RUNTIME_DIR: existsSync(runtimeDir) ? runtimeDir : undefined };
+}
+
+/** sudo removes most variables and replaces PATH, but its own process still has them. */
+function environmentOfSudo(): NodeJS.ProcessEnv {
+  let pid = parentOf(process.pid);
+  while (pid && !/^sudo\b/.test(procFile(pid, "comm") ?? "")) pid = parentOf(pid);
+  try {
+    const entries = pid ? (procFile(pid, "environ")?.split("\0") ?? []) : [];
+    return Object.fromEntries(entries.filter((entry) => entry.includes("=")).map((entry) => entry.split(/=(.*)/s, 2)));
+  } catch (error) {
+    // Root of a container lacks CAP_SYS_PTRACE.
+    if ((error as NodeJS.ErrnoException).code === "EACCES") return {};
+    throw error;
+  }
+}
+
+/** The environment that the user had before sudo, with the variables that were passed through it. */
+export function userEnvironment(user: Owner): NodeJS.ProcessEnv {
+  const passed = Object.entries(process.env).filter(([name]) => !/^(SUDO_.*|PATH|HOME|USER|LOGNAME|MAIL|SHELL)$/.test(name));
+  return { PATH: process.env.PATH, ...loginVariables(user), ...environmentOfSudo(), ...Object.fromEntries(passed) };
+}
