@@ -87,7 +87,7 @@ export default command({
     await dir.purge();
     const { nodeName } = cluster;
     process.stdout.write(
-      `node ${nodeName} ${connected ? "has left the cluster" : `is stopped: run 'kubun machines remove ${nodeName}' on a control plane machine`}\n`,
+      `node ${nodeName} ${connected ? `has left the cluster at ${cluster.server}` : `is stopped: run 'kubun machines remove ${nodeName}' on a control plane machine`}\n`,
     );
     if (isInstalled(dir)) process.stdout.write("'kubun uninstall join' removes its service\n");
   },

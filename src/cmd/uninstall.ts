@@ -28,6 +28,7 @@ async function removeData(root: string, name: string): Promise<string[]> {
     const dir = new DataDir(await clusterFolder(root, name));
     const cluster = dir.read();
     if (cluster) {
+      process.stdout.write(`deleting the ${cluster.worker ? "node" : "cluster"} in ${dir.path}\n`);
       if (cluster.worker && root === "") left.push(...(await (await import("../cluster/join/leave.ts")).tryDeregister(dir)));
       const backups = readBackupRecord(dir);
       if (backups?.lastSuccess) left.push(`the scheduled backups in ${backups.to} were kept`);

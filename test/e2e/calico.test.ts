@@ -1,7 +1,7 @@
 // A cluster of three nodes whose pods reach each other by Calico's routes.
 import { expect, test } from "bun:test";
 import { join } from "node:path";
-import { containerdContainers, lacks } from "../../src/testing/needs.ts";
+import { containerdContainers, exhaustive, lacks } from "../../src/testing/needs.ts";
 import { TestCluster, until } from "./support/cluster.ts";
 import { BOX, buildBox } from "./support/images.ts";
 import { OwnMachine } from "./support/own-machine.ts";
@@ -163,7 +163,7 @@ test("pods of three nodes reach each other and services over BGP, by a mesh and 
   expect(await look(machine)).toBe(before);
 });
 
-test.skipIf(lacks(...containerdContainers))("on containerd, down removes pods through the CNI plugins", async () => {
+test.skipIf(lacks(exhaustive, ...containerdContainers))("on containerd, down removes pods through the CNI plugins", async () => {
   await using machine = await OwnMachine.boot();
   await using cluster = await TestCluster.up(["--network=calico", "--runtime=containerd"], { machine });
   await buildBox(cluster);

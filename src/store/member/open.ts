@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { bootTime } from "../../platform/clock.ts";
 import { logger } from "../../platform/log.ts";
+import { shellWord } from "../../platform/shell-word.ts";
 import { RaftConsensus } from "../consensus/driver.ts";
 import { Replay } from "../consensus/replay.ts";
 import { checkInitialCluster, checkTimeouts, type NewCluster, newCluster, parseInitialCluster } from "../membership/bootstrap.ts";
@@ -159,7 +160,7 @@ export async function openMember(member: MemberParts, options: FullOptions): Pro
 }
 
 const recoveryHint = (dataDir: string): string =>
-  `. Keep what is still readable with 'kubun etcd repair --data-dir=${dataDir}', which saves a copy of the damaged files first, ` +
+  `. Keep what is still readable with 'kubun etcd repair --data-dir=${shellWord(dataDir)}', which saves a copy of the damaged files first, ` +
   "or restore a backup ('kubun restore', or 'kubun etcd snapshot restore' for a standalone etcd)";
 
 /** Determines the identity of a member without data. */
