@@ -35,6 +35,7 @@ export class CsiDrivers implements PluginHandler {
   readonly #nodeName: string;
   readonly #drivers = new Map<string, Registered>();
   #csiNode: Promise<void> | undefined;
+  #publishing: Promise<unknown> = Promise.resolve();
 
   constructor(transport: ApiTransport, nodeName: string) {
     this.#transport = transport;
@@ -110,8 +111,15 @@ export class CsiDrivers implements PluginHandler {
   async unregister(name: string): Promise<void> {
     await this.#drivers.get(name)?.channel.close();
     this.#drivers.delete(name);
-    await this.#tellCsiNode(name, undefined);
-    await this.#tellNode(name, undefined, {});
+    await this.#inTurn(() => this.#tellCsiNode(name, undefined));
+    await this.#inTurn(() => this.#tellNode(name, undefined, {}));
+  }
+
+  /** All drivers share the Node's annotation and the CSINode. */
+  #inTurn(write: () => Promise<void>): Promise<void> {
+    const written = this.#publishing.then(write);
+    this.#publishing = written.catch(() => undefined);
+    return written;
   }
 
   async close(): Promise<void> {
@@ -123,14 +131,16 @@ export class CsiDrivers implements PluginHandler {
     const info = await node.nodeGetInfo({}, { timeout: TIMEOUT });
     if (!info.nodeId) throw new Error("error adding CSI driver node info: driverNodeID must not be empty");
     const topology = info.accessibleTopology?.segments ?? {};
-    await this.#tellNode(name, info.nodeId, topology);
+    await this.#inTurn(() => this.#tellNode(name, info.nodeId, topology));
     await this.ensureCsiNode();
-    await this.#tellCsiNode(name, {
-      name,
-      nodeID: info.nodeId,
-      topologyKeys: Object.keys(topology).sort(),
-      ...(info.maxVolumesPerNode > 0n ? { allocatable: { count: Number(info.maxVolumesPerNode) } } : {}),
-    });
+    await this.#inTurn(() =>
+      this.#tellCsiNode(name, {
+        name,
+        nodeID: info.nodeId,
+        topologyKeys: Object.keys(topology).sort(),
+        ...(info.maxVolumesPerNode > 0n ? { allocatable: { count: Number(info.maxVolumesPerNode) } } : {}),
+      }),
+    );
   }
 
   async #tellNode(driver: string, id: string | undefined, topology: Record<string, string>): Promise<void> {

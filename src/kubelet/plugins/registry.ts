@@ -4,6 +4,7 @@
 
 import { lstat, mkdir, readdir } from "node:fs/promises";
 import { join } from "node:path";
+import { realClock, waitAtMost } from "../../client/clock.ts";
 import type { Logger } from "../../platform/log.ts";
 import { watchFolder } from "../../platform/watch-folder.ts";
 import { Registration } from "../../rpc/gen/kubelet/registration_pb.ts";
@@ -39,6 +40,8 @@ export interface PluginRegistryOptions {
 const GREETING_TIMEOUT = 10_000;
 /** One that could not be taken is asked again this often, in milliseconds. */
 const RETRY = 10_000;
+/** Milliseconds for which a plugin that hangs delays the registration of the next. */
+const MAX_DELAY = 5000;
 
 interface Known {
   /** Of the socket: another one at the same path is another plugin. */
@@ -55,6 +58,7 @@ export class PluginRegistry {
   readonly #dir: string;
   /** By the path of the registration socket. */
   readonly #known = new Map<string, Known>();
+  readonly #registering = new Set<string>();
   #watcher: { close(): void } | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #looking: Promise<void> | undefined;
@@ -119,14 +123,19 @@ export class PluginRegistry {
     let isMissing = false;
     for (const [path, identity] of there) {
       if (this.#known.has(path)) continue;
-      const taken = await this.#take(path);
-      if (taken) this.#known.set(path, { identity, ...taken });
-      else isMissing = true;
+      if (!this.#registering.has(path)) await waitAtMost(realClock, MAX_DELAY, this.#register(path, identity));
+      isMissing ||= !this.#known.has(path);
     }
     clearTimeout(this.#timer);
     if ((!isMissing && this.#watcher) || this.#stopped) return;
     this.#timer = setTimeout(() => void this.look(), RETRY);
     this.#timer.unref?.();
+  }
+
+  async #register(path: string, identity: string): Promise<void> {
+    this.#registering.add(path);
+    const taken = await this.#take(path).finally(() => this.#registering.delete(path));
+    if (taken) this.#known.set(path, { identity, ...taken });
   }
 
   /** Undefined for one that may be taken later. */

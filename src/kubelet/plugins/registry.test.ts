@@ -1,0 +1,31 @@
+import { expect, test } from "bun:test";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { logger } from "../../platform/log.ts";
+import { TestCsiDriver } from "../../testing/csi-driver.ts";
+import { type PluginHandler, PluginRegistry, registryDir } from "./registry.ts";
+
+test("a plugin that hangs does not keep another from registering", async () => {
+  await using undo = new AsyncDisposableStack();
+  const rootDir = undo.adopt(mkdtempSync(join(tmpdir(), "kubun-plugins-")), (dir) => rmSync(dir, { recursive: true }));
+  const [asked, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const handler: PluginHandler = {
+    async register({ name }) {
+      asked.resolve();
+      if (name === "stuck") await released.promise;
+    },
+    async unregister() {},
+  };
+  const registry = undo.adopt(new PluginRegistry({ rootDir, handlers: { CSIPlugin: handler }, log: logger("test") }), (made) =>
+    made.stop(),
+  );
+  await registry.start();
+  const register = async (name: string): Promise<string> =>
+    undo.use(await TestCsiDriver.start(join(rootDir, name), name)).register(registryDir(rootDir));
+  const stuck = register("stuck");
+  await asked.promise;
+  expect(await register("quick")).toBe("");
+  released.resolve();
+  expect(await stuck).toBe("");
+}, 60_000);
