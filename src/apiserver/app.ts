@@ -200,7 +200,7 @@ export class App {
     if (incoming.unhurried && !asked.watch) return undefined;
     const attributes = attributesOf(asked, incoming.method, user);
     const flow = fairness.classify(attributes);
-    incoming.marks = flow.headers;
+    incoming.marks = incoming.marks.length > 0 ? [...incoming.marks, ...flow.headers] : flow.headers;
     const { target, query } = asked;
     const resource = target && this.#options.api.registry.resources.find(target.group, target.version, target.resource);
     const { seats, after } = resource ? workOf(attributes.verb, query, resource.bucket.size, resource.watchers.size) : oneSeat;

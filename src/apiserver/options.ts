@@ -33,11 +33,13 @@ export interface ApiServerOptions extends Partial<ApiServerSettings> {
   advertiseAddress?: string;
   serviceAccount: {
     issuer: string;
+    /** Their tokens are accepted too. */
+    otherIssuers?: readonly string[];
     signingKeyPem?: string;
     publicKeysPem: string[];
     /** Signs and verifies tokens in place of these keys. */
     signer?: Signer | undefined;
-    /** By default the issuer alone. */
+    /** By default the issuers. */
     apiAudiences?: string[];
   };
   serviceCidr: string;

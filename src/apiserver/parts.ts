@@ -79,7 +79,9 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
     signingKeyPem,
     publicKeysPem,
     signer,
+    otherIssuers: options.serviceAccount.otherIssuers,
     audiences: apiAudiences,
+    maxSeconds: Math.floor(options.serviceAccountMaxTokenExpiration / 1000),
     lookup: tokenLookup(resources),
     usedSecret: secretUse(() => registry),
   });
@@ -112,6 +114,8 @@ export function createParts(options: CompleteOptions, serverAddress: () => strin
       services: services,
       tokens: serviceAccounts,
       rights,
+      eventSeconds: Math.ceil(options.eventTtl / 1000),
+      minWatchSeconds: options.minRequestTimeout,
       definitionOf: (name) => resources.need("apiextensions.k8s.io", "v1", "customresourcedefinitions").bucket.get(name)?.object as never,
       labelsOf: (namespace) => resources.need("", "v1", "namespaces").bucket.get(namespace)?.object.metadata.labels,
     },

@@ -2,6 +2,7 @@
 
 import { createRequire } from "node:module";
 import { describe } from "../api/features/z-pages.ts";
+import { tlsLimitsOf } from "../api/options/tls.ts";
 import type { ApiTransport } from "../client/transport.ts";
 import { healthPaths } from "../platform/health-endpoints.ts";
 import { lacksRequire } from "../platform/program.ts";
@@ -111,10 +112,12 @@ export class Serving {
     const [app, { Listener, withConsole }] = await Promise.all([this.app(), import("./sockets.ts")]);
     const recorder = this.#recorderOf(app);
     const origins = this.#options.corsAllowedOrigins;
+    const hsts = this.#options.strictTransportSecurityDirectives.join("; ");
     const listener = new Listener({
       host,
       port: port || Number(this.#address ? new URL(this.#address).port : 0),
-      tls: this.#options.tls,
+      tls: { ...this.#options.tls, ...tlsLimitsOf(this.#options) },
+      headers: hsts ? ["strict-transport-security", hsts] : [],
       maxStreams: this.#options.maxStreams,
       cors: origins.length > 0 ? new (await import("./http/cors.ts")).AllowedOrigins(origins) : undefined,
       goawayChance: this.#options.goawayChance,

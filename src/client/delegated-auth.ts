@@ -3,6 +3,8 @@
 
 import type * as authenticationV1 from "../api/gen/authentication/v1.ts";
 import type * as authorizationV1 from "../api/gen/authorization/v1.ts";
+import { duration, lenient } from "../api/options/option.ts";
+import type { Settings } from "../api/options/settings.ts";
 import { subjectOf } from "../platform/crypto/x509/subject.ts";
 import type { Peer } from "../rpc/model/peer.ts";
 import type { ApiTransport } from "./transport.ts";
@@ -14,10 +16,14 @@ export interface User {
 
 export type Access = Pick<authorizationV1.SubjectAccessReviewSpec, "resourceAttributes" | "nonResourceAttributes">;
 
-/** Milliseconds for which results are cached. Each request's token is reviewed, so that one that was revoked fails at once. */
-export const TOKEN_TTL = 0;
-export const ALLOWED_TTL = 300_000;
-export const DENIED_TTL = 30_000;
+/** Tokens have no cache, so that one that was revoked fails at once. */
+export const decisionCacheOptions = {
+  authorizationWebhookCacheAuthorizedTtl: lenient(duration(300_000, "how long to cache that the API server allowed a request")),
+  authorizationWebhookCacheUnauthorizedTtl: lenient(duration(30_000, "how long to cache that the API server denied a request")),
+};
+
+type CacheSettings = Settings<typeof decisionCacheOptions>;
+
 const MAX_DECISIONS = 1024;
 
 const anonymous: User = { name: "system:anonymous", groups: ["system:unauthenticated"] };
@@ -29,9 +35,13 @@ function userOf(certificate: Uint8Array): User | undefined {
 
 export class DelegatedAuth {
   readonly #transport: ApiTransport;
+  readonly #tokenReviews: ApiTransport;
+  readonly #settings: CacheSettings;
   readonly #decisions = new Map<string, { allowed: boolean; until: number }>();
 
-  constructor(transport: ApiTransport) {
+  constructor(transport: ApiTransport, settings: CacheSettings, tokenReviews: ApiTransport = transport) {
+    this.#settings = settings;
+    this.#tokenReviews = tokenReviews;
     this.#transport = transport;
   }
 
@@ -45,7 +55,7 @@ export class DelegatedAuth {
     if (known) return known;
     const token = /^Bearer (\S+)$/.exec(authorization ?? "")?.[1];
     if (!token) return undefined;
-    const review = await this.#transport.create<authenticationV1.TokenReview>(
+    const review = await this.#tokenReviews.create<authenticationV1.TokenReview>(
       { group: "authentication.k8s.io", version: "v1", resource: "tokenreviews" },
       { apiVersion: "authentication.k8s.io/v1", kind: "TokenReview", metadata: {}, spec: { token } },
     );
@@ -78,7 +88,8 @@ export class DelegatedAuth {
     );
     const allowed = review.status?.allowed ?? false;
     if (this.#decisions.size >= MAX_DECISIONS) this.#decisions.clear();
-    this.#decisions.set(key, { allowed, until: performance.now() + (allowed ? ALLOWED_TTL : DENIED_TTL) });
+    const { authorizationWebhookCacheAuthorizedTtl: ifAllowed, authorizationWebhookCacheUnauthorizedTtl: ifDenied } = this.#settings;
+    this.#decisions.set(key, { allowed, until: performance.now() + (allowed ? ifAllowed : ifDenied) });
     return allowed;
   }
 }

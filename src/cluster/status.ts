@@ -9,6 +9,7 @@ import { backupProblems, readBackupRecord } from "./health/backups.ts";
 import { certificateFileProblems, certificateProblems, diskProblems, stateProblems } from "./health/data-dir.ts";
 import { lacksSandbox, nodeProblems } from "./health/nodes.ts";
 import { componentProblem, nodeRows } from "./health/report.ts";
+import { restrictionProblems } from "./health/restrictions.ts";
 import type { ClusterFile } from "./model/cluster-file.ts";
 import type { DataDir } from "./model/data-dir.ts";
 import { nodeHomes } from "./model/node-layout.ts";
@@ -92,6 +93,7 @@ export async function clusterStatus(s: StatusSources): Promise<ClusterStatus> {
     problems: [
       ...(machines?.problems ?? []),
       ...fileProblems(s),
+      ...(await restrictionProblems(s.cluster, s.dir.path)),
       ...components.filter((c) => !c.healthy).map(componentProblem),
       ...components.flatMap(({ crashLoop }) => (crashLoop ? [problem("CrashLoop", crashLoop)] : [])),
       ...restartProblems(s.cluster),

@@ -133,6 +133,7 @@ export default componentCommand({
       tls: { ...tls, clientCa: file("client-ca-file") ?? "" },
       serviceAccount: {
         issuer,
+        otherIssuers: o["service-account-issuer"].slice(1),
         signingKeyPem,
         publicKeysPem:
           signingKeyPem && keyFiles.length === 0

@@ -22,12 +22,10 @@ export interface ComponentCommand<F extends FlagTable> extends Omit<Command<F>, 
   run(...args: [...Parameters<Command<F>["run"]>, texts: FlagValues]): Promise<number | void>;
 }
 
-export function componentCommand<F extends FlagTable>({ config: kind, settings, ...c }: ComponentCommand<F>): AnyCommand {
+export function componentCommand<F extends FlagTable>({ config: kind, settings, unused, ...c }: ComponentCommand<F>): AnyCommand {
   const { run } = c as unknown as ComponentCommand<FlagTable>;
   const own = withSettings(c.name, c.flags, settings);
   const config = kind && { ...kind, flags: { ...kind.flags, ...flagsByField(settings ?? {}) } };
-  // Rows of tables that several components share, and what one of them does after all.
-  const unused = Object.fromEntries(Object.entries(c.unused).filter(([name]) => !(name in own)));
   const flags: FlagTable = {
     ...unusedFlags(unused),
     ...own,

@@ -3,9 +3,7 @@
 import { readFileSync } from "node:fs";
 import { gatesOf } from "../api/features/gates.ts";
 import { settingsOf } from "../api/options/settings.ts";
-import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import { userAgentOf } from "../api/version.ts";
-import { DelegatedAuth } from "../client/delegated-auth.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { AccountTransports } from "../client/service-account.ts";
@@ -14,11 +12,11 @@ import { unusedManagerFlags } from "../cluster/components/upstream/controller-ma
 import { managerOptions } from "../controllers/framework/settings.ts";
 import { logger, setVerbosity } from "../platform/log.ts";
 import { componentCommand } from "./component-command.ts";
-import { secureFlags, serveHealth, servingCertificate } from "./health-server.ts";
 import { leaderFlags, runAsLeader } from "./lead.ts";
 import { bool, optionalText, UsageError, verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
+import { secureFlags, serveSecurePort } from "./secure-port.ts";
 import { authorityOf, signingFlags } from "./signing-flags.ts";
 
 export default componentCommand({
@@ -38,12 +36,12 @@ export default componentCommand({
     "root-ca-file": optionalText("FILE", "CA file published in each namespace as kube-root-ca.crt (default: the CA of the kubeconfig)"),
     "service-account-private-key-file": optionalText("FILE", "private key file to sign the tokens in service account Secrets"),
     ...signingFlags,
-    ...secureFlags("kube-controller-manager", metricsPorts["kube-controller-manager"]),
+    ...secureFlags("kube-controller-manager"),
     v: verbosity,
   },
   settings: managerOptions,
   unused: unusedManagerFlags,
-  async run(o, _args, _given, flags) {
+  async run(o, _args, given, flags) {
     setVerbosity(o.v);
     const settings = settingsOf(managerOptions, o);
     const rootCaPem = readPem("root-ca-file", o["root-ca-file"], /-----BEGIN CERTIFICATE-----/, "certificate");
@@ -70,22 +68,19 @@ export default componentCommand({
       ...settings,
       clusterCidr: o["allocate-node-cidrs"] ? settings.clusterCidr : "",
     });
-    const health = serveHealth({
-      flag: "secure-port",
-      host: o["bind-address"],
-      port: o["secure-port"],
-      isDefaultPort: o["secure-port"] === metricsPorts["kube-controller-manager"],
-      // A candidate that waits to lead is as ready as the leader.
-      notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
-      metrics: () => manager.metrics.text(),
-      nativeHistograms: () => manager.metrics.native,
-      zPages: { component: { ...manager.described, flags: () => flags }, auth: new DelegatedAuth(transport) },
-      tls: o["secure-port"] ? await servingCertificate(o, "kube-controller-manager", "kube-controller-manager") : undefined,
+    await using _ = await serveSecurePort("kube-controller-manager", o, given, {
+      transport,
+      described: () => ({ ...manager.described, flags: () => flags }),
+      component: {
+        // A candidate that waits to lead is as ready as the leader.
+        notReady: () => (o["leader-elect"] ? undefined : manager.notReady()),
+        metrics: () => manager.metrics.text(),
+        nativeHistograms: () => manager.metrics.native,
+      },
     });
     try {
       return o["leader-elect"] ? await runAsLeader(transport, manager, o) : await runComponent(manager);
     } finally {
-      await health.stop();
       accounts.close();
       transport.close();
     }

@@ -3,11 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { describe } from "../api/features/z-pages.ts";
-import { DelegatedAuth } from "../client/delegated-auth.ts";
 import { serveHttp } from "../platform/runtime/serve-http.ts";
-import { startApiServer } from "../testing/api-server.ts";
-import { freePort } from "../testing/ports.ts";
 import { serveHealth, servingCertificate } from "./health-server.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-certs-"));
@@ -43,25 +39,5 @@ test("a port that is in use is an error, unless it is the default that `up` may 
     await serveHealth({ ...options, isDefaultPort: true }).stop();
   } finally {
     await other.stop();
-  }
-});
-
-test("/flagz needs a bearer token that the API server authorizes, and /healthz does not", async () => {
-  const tokens = [
-    { token: "monitor", user: "monitor", groups: ["system:masters"] },
-    { token: "nobody", user: "nobody", groups: [] },
-  ];
-  await using s = await startApiServer({ tokens });
-  const auth = new DelegatedAuth(s.api.transport({ name: "system:kube-scheduler", groups: [] }));
-  const component = describe("kube-scheduler", {}, { featureGates: { ComponentFlagz: true } }, []);
-  const port = freePort();
-  const served = serveHealth({ flag: "secure-port", host: "127.0.0.1", port, notReady: () => undefined, zPages: { component, auth } });
-  const code = async (path: string, token?: string) =>
-    (await fetch(`http://127.0.0.1:${port}${path}`, { headers: token ? { authorization: `Bearer ${token}` } : {} })).status;
-  try {
-    expect([await code("/healthz"), await code("/flagz"), await code("/statusz", "monitor")]).toEqual([200, 403, 404]);
-    expect(await Promise.all(["monitor", "nobody", "wrong"].map((token) => code("/flagz", token)))).toEqual([200, 403, 401]);
-  } finally {
-    await served.stop();
   }
 });

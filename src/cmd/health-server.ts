@@ -3,15 +3,13 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { type Described, zPaths, zResponse } from "../api/features/z-pages.ts";
-import type { DelegatedAuth } from "../client/delegated-auth.ts";
 import { issue, type KeyPair } from "../platform/crypto/certificate.ts";
 import { writeDurable } from "../platform/files.ts";
 import { healthEndpoints, type Monitored } from "../platform/health-endpoints.ts";
 import { logger } from "../platform/log.ts";
 import { serveHttp } from "../platform/runtime/serve-http.ts";
 import { scrapeResponse } from "../rpc/prometheus/scrape.ts";
-import { type Flag, integer, text, UsageError } from "./model/flags.ts";
+import { type Flag, text, UsageError } from "./model/flags.ts";
 
 const DAY = 86_400_000;
 
@@ -25,9 +23,6 @@ export interface HealthOptions extends Monitored {
   isDefaultPort?: boolean;
   /** In place of all that: what the component itself answers. */
   answer?(request: Request): Response | Promise<Response>;
-  /** /statusz and /flagz. They show the configuration, so they need a bearer token that `auth` allows. */
-  zPages?: { component: Described; auth: DelegatedAuth };
-  tls?: { cert: string; key: string };
 }
 
 /** Throws a UsageError when it can't listen there. */
@@ -36,22 +31,25 @@ export function serveHealth(o: HealthOptions): { stop(): Promise<void> } {
   const endpoints = healthEndpoints(o);
   const answer = async ({ url, headers }: Request): Promise<Response> => {
     const { pathname: path } = new URL(url);
-    if (path === "/metrics" && o.metrics) return scrapeResponse({ text: o.metrics, native: o.nativeHistograms?.() }, headers.get("accept"));
-    if (!o.zPages || !zPaths(o.zPages.component.gates).includes(path)) return endpoints(path);
-    const { component, auth } = o.zPages;
-    return (await auth.refusal(path, headers.get("authorization") ?? undefined)) ?? zResponse(component, path, headers.get("accept"));
+    if (path === "/metrics" && o.metrics && !o.withheld?.())
+      return scrapeResponse({ text: o.metrics, native: o.nativeHistograms?.() }, headers.get("accept"));
+    return endpoints(path);
   };
   try {
-    return serveHttp(o, o.answer ?? answer, o.tls);
+    return serveHttp(o, o.answer ?? answer);
   } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException;
-    if (code === "EADDRINUSE" && o.isDefaultPort) {
-      logger("kubun").warn(`Not serving health and metrics, because port ${o.port} is in use; set --${o.flag} to serve them on another`);
-      return { stop: async () => {} };
-    }
-    const why = code === "EADDRINUSE" ? "address already in use" : message;
-    throw new UsageError(`--${o.flag}: failed to listen on ${o.host}:${o.port}: ${why}`);
+    listenFailed(o, error);
+    return { stop: async () => {} };
   }
+}
+
+/** Throws a UsageError, unless the default port is in use. */
+export function listenFailed(o: Pick<HealthOptions, "flag" | "host" | "port" | "isDefaultPort">, error: unknown): void {
+  const { code, message } = error as NodeJS.ErrnoException;
+  const isInUse = code === "EADDRINUSE";
+  if (!isInUse || !o.isDefaultPort)
+    throw new UsageError(`--${o.flag}: failed to listen on ${o.host}:${o.port}: ${isInUse ? "address already in use" : message}`);
+  logger("kubun").warn(`Not serving health and metrics, because port ${o.port} is in use; set --${o.flag} to serve them on another`);
 }
 
 export const certDir = (pair: string): Flag<string> =>
@@ -60,19 +58,6 @@ export const certDir = (pair: string): Flag<string> =>
     "",
     `directory in which ${pair}.crt and ${pair}.key are read or generated if --tls-cert-file is not set (default: keep them in memory)`,
   );
-
-const serving = {
-  "bind-address": text("IP", "0.0.0.0", "IP address to listen on for --secure-port"),
-  "tls-cert-file": text("FILE", "", "serving certificate file for --secure-port (default: a generated self-signed certificate)"),
-  "tls-private-key-file": text("FILE", "", "private key file for --tls-cert-file"),
-};
-
-/** Of what serves its health and metrics over HTTPS, and nothing else. */
-export const secureFlags = (component: string, port: number) => ({
-  ...serving,
-  "secure-port": integer("N", port, "HTTPS port of /healthz, /readyz and /metrics; 0 disables them", [0, 65535]),
-  "cert-dir": certDir(component),
-});
 
 export interface CertificateFlags {
   "tls-cert-file": string;

@@ -68,7 +68,9 @@ export default componentCommand({
       podCidrs,
       flags,
       ...settings,
-      ...(o["localhost-nodeports"] ? { setSysctl: (key, value) => setSysctlFor(o["nftables-table"], key, value) } : {}),
+      ...(o["localhost-nodeports"] && o["iptables-localhost-nodeports"]
+        ? { setSysctl: (key, value) => setSysctlFor(o["nftables-table"], key, value) }
+        : {}),
     });
     const notReady = () => proxy.notReady();
     const at = (flag: "metrics-bind-address" | "healthz-bind-address") => ({ flag, ...hostAndPort(o[flag]) });

@@ -1,9 +1,7 @@
 // `kubun scheduler`: kube-scheduler with upstream's flags.
 
 import { settingsOf } from "../api/options/settings.ts";
-import { metricsPorts } from "../api/rules/metrics-ports.ts";
 import { userAgentOf } from "../api/version.ts";
-import { DelegatedAuth } from "../client/delegated-auth.ts";
 import { HttpTransport } from "../client/http.ts";
 import { defaultConfig } from "../client/kubeconfig.ts";
 import { configFlag } from "../cluster/components/model/component-config.ts";
@@ -12,11 +10,11 @@ import { schedulerConfig, unusedSchedulerFlags } from "../cluster/components/ups
 import { setVerbosity } from "../platform/log.ts";
 import { schedulerOptions } from "../scheduler/settings.ts";
 import { componentCommand } from "./component-command.ts";
-import { secureFlags, serveHealth, servingCertificate } from "./health-server.ts";
 import { leaderFlags, runAsLeader } from "./lead.ts";
 import { verbosity } from "./model/flags.ts";
 import { clientFlags } from "./model/shared-flags.ts";
 import { runComponent } from "./run-component.ts";
+import { secureFlags, serveSecurePort } from "./secure-port.ts";
 
 export default componentCommand({
   name: "scheduler",
@@ -28,7 +26,7 @@ export default componentCommand({
   flags: {
     ...clientFlags,
     ...leaderFlags("kube-scheduler"),
-    ...secureFlags("kube-scheduler", metricsPorts["kube-scheduler"]),
+    ...secureFlags("kube-scheduler"),
     config: configFlag(schedulerConfig.kind),
     ...schedulerFlags.flags,
     v: verbosity,
@@ -36,7 +34,7 @@ export default componentCommand({
   settings: schedulerOptions,
   unused: unusedSchedulerFlags,
   config: schedulerConfig,
-  async run(o, _args, _given, flags) {
+  async run(o, _args, given, flags) {
     setVerbosity(o.v);
     const transport = new HttpTransport(await defaultConfig(o.kubeconfig || undefined, o.master ? { server: o.master } : {}), {
       userAgent: userAgentOf("kube-scheduler", settingsOf(schedulerOptions, o).kubernetesVersion),
@@ -44,22 +42,16 @@ export default componentCommand({
     });
     const create = await schedulerFactory(o.config, o.plugin);
     const scheduler = create({ transport, ...settingsOf(schedulerOptions, o) });
-    const health = serveHealth({
-      flag: "secure-port",
-      host: o["bind-address"],
-      port: o["secure-port"],
-      isDefaultPort: o["secure-port"] === metricsPorts["kube-scheduler"],
-      // A candidate that waits to lead is as ready as the leader.
-      notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
-      metrics: () => scheduler.metrics.text(),
-      nativeHistograms: () => scheduler.metrics.native,
-      zPages: { component: { ...scheduler.described, flags: () => flags }, auth: new DelegatedAuth(transport) },
-      tls: o["secure-port"] ? await servingCertificate(o, "kube-scheduler", "kube-scheduler") : undefined,
+    await using _ = await serveSecurePort("kube-scheduler", o, given, {
+      transport,
+      described: () => ({ ...scheduler.described, flags: () => flags }),
+      component: {
+        // A candidate that waits to lead is as ready as the leader.
+        notReady: () => (o["leader-elect"] ? undefined : scheduler.notReady()),
+        metrics: () => scheduler.metrics.text(),
+        nativeHistograms: () => scheduler.metrics.native,
+      },
     });
-    try {
-      return o["leader-elect"] ? await runAsLeader(transport, scheduler, o) : await runComponent(scheduler);
-    } finally {
-      await health.stop();
-    }
+    return o["leader-elect"] ? await runAsLeader(transport, scheduler, o) : await runComponent(scheduler);
   },
 });

@@ -39,6 +39,8 @@ export interface DnsServerOptions extends Partial<DnsSettings> {
 export class DnsServer implements Component {
   readonly name = "kube-dns";
   readonly metrics = new Metrics();
+  /** Whether the Corefile keeps the metrics from the network. */
+  hasLocalMetrics = false;
   readonly #options: DnsServerOptions & DnsSettings;
   readonly #informers: InformerFactory;
   readonly #zone: Zone;
@@ -164,6 +166,7 @@ export class DnsServer implements Component {
   }
 
   async #apply({ servers, files, notes }: Configuration): Promise<void> {
+    this.hasLocalMetrics = servers.some((server) => server.hasLocalMetrics);
     for (const note of notes) this.#log.warn("Ignoring Corefile directive", { what: note });
     const kubernetes = servers.find((s) => s.kubernetes)?.kubernetes;
     if (kubernetes?.pods === "verified") await this.#watchPods();

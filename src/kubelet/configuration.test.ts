@@ -37,5 +37,11 @@ test("what a KubeletConfiguration has no field for is left out, and no duration 
     expect(found).not.toHaveProperty(name);
   const durations = Object.entries(kubeletOptions).filter(([, option]) => option.placeholder === "DURATION");
   expect(durations.length).toBeGreaterThan(3);
-  for (const [name] of durations) expect(found[name], name).toBeString();
+  const { webhook } = found.authorization as { webhook: Record<string, unknown> };
+  const nested = {
+    authorizationWebhookCacheAuthorizedTtl: webhook.cacheAuthorizedTTL,
+    authorizationWebhookCacheUnauthorizedTtl: webhook.cacheUnauthorizedTTL,
+  };
+  const all: Record<string, unknown> = { ...found, ...nested };
+  for (const [name] of durations) expect(all[name], name).toBeString();
 });

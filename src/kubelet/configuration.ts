@@ -1,7 +1,6 @@
 // The kubelet's settings as a KubeletConfiguration of kubelet.config.k8s.io/v1beta1, for /configz.
 import { formatDuration } from "../api/codec/time.ts";
 import { fromValue } from "../api/quantity.ts";
-import { ALLOWED_TTL, DENIED_TTL, TOKEN_TTL } from "../client/delegated-auth.ts";
 import type { HostPort } from "../platform/sockets.ts";
 import { CALL_TIMEOUT } from "./cri/client.ts";
 import type { NodeFacts } from "./pod/config.ts";
@@ -27,22 +26,30 @@ export function kubeletConfiguration(
   serving: HostPort,
 ): Record<string, unknown> {
   const settings = Object.fromEntries(Object.entries(given).filter(([name]) => name in kubeletOptions)) as KubeletSettings;
-  // Upstream has only flags for the first three.
-  const { nodeIP: _ip, nodeLabels: _labels, rootDir: _root, memorySwapBehavior, ...fields } = settings;
+  // Upstream has only flags for these.
+  const { nodeIP: _ip, nodeLabels: _labels, rootDir: _root, registerSchedulable: _schedulable, ...rest } = settings;
+  const {
+    memorySwapBehavior,
+    anonymousAuth: _anonymous,
+    authenticationTokenWebhook,
+    authorizationWebhookCacheAuthorizedTtl: allowedTtl,
+    authorizationWebhookCacheUnauthorizedTtl: deniedTtl,
+    ...fields
+  } = rest;
   const configuration = {
     ...fields,
     cgroupDriver,
     podLogsDir,
     address: serving.host,
     port: serving.port,
-    enableServer: true,
-    enableDebuggingHandlers: true,
-    enableSystemLogHandler: true,
+    tlsCurvePreferences: fields.tlsCurvePreferences.map(Number),
+    streamingConnectionIdleTimeout: duration(fields.streamingConnectionIdleTimeout),
+    imageMaximumGCAge: duration(fields.imageMaximumGCAge),
     cgroupsPerQOS: true,
     cpuCFSQuota: true,
     cpuCFSQuotaPeriod: duration(fields.cpuCFSQuotaPeriod),
-    authentication: { x509: {}, webhook: { enabled: true, cacheTTL: duration(TOKEN_TTL) }, anonymous: { enabled: false } },
-    authorization: { mode: "Webhook", webhook: { cacheAuthorizedTTL: duration(ALLOWED_TTL), cacheUnauthorizedTTL: duration(DENIED_TTL) } },
+    authentication: { x509: {}, webhook: { enabled: authenticationTokenWebhook, cacheTTL: "0s" }, anonymous: { enabled: false } },
+    authorization: { mode: "Webhook", webhook: { cacheAuthorizedTTL: duration(allowedTtl), cacheUnauthorizedTTL: duration(deniedTtl) } },
     runtimeRequestTimeout: duration(CALL_TIMEOUT),
     cpuManagerReconcilePeriod: duration(fields.cpuManagerReconcilePeriod),
     evictionPressureTransitionPeriod: duration(fields.evictionPressureTransitionPeriod),

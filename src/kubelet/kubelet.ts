@@ -220,6 +220,7 @@ export class Kubelet implements Component {
       ips: hostIPs,
       labels: o.nodeLabels,
       taints: o.registerWithTaints,
+      unschedulable: !o.registerSchedulable,
       podCIDR: o.podCIDR,
       register: o.registerNode,
       maxPods: o.maxPods,
@@ -415,10 +416,12 @@ export class Kubelet implements Component {
 
   async #serve(context: PodContext, manager: PodManager): Promise<void> {
     const { serving, nodeName } = this.#options;
-    if (!serving) return;
+    if (!serving || !this.#options.enableServer) return;
+    if (this.#options.anonymousAuth) this.#log.warn("--anonymous-auth is ignored: only /healthz is served without credentials");
     const [{ KubeletServer }, { kubeletConfiguration }] = await Promise.all([import("./server/server.ts"), import("./configuration.ts")]);
     this.#server = await KubeletServer.start({
       serving,
+      settings: this.#options,
       context,
       pods: manager,
       nodeName,

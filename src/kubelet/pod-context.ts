@@ -120,7 +120,7 @@ export function podContext(o: KubeletOptions & KubeletSettings, parts: Parts): P
     transport: o.transport,
     connected: o.connected ?? (async () => {}),
     log,
-    images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGES_FOLDER)), o.credentialProviders, o.aroundPull),
+    images: new ImageManager(cri, new PullRecords(join(o.rootDir, IMAGES_FOLDER), o), o.credentialProviders, o.aroundPull),
     volumes: new VolumeManager({
       rootDir: o.rootDir,
       paths: o.paths,

@@ -3,13 +3,14 @@ import { parseDuration } from "../api/codec/time.ts";
 import { FeatureGates } from "../api/features/gates.ts";
 import { kubernetesVersion, nodeGates } from "../api/features/option.ts";
 import type * as coreV1 from "../api/gen/core/v1.ts";
-import { bool, choice, duration, integer, list, type Option, optionalText, text } from "../api/options/option.ts";
+import { bool, choice, duration, integer, lenient, list, type Option, optionalText, text } from "../api/options/option.ts";
 import type { Settings } from "../api/options/settings.ts";
 import { compareQuantity, toBytes } from "../api/quantity.ts";
 import { cgroupDrivers } from "./model/cgroup-names.ts";
 import { type ThresholdSettings, thresholdsOf } from "./model/thresholds.ts";
 import { reservable } from "./node/reserved.ts";
 import { parseDefaultSysctls, SysctlAllowlist } from "./pod/sysctls.ts";
+import { serverOptions } from "./server/settings.ts";
 import type { ShutdownGroup } from "./shutdown/groups.ts";
 import { topologyOptions } from "./topology/settings.ts";
 
@@ -163,6 +164,8 @@ export const kubeletOptions = {
   nodeLabels: labels,
   registerNode: bool(true, "register the node with the API server"),
   registerWithTaints: taints,
+  registerSchedulable: lenient(bool(true, "register the node as schedulable; false registers it cordoned")),
+  ...serverOptions,
   containerRuntimeEndpoint: text("ENDPOINT", "unix:///run/containerd/containerd.sock", "Unix socket of the CRI runtime"),
   rootDir: text("DIR", "/var/lib/kubelet", "directory for the kubelet's files, such as pod volumes"),
   clusterDNS: list("IP,…", [], "DNS server addresses for pods with dnsPolicy ClusterFirst"),
@@ -248,6 +251,22 @@ export const kubeletOptions = {
     ...duration(120_000, "minimum time that an image must be unused before it is garbage collected"),
     flag: "minimum-image-ttl-duration",
   },
+  imageMaximumGCAge: {
+    ...lenient(duration(0, "time after which an unused image is garbage collected, whatever the disk usage; 0 disables it")),
+    flag: "image-maximum-gc-age",
+  },
+  imagePullCredentialsVerificationPolicy: lenient(
+    choice(
+      ["NeverVerify", "NeverVerifyPreloadedImages", "NeverVerifyAllowlistedImages", "AlwaysVerify"],
+      "NeverVerifyPreloadedImages",
+      "which images on the node a pod may use without proving that it could pull them",
+    ),
+  ),
+  preloadedImagesVerificationAllowlist: list(
+    "NAME,…",
+    [],
+    "repositories that NeverVerifyAllowlistedImages exempts; a trailing /* matches any path",
+  ),
   shutdownGracePeriod: duration(0, "total time that pods get to terminate when the node shuts down; 0 disables graceful node shutdown"),
   shutdownGracePeriodCriticalPods: duration(0, "final part of --shutdown-grace-period that is reserved for critical pods"),
   shutdownGracePeriodByPodPriority: shutdownPeriods,

@@ -9,6 +9,8 @@ export interface Monitored {
   notReady(): string | undefined;
   /** Prometheus text format. */
   metrics?(): string;
+  /** Why the configuration forbids serving them here, if it does. */
+  withheld?(): string | undefined;
   /** Those in `metrics` that have native buckets. */
   nativeHistograms?(): readonly Histogram[] | undefined;
 }
@@ -27,6 +29,8 @@ export function healthEndpoints(component: Monitored): (path: string) => Respons
     return problem;
   };
   return (path) => {
+    const withheld = path.startsWith("/metrics") && component.withheld?.();
+    if (withheld) return new Response(`${withheld}\n`, { status: 403 });
     if (path === "/metrics" && component.metrics) return metricsResponse(component.metrics());
     if (path === "/metrics/slis" && component.metrics) {
       // Upstream has results because the kubelet probes its pods. Nothing may be probing this process.

@@ -18,6 +18,8 @@ export interface Option<T> {
   /** Turns the text into a value; throws an Error that says what would be right. */
   readonly parse: (text: string) => T;
   readonly boolean?: boolean;
+  /** See `lenient`. */
+  readonly isLenient?: true;
   /** May be given more than once; `parse` gets each, `merge` adds them up. */
   // A method, because TypeScript then lets tables hold flags of any type.
   merge?(before: T, next: T): T;
@@ -124,3 +126,13 @@ export const duration = (fallback: number, help: string): Option<number> => ({
 /** Whether a flag's value is a boolean, or a map of them. */
 export const takesBooleans = (name: string, flag: Option<unknown>): boolean =>
   flag.boolean === true || name === "feature-gates" || name === "runtime-config";
+
+/**
+ * For a restriction that earlier releases ignored, so that a cluster may have stored any value.
+ * An invalid one is a problem in `status`, and does not keep that cluster from starting.
+ */
+export const lenient = <T>(option: Option<T>): Option<T> => ({
+  ...option,
+  isLenient: true,
+  parse: (s) => (s === "" ? option.fallback : option.parse(s)),
+});

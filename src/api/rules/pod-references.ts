@@ -79,3 +79,39 @@ export function volumeSecretsOf({ spec }: Pick<core.PersistentVolume, "spec">): 
     ref?.name && ref.namespace ? [{ namespace: ref.namespace, name: ref.name }] : [],
   );
 }
+
+/** Volumes that need the API, and what of it. */
+const volumes: readonly (readonly [keyof core.Volume, string])[] = [
+  ["configMap", "configmaps (via configmap volumes)"],
+  ["secret", "secrets (via secret volumes)"],
+  ["csi", "csidrivers (via CSI volumes)"],
+  ["glusterfs", "endpoints (via glusterFS volumes)"],
+  ["persistentVolumeClaim", "persistentvolumeclaims"],
+  ["ephemeral", "persistentvolumeclaims (via ephemeral volumes)"],
+  ["azureFile", "secrets (via azureFile volumes)"],
+];
+const projections: readonly (readonly [keyof core.VolumeProjection, string])[] = [
+  ["configMap", "configmaps (via projected volumes)"],
+  ["secret", "secrets (via projected volumes)"],
+  ["serviceAccountToken", "serviceaccounts (via projected volumes)"],
+  ["clusterTrustBundle", "clustertrustbundles"],
+  ["podCertificate", "podcertificates"],
+];
+
+/** What of the API a pod refers to; undefined where it could run without one. */
+export function apiReferenceOf(pod: core.Pod): string | undefined {
+  const { spec } = pod;
+  if (spec.serviceAccountName) return "serviceaccounts";
+  if (secretsOf(pod).size > 0) return "secrets";
+  if (configMapsOf(pod).size > 0) return "configmaps";
+  if (spec.resourceClaims?.length) return "resourceclaims";
+  for (const volume of spec.volumes ?? []) {
+    const found = volumes.find(([type]) => volume[type]);
+    if (found) return found[1];
+    for (const source of volume.projected?.sources ?? []) {
+      const projected = projections.find(([type]) => source[type]);
+      if (projected) return projected[1];
+    }
+  }
+  return undefined;
+}

@@ -16,13 +16,17 @@ type Lookup = (namespace: string, name: string) => KubeObject | undefined;
 
 export interface ServiceAccountTokenOptions {
   issuer: string;
+  /** Their tokens are accepted too. */
+  otherIssuers?: readonly string[] | undefined;
   /** PEM; without it tokens are only checked. */
   signingKeyPem?: string;
   publicKeysPem: readonly string[];
   /** In place of both. */
   signer?: Signer | undefined;
-  /** What a token is for when its request names nothing; [issuer] when absent. */
+  /** What a token is for when its request names nothing; the issuers when absent. */
   audiences?: readonly string[];
+  /** The longest lifetime of a new token; 0 for no limit. */
+  maxSeconds?: number;
   lookup: { serviceAccount: Lookup; pod: Lookup; secret: Lookup; node(name: string): KubeObject | undefined };
   /** Hears of each use of a token that lies in a Secret. */
   usedSecret?: (secret: KubeObject) => void;
@@ -78,6 +82,7 @@ function algorithmsOf({ asymmetricKeyType: type, asymmetricKeyDetails: details }
 
 export class ServiceAccountTokens {
   readonly #options: ServiceAccountTokenOptions;
+  readonly #issuers: readonly string[];
   readonly #audiences: readonly string[];
   readonly #signing: KeyObject | undefined;
   readonly #keys: KeyObject[];
@@ -85,7 +90,8 @@ export class ServiceAccountTokens {
 
   constructor(options: ServiceAccountTokenOptions) {
     this.#options = options;
-    this.#audiences = options.audiences?.length ? options.audiences : [options.issuer];
+    this.#issuers = [options.issuer, ...(options.otherIssuers ?? [])];
+    this.#audiences = options.audiences?.length ? options.audiences : this.#issuers;
     this.#signing = options.signingKeyPem ? createPrivateKey(options.signingKeyPem) : undefined;
     this.#keys = options.publicKeysPem.map((pem) => createPublicKey(pem));
   }
@@ -125,7 +131,7 @@ export class ServiceAccountTokens {
     const [{ jwtVerify }, errors] = await Promise.all([import("jose/jwt/verify"), import("jose/errors")]);
     for (const key of await this.#keysFor(token)) {
       try {
-        const options = { issuer: [this.#options.issuer, SECRET_ISSUER], algorithms: algorithmsOf(key) };
+        const options = { issuer: [...this.#issuers, SECRET_ISSUER], algorithms: algorithmsOf(key) };
         const { payload } = await jwtVerify(token, key, options);
         // An external signer can withdraw its key at any time.
         if (this.#options.signer) return payload as Claims;
@@ -155,6 +161,8 @@ export class ServiceAccountTokens {
     if (!alive(k.serviceaccount, lookup.serviceAccount(k.namespace, k.serviceaccount.name))) return undefined;
     if (k.pod && !alive(k.pod, lookup.pod(k.namespace, k.pod.name))) return undefined;
     if (k.secret && !alive(k.secret, lookup.secret(k.namespace, k.secret.name))) return undefined;
+    // A pod's token only mentions its node.
+    if (k.node && !k.pod && !alive(k.node, lookup.node(k.node.name))) return undefined;
     const extra: Record<string, string[]> = {};
     if (claims.jti) extra[CREDENTIAL_ID_KEY] = [`JTI=${claims.jti}`];
     if (k.pod) {
@@ -213,9 +221,10 @@ export class ServiceAccountTokens {
     return { token, expirationTimestamp: timestamp(claims.exp * 1000), id: `JTI=${claims.jti}` };
   }
 
-  /** The longest lifetime of a token, if it is limited. */
-  get maxSeconds(): number | undefined {
-    return this.#options.signer?.maxSeconds;
+  /** The longest lifetime of a token. */
+  get maxSeconds(): number {
+    const { signer, maxSeconds } = this.#options;
+    return Math.min(signer?.maxSeconds ?? Number.POSITIVE_INFINITY, maxSeconds || Number.POSITIVE_INFINITY);
   }
 }
 

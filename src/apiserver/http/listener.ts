@@ -8,6 +8,7 @@ import type { Exchange } from "../../rpc/model/exchange.ts";
 import { ErrorCode } from "../../rpc/model/http2-errors.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
 import type { StreamListener } from "../../rpc/model/stream.ts";
+import type { TlsServerOptions } from "../../rpc/model/types.ts";
 import type { RpcHandler } from "../../rpc/server.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import { TUNNEL_PROTOCOL } from "../../rpc/tunnel.ts";
@@ -35,7 +36,9 @@ export interface ListenerOptions {
   host: string;
   /** 0 takes a free one. */
   port: number;
-  tls: { cert: string; key: string; clientCa?: string };
+  tls: TlsServerOptions;
+  /** Added to every response of `handler`: names and values in turn. */
+  headers?: readonly string[];
   handler: Handler;
   upgrade: UpgradeHandler;
   cors?: AllowedOrigins | undefined;
@@ -193,6 +196,7 @@ export class Listener {
 
   #answer(exchange: Exchange, fields: readonly string[], end: boolean, peer: Peer): StreamListener {
     const incoming = new Incoming(fields, end, peer, exchange);
+    if (this.#options.headers) incoming.marks = this.#options.headers;
     void this.#run({ exchange, incoming });
     return incoming.rest;
   }

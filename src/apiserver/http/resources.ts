@@ -31,8 +31,6 @@ import { deleteOptions, listOptions, wantsWatch, watchOptions, writeOptions } fr
 import { Reply } from "./reply.ts";
 import type { Warnings } from "./warnings.ts";
 
-/** A watch that names no end gets one between this and twice this, so that clients spread over servers. */
-const MIN_WATCH_SECONDS = 1800;
 /** A longer timer would fire at once. */
 const MAX_TIMER_MS = 2 ** 31 - 1;
 /** Events that are encoded before their reader has taken those before: thousands may wait for a slow one. */
@@ -234,7 +232,7 @@ async function startWatch(api: Api, request: ResourceRequest, context: RequestCo
     failure = error.status;
   }
   const events = new EventEncoder(info, form);
-  const seconds = options.timeoutSeconds || MIN_WATCH_SECONDS * (1 + Math.random());
+  const seconds = options.timeoutSeconds || api.registry.parts.minWatchSeconds * (1 + Math.random());
   const reply = new Reply(
     200,
     { "content-type": streamTypes[form.negotiated.format], "cache-control": "no-cache, private", ...warnings.fields },

@@ -1,7 +1,8 @@
 // What kube-apiserver can be told, with upstream's defaults.
 import { kubernetesVersion, planeGates } from "../../api/features/option.ts";
-import { bool, choice, duration, integer, list, type Option } from "../../api/options/option.ts";
+import { bool, choice, duration, integer, lenient, list, type Option } from "../../api/options/option.ts";
 import type { Settings } from "../../api/options/settings.ts";
+import { tlsOptions } from "../../api/options/tls.ts";
 import { runtimeConfig } from "./runtime-config.ts";
 
 /** The same setting under the name of upstream's flag. */
@@ -53,6 +54,25 @@ const authorizationModes: Option<readonly AuthorizationMode[]> = {
 };
 
 const requestTimeout = duration(60_000, "timeout of requests other than watches, logs and streams");
+
+const hstsDirectives: Option<readonly string[]> = {
+  ...list("DIRECTIVES", [], "directives of a Strict-Transport-Security header, such as max-age=31536000,includeSubDomains"),
+  parse(s) {
+    const directives = s.split(",");
+    if (!directives.every((d) => /^(max-age=\d+|includeSubDomains|preload)$/.test(d)))
+      throw new Error("allowed values: max-age=SECONDS, includeSubDomains, preload");
+    return directives;
+  },
+};
+
+const tokenLifetime: Option<number> = {
+  ...duration(0, "maximum lifetime of a requested service account token, at least 10m; 0 for no limit"),
+  parse(s) {
+    const ms = duration(0, "").parse(s);
+    if (ms > 0 && ms < 600_000) throw new Error("must be at least 10m, the shortest lifetime of a token");
+    return ms;
+  },
+};
 
 export const apiServerOptions = {
   kubernetesVersion,
@@ -106,6 +126,13 @@ export const apiServerOptions = {
   ),
   goawayChance,
   corsAllowedOrigins: list("REGEXPS", [], "origins whose pages may call the REST and gRPC-Web APIs, such as ^http://localhost:5173$"),
+  ...tlsOptions,
+  strictTransportSecurityDirectives: lenient(hstsDirectives),
+  serviceAccountMaxTokenExpiration: lenient(tokenLifetime),
+  eventTtl: lenient(duration(3_600_000, "how long to keep Events; 0 keeps them forever")),
+  minRequestTimeout: lenient(
+    integer("SECONDS", 1800, "a watch without a timeout ends after one to two times this many seconds", [1, 1_000_000]),
+  ),
   grpcExecThroughProxy: bool(false, "allow the gRPC methods Pods/Run and Pods/Exec through an HTTP proxy, such as kubectl proxy"),
   /** As upstream has it, 0 is the default. */
   requestTimeout: { ...requestTimeout, parse: (s: string) => requestTimeout.parse(s) || requestTimeout.fallback },

@@ -32,6 +32,10 @@ export interface Parts {
   readonly services: Hook<Kinds["v1/Service"]>;
   readonly tokens: ServiceAccountTokens;
   readonly rights: EscalationOptions;
+  /** How long objects of a kind that `expires` are kept; 0 is forever. */
+  readonly eventSeconds: number;
+  /** A watch without a timeout lasts between this and twice as long. */
+  readonly minWatchSeconds: number;
   definitionOf(name: string): Kinds["apiextensions.k8s.io/v1/CustomResourceDefinition"] | undefined;
   /** Of a namespace; undefined where there is none. */
   labelsOf(namespace: string): Readonly<Record<string, string>> | undefined;

@@ -116,7 +116,7 @@ async function insert({ registry, resource, context, object, ending: whole }: Wr
       if (Number(attempt.metadata.resourceVersion) > 0) throw unknown("resourceVersion should not be set on objects to be created");
       delete attempt.metadata.resourceVersion;
       const value = await toStore(resource, attempt);
-      const entry = await storage.create(bucket, key, value, info.ttl, along, context);
+      const entry = await storage.create(bucket, key, value, info.expires && registry.parts.eventSeconds, along, context);
       if (!entry) throw alreadyExists(named(resource), object.metadata.name!);
       stored = true;
       return await viewed(resource, entry);
@@ -198,7 +198,7 @@ export async function update(
       }
       if (next === undefined) {
         const outdated = context.dryRun ? undefined : await renewed(resource, current, old);
-        if (outdated) return { put: outdated, ...(info.ttl ? { ttl: info.ttl } : {}) };
+        if (outdated) return { put: outdated, ttl: info.expires && registry.parts.eventSeconds };
         return { keep: true };
       }
       const claim = options.subresource ? undefined : await hookOf(registry, resource)?.update?.(next, old, context);
@@ -210,7 +210,7 @@ export async function update(
       }
       delete next.metadata.resourceVersion;
       const along = await ending.along(claim?.along);
-      return { put: await toStore(resource, next), along, ...(info.ttl ? { ttl: info.ttl } : {}) };
+      return { put: await toStore(resource, next), along, ttl: info.expires && registry.parts.eventSeconds };
     })
     .catch(async (error: unknown) => {
       await ending.tell(mayHaveHappened(error) ? undefined : false);

@@ -56,6 +56,11 @@ export const token: Subresource<authn.TokenRequest> = {
     if (namespace !== target.namespace)
       throw badRequest("the namespace of the provided object does not match the namespace sent on the request");
     if (account.metadata.uid === undefined) throw notFound({ resource: "serviceaccounts" }, target.name);
+    const { uid } = object.metadata;
+    if (uid && uid !== account.metadata.uid && registry.gates.enabled("TokenRequestServiceAccountUIDValidation")) {
+      const why = `the UID in the token request (${uid}) does not match the UID of the service account (${account.metadata.uid})`;
+      throw conflict({ group: info.group, resource: info.kind }, name, why);
+    }
     if (!Number.isInteger(spec.expirationSeconds))
       throw invalid({ group: info.group, kind: info.kind }, "", [
         {
@@ -64,7 +69,7 @@ export const token: Subresource<authn.TokenRequest> = {
           message: `Invalid value: ${String(spec.expirationSeconds)}: must be a whole number`,
         },
       ]);
-    const { maxSeconds = Number.POSITIVE_INFINITY } = tokens;
+    const { maxSeconds } = tokens;
     if (spec.expirationSeconds > maxSeconds) {
       context.warn?.(`requested expiration of ${spec.expirationSeconds} seconds shortened to ${maxSeconds} seconds`);
       spec.expirationSeconds = maxSeconds;

@@ -158,6 +158,14 @@ export class Felix implements Component {
     this.#tunnels ??= new TunnelWatch(this.#options.transport, { clock: this.#clock, log: this.#log }, changed);
   }
 
+  /** Why the metrics must not be served over plain HTTP, if so. */
+  metricsWithheld(): string | undefined {
+    const spec = this.#spec();
+    return spec.prometheusMetricsCAFile || spec.prometheusMetricsCertFile
+      ? "the FelixConfiguration asks for TLS, which kubun does not support for metrics"
+      : undefined;
+  }
+
   #spec(): FelixSpec {
     return { ...felixSpecFor(this.#configurations.values(), this.#options.nodeName), ...this.#options.overrides };
   }

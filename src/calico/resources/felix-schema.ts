@@ -12,7 +12,10 @@ const ports = list(
 /** 0 derives it from the node's interface. */
 const mtu: Schema = { ...integer(0, 65_535), anyOf: [{ maximum: 0 }, { minimum: 576 }] };
 
+const metricsTls = text({ description: "kubun cannot serve Felix's metrics over TLS, so it serves none while this is set." });
+
 const supported = {
+  ...{ prometheusMetricsCAFile: metricsTls, prometheusMetricsCertFile: metricsTls },
   ...{ failsafeInboundHostPorts: ports, failsafeOutboundHostPorts: ports },
   defaultEndpointToHostAction: text({ pattern: "^(?i)(Drop|Accept|Return)?$" }),
   ...{ allowIPIPPacketsFromWorkloads: flag, allowVXLANPacketsFromWorkloads: flag },
@@ -98,7 +101,7 @@ const tuning = {
     logActionRateLimit logDebugFilenameRegex logFilePath logPrefix logSeverityFile logSeverityScreen
     logSeveritySys metadataAddr mtuIfacePattern netlinkTimeout nftablesFilterAllowAction
     nftablesMangleAllowAction nftablesMode nftablesRefreshInterval openstackRegion policySyncPathPrefix
-    prometheusMetricsCAFile prometheusMetricsCertFile prometheusMetricsClientAuth prometheusMetricsHost
+    prometheusMetricsClientAuth prometheusMetricsHost
     prometheusMetricsKeyFile reportingInterval reportingTTL routeRefreshInterval
     usageReportingInitialDelay usageReportingInterval windowsManageFirewallRules xdpRefreshInterval`),
   ),

@@ -20,6 +20,8 @@ export interface FelixSpec {
   natOutgoingAddress?: string;
   natOutgoingExclusions?: "IPPoolsOnly" | "IPPoolsAndHostIPs";
   natPortRange?: string;
+  prometheusMetricsCAFile?: string;
+  prometheusMetricsCertFile?: string;
   vxlanPort?: number;
   vxlanVNI?: number;
   vxlanMTU?: number;

@@ -60,8 +60,8 @@ test.each<[Partial<ClusterSpec>, string]>([
 });
 
 test("a flag that has no effect is a warning", async () => {
-  expect(await checkArguments(specOf({ apiServerArgs: ["event-ttl=2h"] }), root)).toEqual([
-    expect.stringContaining("--event-ttl is ignored"),
+  expect(await checkArguments(specOf({ apiServerArgs: ["watch-cache=false"] }), root)).toEqual([
+    expect.stringContaining("--watch-cache is ignored"),
   ]);
 });
 

@@ -4,8 +4,10 @@ import type { Features } from "../../api/features/gates.ts";
 import { type FeatureGates, gatesOf } from "../../api/features/gates.ts";
 import { emulatedVersion } from "../../api/features/option.ts";
 import { bool, list } from "../../api/options/option.ts";
+import { flagsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import { managerOptions } from "../../controllers/framework/settings.ts";
+import { portOptions } from "../model/port-settings.ts";
 import { type ComponentFlags, managed, naming, resolveArguments, type Warn } from "./model/arguments.ts";
 import { ofOwnProcess } from "./model/shared-process.ts";
 import { each } from "./model/unused-flags.ts";
@@ -18,6 +20,7 @@ const signingFiles = ["", "kubelet-serving-", "kubelet-client-", "kube-apiserver
 export const managerFlags = {
   name: "controller-manager",
   flags: {
+    ...flagsOf(portOptions),
     "emulated-version": emulatedVersion,
     controllers: list(
       "NAMES",

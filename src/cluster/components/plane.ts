@@ -1,11 +1,13 @@
 // The options that a ClusterSpec's arguments give the components of a control plane.
 import { extname } from "node:path";
+import { settingsOf } from "../../api/options/settings.ts";
 import type { ApiServerOptions } from "../../apiserver/mod.ts";
+import { type PortSettings, portOptions } from "../model/port-settings.ts";
 import { type ClusterSpec, ENCRYPTION_FILE } from "../model/spec.ts";
 import { type ApiServerBase, configureApiServer } from "./apiserver/configure.ts";
 import { apiServerFlags } from "./apiserver/flags.ts";
-import { configureControllers } from "./controller-manager.ts";
-import type { Warn } from "./model/arguments.ts";
+import { configureControllers, managerFlags } from "./controller-manager.ts";
+import { type ComponentFlags, resolveArguments, type Warn } from "./model/arguments.ts";
 import { locatePaths, mapPaths } from "./model/paths.ts";
 import { configureScheduler, type SchedulerFactory, schedulerFlags } from "./scheduler.ts";
 
@@ -32,4 +34,17 @@ export const controllerOptionsOf = (spec: ClusterSpec, warn: Warn) => configureC
 
 export function schedulerFactoryOf(spec: ClusterSpec, { dataDir = "." }: Files, warn: Warn): Promise<SchedulerFactory> {
   return configureScheduler(locatePaths(schedulerFlags, spec.schedulerArgs ?? [], dataDir), spec.schedulerConfig, spec, warn);
+}
+
+export async function portSettingsOf(
+  spec: ClusterSpec,
+  { dataDir = "." }: Files,
+): Promise<Record<"kube-controller-manager" | "kube-scheduler", PortSettings>> {
+  // The components themselves have logged the warnings.
+  const of = async (flags: ComponentFlags, args: readonly string[] = []): Promise<PortSettings> =>
+    settingsOf(portOptions, (await resolveArguments(flags, locatePaths(flags, args, dataDir), spec, () => {})).values);
+  return {
+    "kube-controller-manager": await of(managerFlags, spec.controllerManagerArgs),
+    "kube-scheduler": await of(schedulerFlags, spec.schedulerArgs),
+  };
 }

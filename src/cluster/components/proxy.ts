@@ -1,6 +1,6 @@
 // kube-proxy's flags that work both in its own command and inside a cluster.
 import { type Features, gatesOf } from "../../api/features/gates.ts";
-import { bool, choice, type Option, text } from "../../api/options/option.ts";
+import { bool, choice, lenient, type Option, text } from "../../api/options/option.ts";
 import type { ProxyOptions } from "../../proxy/mod.ts";
 import { checkNodePortAddresses } from "../../proxy/node-port-addresses.ts";
 import { proxyOptions } from "../../proxy/settings.ts";
@@ -26,6 +26,7 @@ export const proxyFlags = {
   flags: {
     "proxy-mode": choice(["nftables"], "nftables", "proxy mode; only nftables is supported"),
     "localhost-nodeports": bool(true, "serve NodePorts on 127.0.0.1 too; sets net.ipv4.conf.all.route_localnet"),
+    "iptables-localhost-nodeports": lenient(bool(true, "upstream's name of --localhost-nodeports")),
     "metrics-bind-address": address("127.0.0.1:10249", "IP address and port of /metrics"),
     "healthz-bind-address": address("0.0.0.0:10256", "IP address and port of /healthz and /livez"),
   },
@@ -58,7 +59,7 @@ export function configureProxy(args: readonly string[], cluster: Features, warn:
     return (base) => ({
       ...base,
       ...settings,
-      setSysctl: values["localhost-nodeports"] ? base.setSysctl : undefined,
+      setSysctl: values["localhost-nodeports"] && values["iptables-localhost-nodeports"] ? base.setSysctl : undefined,
       status: {
         health: addresses("healthz-bind-address") ?? base.status?.health ?? [],
         status: addresses("metrics-bind-address") ?? base.status?.status ?? [],

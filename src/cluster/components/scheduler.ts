@@ -2,9 +2,11 @@
 
 import type { Features } from "../../api/features/gates.ts";
 import { emulatedVersion } from "../../api/features/option.ts";
+import { flagsOf } from "../../api/options/settings.ts";
 import { UsageError } from "../../api/options/usage-error.ts";
 import type { Scheduler, SchedulerOptions } from "../../scheduler/mod.ts";
 import { schedulerOptions } from "../../scheduler/settings.ts";
+import { portOptions } from "../model/port-settings.ts";
 import { type ComponentFlags, expandConfig, naming, resolveArguments, splitArgument, type Warn } from "./model/arguments.ts";
 import { parseConfig } from "./model/component-config.ts";
 import { ofOwnProcess } from "./model/shared-process.ts";
@@ -13,7 +15,7 @@ import { schedulerConfig, unusedSchedulerFlags } from "./upstream/scheduler.ts";
 
 export const schedulerFlags = {
   name: "scheduler",
-  flags: { plugin: pluginFlag, "emulated-version": emulatedVersion },
+  flags: { plugin: pluginFlag, ...flagsOf(portOptions), "emulated-version": emulatedVersion },
   settings: schedulerOptions,
   unused: unusedSchedulerFlags,
   managed: ofOwnProcess,

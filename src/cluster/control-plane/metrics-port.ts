@@ -1,11 +1,13 @@
-// The HTTPS port of the scheduler or the controller manager in `up`. As upstream, the health
+// The HTTPS port of the scheduler or the controller manager. By default, the health
 // endpoints are open to everybody, and the API server decides who may read the others.
 
 import { type Described, zPaths, zResponse } from "../../api/features/z-pages.ts";
+import { withDefaults } from "../../api/options/settings.ts";
+import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import type { Component } from "../../platform/component.ts";
-import { healthEndpoints, healthPaths, type Monitored } from "../../platform/health-endpoints.ts";
+import { healthEndpoints, type Monitored } from "../../platform/health-endpoints.ts";
 import { logger } from "../../platform/log.ts";
 import type { Exchange } from "../../rpc/model/exchange.ts";
 import type { Peer } from "../../rpc/model/peer.ts";
@@ -13,6 +15,7 @@ import type { StreamListener } from "../../rpc/model/stream.ts";
 import { scrapeResponse } from "../../rpc/prometheus/scrape.ts";
 import { type Http2Listener, listen } from "../../rpc/transport/server.ts";
 import type { PlanePki } from "../certificates/plane-pki.ts";
+import { type PortSettings, portOptions, readClientCa } from "../model/port-settings.ts";
 
 export interface MetricsPortOptions {
   name: string;
@@ -21,38 +24,55 @@ export interface MetricsPortOptions {
   described?(): Described;
   hosts: readonly string[];
   port: number;
-  serving: NonNullable<PlanePki["serving"]>;
-  /** PEM of the CA of client certificates. */
+  serving: Pick<NonNullable<PlanePki["serving"]>, "current" | "onRenewed">;
+  settings?: PortSettings | undefined;
+  /** PEM of the CA of client certificates, unless the settings name another. */
   clientCa: string;
   /** May create TokenReviews and SubjectAccessReviews. */
   transport: ApiTransport;
+  /** In its place, for TokenReviews. */
+  tokenReviews?: ApiTransport;
+  /** In place of a line in the log. It may throw. */
+  listenFailed?(error: unknown): void;
 }
 
 const field = (fields: readonly string[], name: string): string | undefined => fields.find((_, i) => i % 2 === 1 && fields[i - 1] === name);
+
+function matchesPath(pattern: string, path: string): boolean {
+  const absolute = pattern.replace(/^\/?/, "/");
+  return absolute.endsWith("*") ? path.startsWith(absolute.slice(0, -1)) : path === absolute;
+}
 
 export class MetricsPort implements Component {
   readonly name: string;
   readonly listeners: Http2Listener[] = [];
   readonly #options: MetricsPortOptions;
+  readonly #settings: PortSettings;
   readonly #auth: DelegatedAuth;
   readonly #endpoints: (path: string) => Response;
 
   constructor(options: MetricsPortOptions) {
     this.name = `${options.name}-metrics`;
     this.#options = options;
-    this.#auth = new DelegatedAuth(options.transport);
+    this.#settings = options.settings ?? withDefaults(portOptions, {});
+    this.#auth = new DelegatedAuth(options.transport, this.#settings, options.tokenReviews);
     this.#endpoints = healthEndpoints(options.component);
   }
 
   /** A cluster works without its metrics, so an address that is in use is only logged. */
   async start(): Promise<void> {
-    const { name, hosts, port, serving, clientCa } = this.#options;
+    const { name, hosts, port, serving, listenFailed } = this.#options;
+    const { disableHttp2Serving: http1Only, http2MaxStreamsPerConnection: maxStreams, clientCaFile } = this.#settings;
+    const clientCa = clientCaFile ? readClientCa(clientCaFile) : this.#options.clientCa;
     const request = (exchange: Exchange, fields: readonly string[], _end: boolean, peer: Peer) => this.#request(exchange, fields, peer);
-    const tls = { ...serving.current, clientCa, admitUnverified: true };
+    const tls = { ...serving.current, ...tlsLimitsOf(this.#settings), http1Only, clientCa, admitUnverified: true };
     for (const host of hosts) {
       try {
-        this.listeners.push(await listen({ host, port }, { tls, request, request1: request }));
+        this.listeners.push(
+          await listen({ host, port }, { tls, request, request1: request, ...(maxStreams > 0 && { maxConcurrentStreams: maxStreams }) }),
+        );
       } catch (error) {
+        if (listenFailed) return listenFailed(error);
         // Of several clusters on a machine, the first one has the port on loopback.
         logger(name).info("Failed to listen for metrics", { address: `${host}:${port}`, err: error }, host === "127.0.0.1" ? 2 : 0);
       }
@@ -98,8 +118,8 @@ export class MetricsPort implements Component {
 
   async #answer(fields: readonly string[], peer: Peer): Promise<Response> {
     const path = field(fields, ":path")?.split("?")[0] ?? "/";
-    if (healthPaths.includes(path)) return this.#endpoints(path);
-    const refusal = await this.#auth.refusal(path, field(fields, "authorization"), peer);
+    const isOpen = this.#settings.authorizationAlwaysAllowPaths.some((pattern) => matchesPath(pattern, path));
+    const refusal = !isOpen && (await this.#auth.refusal(path, field(fields, "authorization"), peer));
     if (refusal) return refusal;
     const { metrics, nativeHistograms } = this.#options.component;
     if (path === "/metrics" && metrics) return scrapeResponse({ text: metrics, native: nativeHistograms?.() }, field(fields, "accept"));

@@ -18,6 +18,7 @@ export interface Measured extends Component {
 interface Place {
   /** False for the library, whose clusters must not take the machine's well-known ports. */
   monitored?: boolean;
+  dataDir?: string | undefined;
   listen: readonly { host: string }[];
   advertiseAddress?: string | undefined;
 }
@@ -59,6 +60,8 @@ export class Monitoring {
     if (!place.monitored || !serving || !isEnabled(spec, "metrics-endpoints")) return [];
     const { MetricsPort } = await import("./metrics-port.ts");
     const hosts = [...new Set(["127.0.0.1", podFacing(place) ?? "127.0.0.1"])];
+    const hasArguments = spec.schedulerArgs?.length || spec.controllerManagerArgs?.length;
+    const settings = hasArguments ? await (await import("../components/plane.ts")).portSettingsOf(spec, place) : undefined;
     return Array.from(this.#current.keys(), (name) => {
       const member = members.find((m) => m.name === name)!;
       const source = () => this.#current.get(name)!.metrics;
@@ -70,6 +73,7 @@ export class Monitoring {
         hosts,
         port: metricsPorts[name],
         serving,
+        settings: settings?.[name],
         clientCa: ca.cert,
         transport: transport(`system:${name}`),
       });

@@ -1,5 +1,6 @@
 // Starts the node of a worker machine from its data directory alone.
 
+import { featuresOf } from "../../api/features/gates.ts";
 import type * as core from "../../api/gen/core/v1.ts";
 import { isReady } from "../../api/rules/conditions.ts";
 import { familyOf } from "../../api/rules/ip.ts";
@@ -13,6 +14,7 @@ import { TUNNEL_PATH } from "../../rpc/tunnel.ts";
 import { certificateProblems, diskProblems } from "../health/data-dir.ts";
 import { nodeProblems } from "../health/nodes.ts";
 import { componentProblem, nodeRows } from "../health/report.ts";
+import { restrictionProblems } from "../health/restrictions.ts";
 import { tellNeighbours } from "../machine/neighbours.ts";
 import { prepareForPods } from "../machine/prepare.ts";
 import { type DataDir, processStartTime } from "../model/data-dir.ts";
@@ -82,6 +84,7 @@ async function statusOf(dir: DataDir, cluster: WorkerFile, identity: NodeIdentit
     nodes,
     problems: [
       ...diskProblems(dir),
+      ...(await restrictionProblems({ ...cluster, ...featuresOf(cluster.worker.settings) }, dir.path)),
       ...restartProblems(cluster),
       ...identity.certificates.flatMap(({ path, expiry }) => certificateProblems(path, expiry, Date.now())),
       ...components.filter(({ healthy }) => !healthy).map(componentProblem),

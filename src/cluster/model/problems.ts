@@ -118,6 +118,11 @@ export const problemKinds = {
     remedy: () =>
       `keep what is readable with ${remedy("etcd repair")}, or create a cluster from a backup with 'kubun restore FILE --name NEW'`,
   },
+  RestrictionNotEnforced: {
+    severity: "warning",
+    message: (warning) => warning,
+    remedy: () => "correct or remove the setting, and do not rely on it meanwhile",
+  },
   BackupFailing: {
     severity: "warning",
     message: (to, why) => `the scheduled backup to ${to} failed: ${why}`,

@@ -10,6 +10,7 @@ import { settingRows } from "./table.ts";
 
 const components: Readonly<Record<string, () => Promise<ComponentFlags>>> = {
   apiServerArgs: async () => (await import("../components/apiserver/flags.ts")).apiServerFlags,
+  controllerManagerArgs: async () => (await import("../components/controller-manager.ts")).managerFlags,
   schedulerArgs: async () => (await import("../components/scheduler.ts")).schedulerFlags,
   kubeletArgs: async () => (await import("../components/kubelet.ts")).kubeletFlags,
   proxyArgs: async () => (await import("../components/proxy.ts")).proxyFlags,

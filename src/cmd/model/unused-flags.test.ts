@@ -2,7 +2,18 @@
 import { describe, expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { flagsByField, type Options } from "../../api/options/settings.ts";
+import { apiServerFlags } from "../../cluster/components/apiserver/flags.ts";
+import { managerFlags } from "../../cluster/components/controller-manager.ts";
+import { kubeletFlags } from "../../cluster/components/kubelet.ts";
+import { resolveArguments } from "../../cluster/components/model/arguments.ts";
 import { checkUnused, each, refuses, refusesOn, toggles, tunes } from "../../cluster/components/model/unused-flags.ts";
+import { proxyFlags } from "../../cluster/components/proxy.ts";
+import { schedulerFlags } from "../../cluster/components/scheduler.ts";
+import { flannelOptions } from "../../flannel/settings.ts";
+import { etcdLeaseOptions, nodeLeaseOptions } from "../../flannel/subnets/settings.ts";
+import { storeOptions } from "../../store/member/settings.ts";
+import { unused as unusedByEtcd } from "../store/unused.ts";
 import { commands } from "../table.ts";
 import { parseFlags } from "./flags.ts";
 
@@ -59,4 +70,59 @@ test("a flag without use is passed over with a word, silently where it asks for 
   expect(told({ "a-period": "2m", c: "true" })).toEqual(["--a-period is ignored: it is always a minute", "--c is ignored: there is none"]);
   expect(() => told({ "audit-file": "/x" })).toThrow("--audit-file=/x is not supported: there is no audit log");
   expect(() => told({ strict: "true" })).toThrow("--strict=true is not supported");
+});
+
+describe("every flag has an effect or a warning", () => {
+  const components = [apiServerFlags, managerFlags, schedulerFlags, kubeletFlags, proxyFlags];
+  const flagsOfCommand = async (name: string) => (await commands.find((c) => c.name === name)!.load()).flags;
+
+  test.each([...components, { name: "store", unused: unusedByEtcd }])(
+    "$name gives the reason for each that it lacks",
+    async (component) => {
+      const flags = await flagsOfCommand(component.name);
+      for (const [name, { why, boolean, silent }] of Object.entries(component.unused)) {
+        expect(flags[name]!.help, `${name} is implemented, so its row is false`).toBe(why);
+        const value = boolean ? String(!silent.includes("true")) : "7";
+        const said: string[] = [];
+        try {
+          if ("managed" in component)
+            await resolveArguments<Options, Options>(component, [`${name}=${value}`], {}, (text) => said.push(text));
+          else said.push(...checkUnused(component.unused, (flag) => (flag === name ? value : undefined)));
+        } catch (error) {
+          said.push((error as Error).message);
+        }
+        expect(said, name).toEqual([expect.stringContaining(why)]);
+      }
+    },
+  );
+
+  test("the code reads each of the others", async () => {
+    const root = join(import.meta.dir, "../..");
+    const files = [...new Bun.Glob("**/*.ts").scanSync(root)].filter(
+      (file) => !/\.test\.ts$|\b(gen|testing|upstream)\/|kubelet\/configuration/.test(file),
+    );
+    const keyOf = (name: string): string => name.replaceAll("-", "").toLowerCase();
+    // Identifiers and whole strings, so that comments, help and messages do not count. One is the declaration.
+    const mentions = new Map<string, number>();
+    for (const file of files)
+      for (const [token] of readFileSync(join(root, file), "utf8").matchAll(/\/\/.*|\/\*\*[\s\S]*?\*\/|"[^"\n]*"|\w+/g)) {
+        const key = keyOf(token.replaceAll('"', ""));
+        mentions.set(key, (mentions.get(key) ?? 0) + 1);
+      }
+    const tables: Options[] = [
+      storeOptions,
+      flannelOptions,
+      etcdLeaseOptions,
+      nodeLeaseOptions,
+      ...components.map(({ settings }) => settings),
+    ];
+    const fields = new Map(tables.flatMap((table) => Object.entries(flagsByField(table)).map(([field, flag]) => [flag, field] as const)));
+    const unread: string[] = [];
+    for (const name of [...components.map((c) => c.name), "store", "dns", "flannel", "calico node", "calico felix", "calico bgp"])
+      for (const [flag, { hidden }] of Object.entries(await flagsOfCommand(name)))
+        if (!hidden && (mentions.get(keyOf(fields.get(flag) ?? flag)) ?? 0) < 2) unread.push(`${name} --${flag}`);
+    // The code composes the names of the first two groups, and the last has a single value.
+    const exempt = /--cluster-signing-.*file$|^store --(peer-)?((cert|key|trusted-ca)-file|client-cert-auth|auto-tls)$|--proxy-mode$/;
+    expect(unread.filter((flag) => !exempt.test(flag))).toEqual([]);
+  });
 });

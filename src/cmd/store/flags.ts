@@ -48,7 +48,7 @@ const used = {
   ),
   "cert-file": optionalText("FILE", "serving certificate file for client connections"),
   "key-file": optionalText("FILE", "private key file for --cert-file"),
-  "trusted-ca-file": optionalText("FILE", "CA file to verify client certificates"),
+  "trusted-ca-file": optionalText("FILE", "CA file to verify client certificates, which clients must then present"),
   "client-cert-auth": bool(false, "require clients to present a certificate signed by --trusted-ca-file"),
   "auto-tls": bool(false, "serve https:// client URLs with a certificate generated at the first start"),
   "cipher-suites": list("NAMES", [], "cipher suites of TLS 1.2, by their IANA names (default: BoringSSL's)"),
@@ -80,10 +80,14 @@ const used = {
   "peer-key-file": optionalText("FILE", "private key file for --peer-cert-file"),
   "peer-client-cert-file": optionalText("FILE", "client certificate file for connections to peers (default: --peer-cert-file)"),
   "peer-client-key-file": optionalText("FILE", "private key file for --peer-client-cert-file"),
-  "peer-trusted-ca-file": optionalText("FILE", "CA file to verify peer certificates"),
+  "peer-trusted-ca-file": optionalText("FILE", "CA file to verify peer certificates, which peers must then present"),
   "peer-client-cert-auth": bool(false, "require peers to present a certificate signed by --peer-trusted-ca-file"),
   "peer-cert-allowed-cn": list("NAMES", [], "common names, one of which a peer's certificate must have"),
   "peer-cert-allowed-hostname": list("NAMES", [], "host names, one of which a peer's certificate must have"),
+  "peer-skip-client-san-verification": {
+    ...bool(false, "set to false to require that a peer's certificate names its address; unlike in etcd, that is not the default"),
+    fallback: undefined as boolean | undefined,
+  },
   "peer-auto-tls": bool(false, "serve https:// peer URLs with a certificate generated at the first start, and do not verify peers"),
   "self-signed-cert-validity": integer(
     "YEARS",
@@ -120,6 +124,7 @@ const renamed = Object.fromEntries(
 /** Became a feature gate. */
 const hidden = {
   "experimental-initial-corrupt-check": { ...bool(false, "compare data with the other members before serving"), hidden: true },
+  "experimental-peer-skip-client-san-verification": { ...used["peer-skip-client-san-verification"], hidden: true },
   debug: { ...bool(false, "as --log-level=debug"), hidden: true },
 };
 

@@ -1,5 +1,6 @@
 // From the flags to what the store is told.
 import { settingsOf } from "../../api/options/settings.ts";
+import { notEnforced } from "../../cluster/components/model/unused-flags.ts";
 import type { TokenOptions } from "../../store/auth/options.ts";
 import { type ClusterOptions, DEFAULT_PEER_URL } from "../../store/member/cluster-options.ts";
 import { storeOptions } from "../../store/member/settings.ts";
@@ -9,6 +10,7 @@ import { duration, UsageError } from "../model/flags.ts";
 import { DEFAULT_CLIENT_URL, type Values } from "./flags.ts";
 import type { Settings } from "./sources.ts";
 import { readTls, serverTls, type Tls } from "./tls.ts";
+import { unusedGates } from "./unused.ts";
 import { advertised, type ListenUrl, listensAnywhere, parseListenUrls, parseUrls } from "./urls.ts";
 
 export interface Plan {
@@ -95,20 +97,14 @@ async function clusterOf(v: Values, dataDir: string, gates: ReadonlyMap<string, 
       listen: listen.map((u) => u.address),
       tls: tls.server,
       clientTls: tls.client,
-      allowed: { commonNames: v["peer-cert-allowed-cn"], hosts: v["peer-cert-allowed-hostname"] },
+      allowed: {
+        commonNames: v["peer-cert-allowed-cn"],
+        hosts: v["peer-cert-allowed-hostname"],
+        matchesAddress: (v["peer-skip-client-san-verification"] ?? v["experimental-peer-skip-client-san-verification"]) === false,
+      },
     },
   };
 }
-
-/** Gates of etcd 3.6; the first is the only one that changes something here. */
-const knownGates = [
-  "InitialCorruptCheck",
-  "CompactHashCheck",
-  "TxnModeWriteWithSharedBuffer",
-  "StopGRPCServiceOnDefrag",
-  "LeaseCheckpoint",
-];
-const moreGates = ["LeaseCheckpointPersist", "SetMemberLocalAddr", "AllAlpha", "AllBeta"];
 
 function gatesOf(v: Values, warnings: string[]): ReadonlyMap<string, boolean> {
   const gates = new Map<string, boolean>();
@@ -117,9 +113,13 @@ function gatesOf(v: Values, warnings: string[]): ReadonlyMap<string, boolean> {
     const bad = (why: string) => new UsageError(`invalid value ${JSON.stringify(v["feature-gates"])} for flag --feature-gates: ${why}`);
     if (value === undefined) throw bad(`missing bool value for ${name}`);
     if (!/^(true|t|1|false|f|0)$/i.test(value)) throw bad(`invalid value of ${name}=${value}`);
-    if (![...knownGates, ...moreGates].includes(name)) throw bad(`unrecognized feature gate: ${name}`);
+    if (name !== "InitialCorruptCheck" && !Object.hasOwn(unusedGates, name)) throw bad(`unrecognized feature gate: ${name}`);
     const on = /^(true|t|1)$/i.test(value);
-    if (on && name !== knownGates[0] && name !== "TxnModeWriteWithSharedBuffer") warnings.push(`the feature gate ${name} is ignored`);
+    const unused = unusedGates[name];
+    if (unused && !unused.silent.includes(String(on)))
+      warnings.push(
+        unused.restricts ? notEnforced(`the feature gate ${name}`, unused.why) : `the feature gate ${name} is ignored: ${unused.why}`,
+      );
     gates.set(name, on);
   }
   return gates;

@@ -204,3 +204,14 @@ test.skipIf(lacks("etcd"))("every flag of `etcd --help` is known, with its defau
   });
   expect(different).toEqual([]);
 });
+
+test("a trusted CA alone makes client certificates mandatory, and a restriction that is not enforced says so", async () => {
+  const pem = join(dir, "any.pem");
+  writeFileSync(pem, "-----BEGIN CERTIFICATE-----\n");
+  const urls = "--listen-client-urls=https://127.0.0.1:2379";
+  const { store, warnings } = await planned(
+    `${urls} --cert-file=${pem} --key-file=${pem} --trusted-ca-file=${pem} --feature-gates=LeaseCheckpoint=true`,
+  );
+  expect(store.tls?.requireClientCert).toBe(true);
+  expect(warnings).toEqual([expect.stringContaining("LeaseCheckpoint is not enforced")]);
+});

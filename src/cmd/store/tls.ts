@@ -2,6 +2,7 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { openSslNames } from "../../api/options/tls.ts";
 import { issue, type KeyPair } from "../../platform/crypto/certificate.ts";
 import type { TlsClientOptions, TlsServerOptions } from "../../rpc/model/types.ts";
 import { UsageError } from "../model/flags.ts";
@@ -39,8 +40,9 @@ export function readTls(v: Values, prefix: "" | "peer-"): Tls {
   const served = pair(v, `${prefix}cert-file`, `${prefix}key-file`);
   const shown = prefix === "peer-" ? pair(v, "peer-client-cert-file", "peer-client-key-file") : undefined;
   const caFile = v[`${prefix}trusted-ca-file`];
-  const requireClientCert = v[`${prefix}client-cert-auth`];
-  if (requireClientCert && !caFile) throw new UsageError(`--${prefix}client-cert-auth needs --${prefix}trusted-ca-file`);
+  // As in etcd, a CA alone makes client certificates mandatory.
+  const requireClientCert = Boolean(caFile);
+  if (v[`${prefix}client-cert-auth`] && !caFile) throw new UsageError(`--${prefix}client-cert-auth needs --${prefix}trusted-ca-file`);
   const ca = caFile ? readPem(`${prefix}trusted-ca-file`, caFile) : undefined;
   return {
     server: served && { ...served, clientCa: ca, requireClientCert, ...limits },
@@ -57,22 +59,10 @@ function versions(v: Values): Pick<TlsServerOptions, "ciphers" | "minVersion" | 
   const suites = v["cipher-suites"];
   if (suites.length > 0 && minVersion === tlsVersions["TLS1.3"])
     throw new UsageError("cipher suites cannot be configured when only TLS1.3 is enabled");
-  const ciphers = suites.map(openSslName).filter((name) => name !== undefined);
+  const ciphers = openSslNames(suites);
   if (suites.length > 0 && ciphers.length === 0)
     throw new UsageError(`invalid value ${JSON.stringify(suites.join(","))} for flag --cipher-suites: none of them is a TLS 1.2 suite`);
   return { ciphers: ciphers.length > 0 ? ciphers.join(":") : undefined, minVersion, maxVersion };
-}
-
-/** TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 is ECDHE-RSA-AES128-GCM-SHA256; undefined for TLS 1.3's, which are always on. */
-function openSslName(name: string): string | undefined {
-  if (/^TLS_(AES|CHACHA20)_/.test(name)) return undefined;
-  const parts = /^TLS_(?:(ECDHE)_)?(RSA|ECDSA)_WITH_(?:AES_(128|256)_(GCM|CBC)_(SHA(?:256|384)?)|(CHACHA20_POLY1305)(?:_SHA256)?)$/.exec(
-    name,
-  );
-  if (!parts) throw new UsageError(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
-  const [, exchange, signed, bits, mode, hash, chacha] = parts;
-  const head = exchange ? `${exchange}-${signed}-` : "";
-  return head + (chacha ? "CHACHA20-POLY1305" : `AES${bits}-${mode === "GCM" ? "GCM-" : ""}${hash}`);
 }
 
 /** The certificate of --auto-tls or --peer-auto-tls, made at the first start. */

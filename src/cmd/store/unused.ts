@@ -1,5 +1,5 @@
 // Flags of etcd that have nothing to do here.
-import { refuses, refusesOn, toggles, tunes, type UnusedFlags } from "../../cluster/components/model/unused-flags.ts";
+import { refuses, refusesOn, restricts, toggles, tunes, type UnusedFlags } from "../../cluster/components/model/unused-flags.ts";
 
 const NO_BBOLT = "data is kept in memory and in the WAL, not in bbolt";
 const RELEASED = "files that a newer snapshot covers are removed immediately";
@@ -26,7 +26,7 @@ export const unused: UnusedFlags = {
   "backend-bbolt-freelist-type": tunes(NO_BBOLT),
   "experimental-backend-bbolt-freelist-type": tunes(NO_BBOLT),
   "socket-reuse-port": toggles("port sharing is not supported", "false"),
-  "socket-reuse-address": toggles("listeners have SO_REUSEADDR", "false", "true"),
+  "socket-reuse-address": toggles("listeners have SO_REUSEADDR", "true"),
   "raft-read-timeout": tunes("--election-timeout sets when an idle connection is closed"),
   "raft-write-timeout": tunes("--election-timeout sets when an idle connection is closed"),
   discovery: refuses(NO_DISCOVERY),
@@ -45,8 +45,6 @@ export const unused: UnusedFlags = {
   "client-crl-file": refuses("certificate revocation lists are not supported"),
   "peer-crl-file": refuses("certificate revocation lists are not supported"),
   "client-cert-allowed-hostname": refuses("client certificates are verified only against --trusted-ca-file"),
-  "experimental-peer-skip-client-san-verification": toggles("a member's address is not compared with its certificate", "true", "false"),
-  "peer-skip-client-san-verification": toggles("a member's address is not compared with its certificate", "true", "false"),
   "host-whitelist": refuses("the Host header is not checked; listen on addresses that browsers cannot reach", "*"),
   "enable-pprof": toggles("there is no Go runtime to profile", "false"),
   logger: tunes(OWN_FORMAT),
@@ -54,7 +52,7 @@ export const unused: UnusedFlags = {
   "log-package-levels": tunes("--log-level applies to the whole process", ""),
   "enable-log-rotation": toggles("files are appended to; rotate them with copytruncate", "false"),
   "log-rotation-config-json": tunes("files are appended to; rotate them with copytruncate"),
-  "disable-log-sampling": toggles("logs are not sampled", "true", "false"),
+  "disable-log-sampling": toggles("logs are not sampled", "true"),
   proxy: refuses("proxy mode is not supported", "off"),
   "proxy-failure-wait": tunes("proxy mode is not supported"),
   "proxy-refresh-interval": tunes("proxy mode is not supported"),
@@ -64,8 +62,8 @@ export const unused: UnusedFlags = {
   "compact-hash-check-time": tunes("--corrupt-check-time compares all of the data"),
   "experimental-compact-hash-check-enabled": toggles("--corrupt-check-time compares all of the data", "false"),
   "experimental-compact-hash-check-time": tunes("--corrupt-check-time compares all of the data"),
-  "experimental-enable-lease-checkpoint": toggles(LEASES, "false"),
-  "experimental-enable-lease-checkpoint-persist": toggles(LEASES, "false"),
+  "experimental-enable-lease-checkpoint": restricts(toggles(LEASES, "false")),
+  "experimental-enable-lease-checkpoint-persist": restricts(toggles(LEASES, "false")),
   "compaction-batch-limit": tunes(SLICES),
   "compaction-sleep-interval": tunes(SLICES),
   "experimental-compaction-batch-limit": tunes(SLICES),
@@ -76,9 +74,21 @@ export const unused: UnusedFlags = {
   "experimental-downgrade-check-time": tunes("downgrades are not automatic"),
   "memory-mlock": toggles("memory is not locked", "false"),
   "experimental-memory-mlock": toggles("memory is not locked", "false"),
-  "experimental-txn-mode-write-with-shared-buffer": toggles(NO_BBOLT, "true", "false"),
+  "experimental-txn-mode-write-with-shared-buffer": toggles(NO_BBOLT, "true"),
   "bootstrap-defrag-threshold-megabytes": tunes(NO_BBOLT, "0"),
   "experimental-bootstrap-defrag-threshold-megabytes": tunes(NO_BBOLT, "0"),
   "experimental-stop-grpc-service-on-defrag": toggles("requests are served during defragmentation", "false"),
   ...Object.fromEntries(tracing),
+};
+
+/** The gates of etcd 3.6 other than InitialCorruptCheck. */
+export const unusedGates: UnusedFlags = {
+  AllAlpha: toggles("name each gate instead", "false"),
+  AllBeta: toggles("name each gate instead", "false"),
+  CompactHashCheck: unused["experimental-compact-hash-check-enabled"]!,
+  LeaseCheckpoint: unused["experimental-enable-lease-checkpoint"]!,
+  LeaseCheckpointPersist: unused["experimental-enable-lease-checkpoint-persist"]!,
+  SetMemberLocalAddr: toggles("the kernel chooses the source address of connections to peers", "false"),
+  StopGRPCServiceOnDefrag: unused["experimental-stop-grpc-service-on-defrag"]!,
+  TxnModeWriteWithSharedBuffer: unused["experimental-txn-mode-write-with-shared-buffer"]!,
 };

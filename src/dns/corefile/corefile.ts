@@ -153,6 +153,7 @@ function server(block: Block, context: CorefileContext, note: (at: Directive, wh
         throw directiveError(d, `${d.args[0]} is not supported, only round_robin is`);
       const isDefault = d.name === "prometheus" && d.args.join() === ":9153";
       if (alwaysEnabled[d.name] && !isDefault && d.args.length + d.options.length > 0) note(d, alwaysEnabled[d.name]!);
+      if (d.name === "prometheus" && /^(localhost|127\.[\d.]+|\[::1\]):/.test(d.args[0] ?? "")) draft.hasLocalMetrics = true;
     } else throw new ConfigError(d.line, `plugin ${JSON.stringify(d.name)} is not supported; supported plugins are ${plugins}`, d.file);
   }
   return draft;

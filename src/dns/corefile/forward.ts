@@ -67,7 +67,7 @@ export function forward(directive: Directive, context: ForwardContext): ForwardC
     },
     health_check: ignoreHealthOption,
     max_fails: ignoreHealthOption,
-    expire: ignoreHealthOption,
+    expire: (option) => context.note(option, "the idle timeout of upstream connections is not configurable"),
   });
   const server = (text: string): UpstreamAddress | { file: string } => {
     try {

@@ -5,6 +5,8 @@ export interface ServerConfig {
   /** A query goes to the block with the most specific zone. "" is the root zone. */
   zones: readonly string[];
   log?: LogConfig;
+  /** Its `prometheus` names a loopback address. */
+  hasLocalMetrics?: true;
   rewrites: readonly RewriteRule[];
   hosts?: HostsConfig;
   kubernetes?: KubernetesConfig;

@@ -19,6 +19,7 @@ test("a static pod is checked as the apiserver would, since its names become fol
     [file({ namespace: "../up" }), "invalid pod: metadata.namespace"],
     [file({}, { volumes: [{ name: "../../v", emptyDir: {} }] }), "invalid pod: spec.volumes[0].name"],
     [file({}, { containers: [{ name: "..", image: "i" }] }), "invalid pod: spec.containers[0].name"],
+    [file({}, { volumes: [{ name: "v", secret: { secretName: "a" } }] }), "static pods may not reference secrets"],
   ] as const;
   for (const [pod, message] of refusals) expect(() => staticPod(pod, "n1", "s.yaml")).toThrow(message);
 });

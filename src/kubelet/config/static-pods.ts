@@ -12,6 +12,7 @@ import { deepFreeze } from "../../api/equal.ts";
 import { defaultGates, type FeatureGates } from "../../api/features/gates.ts";
 import type * as coreV1 from "../../api/gen/core/v1.ts";
 import { kindNamed } from "../../api/kinds/mod.ts";
+import { apiReferenceOf } from "../../api/rules/pod-references.ts";
 import { MIRROR_ANNOTATION } from "../../api/rules/well-known.ts";
 import { isAlreadyExists, isNotFound } from "../../api/status.ts";
 import { validate } from "../../api/validation/mod.ts";
@@ -61,6 +62,8 @@ export function staticPod(object: unknown, nodeName: string, file: string, gates
   kind.defaults?.(made, gates);
   const errors = validate(kind, made, undefined, "", gates);
   if (errors.length > 0) throw new Error(`${file}: invalid pod: ${errors.map((e) => `${e.field}: ${e.message}`).join(", ")}`);
+  const reference = gates.enabled("PreventStaticPodAPIReferences") && apiReferenceOf(made);
+  if (reference) throw new Error(`${file}: static pods may not reference ${reference}`);
   return deepFreeze(made);
 }
 

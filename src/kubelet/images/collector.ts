@@ -22,6 +22,8 @@ export interface CollectorSettings {
   imageGCLowThresholdPercent: number;
   /** Milliseconds. */
   imageMinimumGCAge: number;
+  /** 0 for no limit. */
+  imageMaximumGCAge: number;
 }
 
 /** The images to delete, least lately used first, until `bytes` are free. Those used within `age` milliseconds stay. */
@@ -68,7 +70,12 @@ export class ImageCollector {
   }
 
   async collect(now = Date.now(), all = false): Promise<void> {
-    const { imageGCHighThresholdPercent: high, imageGCLowThresholdPercent: low, imageMinimumGCAge: age } = this.#settings;
+    const {
+      imageGCHighThresholdPercent: high,
+      imageGCLowThresholdPercent: low,
+      imageMinimumGCAge: age,
+      imageMaximumGCAge: maxAge,
+    } = this.#settings;
     const [{ images }, { containers }, info] = await Promise.all([
       this.#cri.image.listImages({}),
       this.#cri.runtime.listContainers({}),
@@ -81,13 +88,19 @@ export class ImageCollector {
     for (const id of this.#images.lastUsed.keys()) if (!present.has(id)) this.#images.lastUsed.delete(id);
     this.#images.records.prune(present, now);
 
+    const candidates: Candidate[] = [];
+    for (const { id, size } of images.filter((i) => !i.pinned && !isUsed(i))) {
+      const lastUsed = this.#images.lastUsed.get(id) ?? now;
+      if (maxAge > 0 && now - lastUsed > maxAge) {
+        this.#log.info("Removing image that was unused for too long", { image: id });
+        await this.#cri.image.removeImage({ image: { image: id } });
+      } else candidates.push({ id, size: Number(size), used: lastUsed });
+    }
+
     const mountpoint = info.imageFilesystems[0]?.fsId?.mountpoint;
     if (!mountpoint) return;
     const { total, available } = fileSystem(mountpoint);
     if (!all && (high === 100 || total === 0 || 100 * (1 - available / total) < high)) return;
-    const candidates = images
-      .filter((i) => !i.pinned && !isUsed(i))
-      .map((i) => ({ id: i.id, size: Number(i.size), used: this.#images.lastUsed.get(i.id) ?? now }));
     for (const id of choose(candidates, all ? Number.POSITIVE_INFINITY : total * (1 - low / 100) - available, now, all ? 0 : age)) {
       this.#log.info("Removing image to free bytes", { image: id });
       await this.#cri.image.removeImage({ image: { image: id } });

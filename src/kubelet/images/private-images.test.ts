@@ -32,6 +32,7 @@ class Runtime {
         return { imageRef: this.#id(image.image) };
       },
       listImages: async () => ({ images: [...this.images].map((id) => ({ id, size: 1n, repoTags: [], repoDigests: [] })) }),
+      removeImage: async ({ image }: { image: { image: string } }) => this.images.delete(image.image),
       imageFsInfo: async () => ({ imageFilesystems: [] }),
     },
     runtime: { listContainers: async () => ({ containers: [] }) },
@@ -141,4 +142,33 @@ test("where who pulls can't be noted down, as on a full disk, nothing is pulled"
   expect(await start("reg.test/private:1")).toEqual(["ErrImagePull", []]);
   rmSync(root);
   expect(await start("reg.test/public:1")).toEqual(["there", ["reg.test/public:1 -"]]);
+});
+
+test.each([
+  ["NeverVerify", "there there there"],
+  ["NeverVerifyPreloadedImages", "there there ErrImagePull"],
+  ["NeverVerifyAllowlistedImages", "there ErrImagePull ErrImagePull"],
+  ["AlwaysVerify", "ErrImagePull ErrImagePull ErrImagePull"],
+])("the policy %s decides who may use a listed, a preloaded and a pulled image", async (policy, expected) => {
+  const settings = { imagePullCredentialsVerificationPolicy: policy, preloadedImagesVerificationAllowlist: ["reg.test/listed/*"] };
+  manager = new ImageManager(runtime.cri, new PullRecords(root, settings));
+  const images = ["listed", "loaded", "pulled"].map((name) => `reg.test/${name}/private:1`);
+  for (const image of images.slice(0, 2)) runtime.images.add(`sha256:${image}`);
+  await start(images[2]!, [secret("a", "right")]);
+  expect((await Promise.all(images.map(async (image) => (await start(image))[0]))).join(" ")).toBe(expected);
+});
+
+test("an unused image is removed at its maximum age, however empty the disk is", async () => {
+  runtime.images.add("sha256:old");
+  const collector = new ImageCollector(runtime.cri, manager, withDefaults(kubeletOptions, { imageMaximumGCAge: 1000 }), {
+    info() {},
+  } as never);
+  for (const [now, left] of [
+    [0, 1],
+    [1000, 1],
+    [1001, 0],
+  ] as const) {
+    await collector.collect(now);
+    expect(runtime.images.size).toBe(left);
+  }
 });

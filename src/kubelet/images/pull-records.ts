@@ -1,8 +1,6 @@
 // Which images the kubelet has pulled, and with whose credentials, so that a pod
 // uses a private image only if it could have pulled it: upstream's
-// KubeletEnsureSecretPulledImages with the policy NeverVerifyPreloadedImages,
-// and its files (KEP-2535). Images that came to the node in another way are
-// everybody's.
+// KubeletEnsureSecretPulledImages, and its files (KEP-2535).
 import { hash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -59,14 +57,29 @@ const isSame = (a: SecretUse, b: SecretUse) => a.uid === b.uid && a.namespace ==
 /** Below a kubelet's root, as upstream has it. */
 export const IMAGES_FOLDER = "image_manager";
 
+export interface VerificationSettings {
+  readonly imagePullCredentialsVerificationPolicy?: string;
+  readonly preloadedImagesVerificationAllowlist?: readonly string[];
+}
+
+/** Whether every pod may use an image that the kubelet did not pull. */
+function isExempt(settings: VerificationSettings, image: string, repository: string): boolean {
+  const { imagePullCredentialsVerificationPolicy: policy, preloadedImagesVerificationAllowlist: allowlist } = settings;
+  if (policy !== "NeverVerifyAllowlistedImages") return policy !== "AlwaysVerify";
+  const names = [repository, image.replace(/(:[^:/@]*)?(@.*)?$/, "")];
+  return names.some((name) => allowlist?.some((entry) => (entry.endsWith("/*") ? name.startsWith(entry.slice(0, -1)) : name === entry)));
+}
+
 export class PullRecords {
+  readonly #settings: VerificationSettings;
   readonly #pulling: string;
   readonly #pulled: string;
   /** Pulls under way, by image. */
   readonly #running = new Map<string, number>();
 
   /** `dir` is the folder "image_manager" of a kubelet. It is made at the first pull. */
-  constructor(dir: string) {
+  constructor(dir: string, settings: VerificationSettings = {}) {
+    this.#settings = settings;
     this.#pulling = join(dir, "pulling");
     this.#pulled = join(dir, "pulled");
   }
@@ -91,8 +104,10 @@ export class PullRecords {
 
   /** Whether a pod with these secrets may use an image that is there without asking the registry. */
   allows(image: string, repository: string, ref: string, secrets: readonly SecretUse[]): boolean {
+    if (this.#settings.imagePullCredentialsVerificationPolicy === "NeverVerify") return true;
     const record = this.#record(ref);
-    if (record === undefined) return readText(join(this.#pulling, fileName(image))) === undefined;
+    if (record === undefined)
+      return isExempt(this.#settings, image, repository) && readText(join(this.#pulling, fileName(image))) === undefined;
     const access = record.credentialMapping?.[repository];
     if (access?.nodePodsAccessible) return true;
     const known = access?.kubernetesSecrets ?? [];

@@ -35,6 +35,7 @@ export interface NodeAgentOptions {
   ips: string[];
   labels: Record<string, string>;
   taints: readonly coreV1.Taint[];
+  unschedulable?: boolean;
   podCIDR?: string;
   register: boolean;
   maxPods: number;
@@ -188,6 +189,7 @@ export class NodeAgent {
       machine,
       labels,
       taints,
+      unschedulable: this.#o.unschedulable,
       podCIDR,
       maxPods,
       allocatable: { ...this.#o.allocatable, ...this.#o.devices().allocatable },

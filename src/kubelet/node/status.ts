@@ -13,6 +13,7 @@ export interface NodeInput {
   machine: Machine;
   labels: Record<string, string>;
   taints: readonly coreV1.Taint[];
+  unschedulable?: boolean;
   podCIDR?: string;
   maxPods: number;
   /** What of the capacity is for pods. */
@@ -142,6 +143,7 @@ export function nodeObject(input: NodeInput): coreV1.Node {
     },
     spec: {
       ...(input.taints.length > 0 ? { taints: [...input.taints] } : {}),
+      ...(input.unschedulable ? { unschedulable: true } : {}),
       ...(input.podCIDR ? { podCIDR: input.podCIDR.split(",")[0]!, podCIDRs: input.podCIDR.split(",") } : {}),
     },
     status: nodeStatus(input),

@@ -4,6 +4,7 @@
 import { DelegatedAuth } from "../../client/delegated-auth.ts";
 import type { ApiTransport } from "../../client/transport.ts";
 import { HttpError } from "./http.ts";
+import type { ServerSettings } from "./settings.ts";
 
 const subresources: [prefix: string, subresource: string][] = [
   ["/stats", "stats"],
@@ -24,8 +25,8 @@ export class Authorizer {
   readonly #auth: DelegatedAuth;
   readonly #node: string;
 
-  constructor(transport: ApiTransport, node: string) {
-    this.#auth = new DelegatedAuth(transport);
+  constructor(transport: ApiTransport, node: string, settings: ServerSettings) {
+    this.#auth = new DelegatedAuth(transport, settings);
     this.#node = node;
   }
 

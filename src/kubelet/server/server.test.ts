@@ -4,12 +4,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe } from "../../api/features/z-pages.ts";
+import { withDefaults } from "../../api/options/settings.ts";
 import { Pki } from "../../cluster/certificates/pki.ts";
 import { logger } from "../../platform/log.ts";
 import { dialExec } from "../../rpc/remotecommand/mod.ts";
 import { OciRuntime } from "../../runtime/oci/runtime.ts";
 import { StreamingServer } from "../../runtime/streaming/server.ts";
 import { KubeletServer, type KubeletServerOptions } from "./server.ts";
+import { type ServerSettings, serverOptions } from "./settings.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "kubun-kubelet-server-"));
 const streaming = new StreamingServer(logger("runtime"));
@@ -38,6 +40,7 @@ beforeAll(async () => {
     context: { transport: {}, pleg: { get: () => found }, cri: { runtime: { exec } } },
     pods: { pods: [], find: () => ({ metadata: { uid: "u" } }) },
     nodeName: "node",
+    settings: withDefaults(serverOptions, {}),
     configz: () => ({ maxPods: 110 }),
     described: describe("kubelet", {}, { kubernetesVersion: "1.36", flags: { "max-pods": "110" } }, []),
     trouble: () => undefined,
@@ -91,4 +94,43 @@ test("a command's output comes through, and its connections leave nothing behind
   const deadline = Date.now() + 10_000;
   while (connections() > most && Date.now() < deadline) await Bun.sleep(20);
   expect(connections()).toBeLessThanOrEqual(most);
+});
+
+async function restricted(settings: Partial<ServerSettings>, context: object = {}): Promise<{ address: string } & AsyncDisposable> {
+  const { options } = server;
+  const other = await KubeletServer.start({
+    ...options,
+    context: { ...options.context, ...context },
+    settings: withDefaults(serverOptions, settings),
+  });
+  return { address: other.address, [Symbol.asyncDispose]: () => other.stop() };
+}
+
+const streams = { stdin: false, stdout: true, stderr: true, tty: false };
+
+test("debugging handlers and the node's logs can be turned off", async () => {
+  await using noDebugging = await restricted({ enableDebuggingHandlers: false });
+  await using noLogs = await restricted({ enableSystemLogHandler: false });
+  const codes = ({ address }: { address: string }, paths: string[]): Promise<number[]> =>
+    Promise.all(paths.map(async (path) => (await fetch(`${address}/${path}`, { tls: { ca, ...admin } })).status));
+  expect(await codes(noDebugging, ["run/ns/p/c", "%72un/ns/p/c", "containerLogs/ns/p/c", "logs/", "configz", "pods"])).toEqual([
+    405, 405, 405, 405, 405, 200,
+  ]);
+  expect(await codes(noLogs, ["logs/", "configz"])).toEqual([405, 200]);
+  await expect(dialExec({ url: `${noDebugging.address}/exec/ns/p/c?command=a`, tls: { ca, ...admin } }, streams)).rejects.toThrow(
+    "disabled",
+  );
+});
+
+test("a stream works under an idle timeout, and ends when it is silent", async () => {
+  const dial = (address: string) => dialExec({ url: `${address}/exec/ns/p/c?command=a&output=1&error=1`, tls: { ca, ...admin } }, streams);
+  await using patient = await restricted({ streamingConnectionIdleTimeout: 60_000 });
+  const session = await dial(patient.address);
+  expect(Buffer.concat(await Array.fromAsync(session.stdout!)).toString()).toEndWith(" c1\n");
+  expect(await session.status).toMatchObject({ status: "Success" });
+  session.close();
+  using silent = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+  const runtime = { exec: async () => ({ url: `http://127.0.0.1:${silent.port}/` }) };
+  await using strict = await restricted({ streamingConnectionIdleTimeout: 50 }, { cri: { runtime } });
+  await expect(dial(strict.address)).rejects.toThrow(/closed|ended|reset|hang up/i);
 });

@@ -3,6 +3,7 @@
 
 import type { Duplex } from "node:stream";
 import { type Described, zPage, zPaths } from "../../api/features/z-pages.ts";
+import { tlsLimitsOf } from "../../api/options/tls.ts";
 import { spoken } from "../../api/status.ts";
 import type { RequestMeter } from "../../client/request-metrics.ts";
 import { HealthResults } from "../../platform/health-results.ts";
@@ -21,15 +22,18 @@ import { Authorizer } from "./auth.ts";
 import { cadvisorMetrics } from "./cadvisor.ts";
 import { ClaimMetrics } from "./claim-metrics.ts";
 import { HttpError, Reply, type RequestHead, requestHead } from "./http.ts";
+import { withIdleTimeout } from "./idle-timeout.ts";
 import { containerLogs } from "./logs.ts";
 import { metricsText, type NodeFigures, probeMetrics, resourceMetrics } from "./metrics.ts";
 import { withJsonBody } from "./request-body.ts";
 import type { Serving } from "./serving.ts";
+import type { ServerSettings } from "./settings.ts";
 import { runningContainer, serveStream } from "./streaming.ts";
 import { systemLogs } from "./system-logs.ts";
 
 export interface KubeletServerOptions {
   serving: Serving;
+  settings: ServerSettings;
   context: PodContext;
   pods: PodManager;
   nodeName: string;
@@ -126,6 +130,8 @@ const routes: Record<string, Handler> = {
 };
 
 const streams = new Set(["exec", "attach", "portForward"]);
+/** What --enable-debugging-handlers=false turns off. */
+const debugging = new Set([...streams, "run", "containerLogs", "runningpods", "logs", "configz", "flagz"]);
 /** What a request may ask to become. */
 const protocols = new Set(["websocket", "spdy/3.1"]);
 /** Bytes of a request's head: the commands of exec stand there. */
@@ -143,7 +149,7 @@ export class KubeletServer {
   private constructor(options: KubeletServerOptions) {
     this.options = options;
     this.claims = new ClaimMetrics(options.context);
-    this.#authorizer = new Authorizer(options.context.transport, options.nodeName);
+    this.#authorizer = new Authorizer(options.context.transport, options.nodeName, options.settings);
   }
 
   /** Listens; rejects with what keeps it from that. */
@@ -168,7 +174,7 @@ export class KubeletServer {
       { host, port },
       {
         // Without a certificate, or with a wrong one, a token may do.
-        tls: { ...tls, clientCa: tls.clientCa || undefined, admitUnverified: true },
+        tls: { ...tls, ...tlsLimitsOf(this.options.settings), clientCa: tls.clientCa || undefined, admitUnverified: true },
         maxHeaderListSize: MAX_HEAD,
         tcpKeepAlive: TCP_KEEP_ALIVE,
         request,
@@ -215,6 +221,7 @@ export class KubeletServer {
     try {
       const { url, parts } = this.#parse(head.url);
       await this.#authorize(peer, head, url.pathname);
+      this.#checkEnabled(parts[0]);
       const { described } = this.options;
       if (zPaths(described.gates).includes(url.pathname)) {
         const page = await zPage(described, url.pathname, head.headers.accept);
@@ -242,9 +249,12 @@ export class KubeletServer {
     try {
       const { url, parts } = this.#parse(request.url);
       await this.#authorize(peer, request, url.pathname);
+      this.#checkEnabled(parts[0]);
       const verb = parts.shift() ?? "";
       if (!streams.has(verb)) throw new HttpError(404, "404 page not found\n");
-      await serveStream(this.options.context, this.options.pods, verb, parts, url.searchParams, { request, socket, head });
+      const { streamingConnectionIdleTimeout: timeout } = this.options.settings;
+      const upgrade = { request, socket: timeout > 0 ? withIdleTimeout(socket, timeout) : socket, head };
+      await serveStream(this.options.context, this.options.pods, verb, parts, url.searchParams, upgrade);
     } catch (error) {
       const code = error instanceof HttpError ? error.status : 500;
       // Go's clients read plain words as YAML, in which "rpc error: …" is an object that says nothing.
@@ -252,6 +262,12 @@ export class KubeletServer {
       const lines = ["Connection: close", "Content-Type: application/json", `Content-Length: ${Buffer.byteLength(text)}`];
       socket.end(`HTTP/1.1 ${code} Error\r\n${lines.join("\r\n")}\r\n\r\n${text}`);
     }
+  }
+
+  #checkEnabled(route = ""): void {
+    const { enableDebuggingHandlers, enableSystemLogHandler } = this.options.settings;
+    if (!enableDebuggingHandlers && debugging.has(route)) throw new HttpError(405, "Debug endpoints are disabled.\n");
+    if (!enableSystemLogHandler && route === "logs") throw new HttpError(405, "logs endpoint is disabled.\n");
   }
 
   #parse(path: string): { url: URL; parts: string[] } {
@@ -264,8 +280,9 @@ export class KubeletServer {
   }
 
   async #authorize({ certificate }: Peer, { method, headers }: RequestHead, path: string): Promise<void> {
+    const { anonymousAuth, authenticationTokenWebhook } = this.options.settings;
     // As upstream's health endpoint on localhost: it tells nothing.
-    if (path === "/healthz" || path === "/healthz/ping") return;
-    await this.#authorizer.check(certificate, headers.authorization, method, path);
+    if (anonymousAuth !== false && (path === "/healthz" || path === "/healthz/ping")) return;
+    await this.#authorizer.check(certificate, authenticationTokenWebhook ? headers.authorization : undefined, method, path);
   }
 }

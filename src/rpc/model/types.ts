@@ -126,6 +126,10 @@ export interface TlsServerOptions {
   requireClientCert?: boolean;
   /** Of TLS 1.2, by OpenSSL's names with colons between them. */
   ciphers?: string;
+  /** Key exchange groups, in the same form. */
+  curves?: string;
+  /** Serve no HTTP/2. */
+  http1Only?: boolean;
   /** 0x0303 is TLS 1.2, 0x0304 is TLS 1.3. */
   minVersion?: number;
   maxVersion?: number;

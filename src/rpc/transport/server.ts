@@ -202,7 +202,8 @@ export async function listen(address: Address, options: ListenOptions): Promise<
         return;
       }
       const known = undetected.receive(socket, chunk);
-      if (known) start(socket, options.request1 ? known.version : 2).data(known.bytes);
+      if (known?.version === 2 && options.tls?.http1Only) socket.terminate();
+      else if (known) start(socket, options.request1 ? known.version : 2).data(known.bytes);
     },
     drain(socket) {
       socket.data?.drained();

@@ -11,12 +11,13 @@ export function serverTls(options: TlsServerOptions) {
     cert: options.cert,
     key: options.key,
     ...(options.ciphers ? { ciphers: options.ciphers } : {}),
+    ...(options.curves ? { ecdhCurve: options.curves } : {}),
     ...(options.minVersion ? { minVersion: options.minVersion } : {}),
     ...(options.maxVersion ? { maxVersion: options.maxVersion } : {}),
     ...(options.clientCa
       ? { ...trusting(options.clientCa), requestCert: true, rejectUnauthorized: options.requireClientCert === true }
       : {}),
-    ALPNProtocols: alpn("h2", "http/1.1"),
+    ALPNProtocols: options.http1Only ? alpn("http/1.1") : alpn("h2", "http/1.1"),
   };
 }
 

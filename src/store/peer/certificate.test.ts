@@ -1,8 +1,9 @@
 import { expect, test } from "bun:test";
 import { X509Certificate } from "node:crypto";
+import { issue } from "../../platform/crypto/certificate.ts";
 import type { HandlerContext } from "../../rpc/model/types.ts";
 import { testPki } from "../../testing/certificates.ts";
-import { checkCertificate } from "./certificate.ts";
+import { checkAddress, checkCertificate } from "./certificate.ts";
 
 test("a member's certificate has to have one of the names that are allowed", async () => {
   const pki = testPki();
@@ -25,4 +26,13 @@ test("a member's certificate has to have one of the names that are allowed", asy
   for (const host of ["localhost", "127.0.0.1"]) checkCertificate(await call("a"), { commonNames: [], hosts: ["x", host] });
   const elsewhere = await call("b");
   expect(() => checkCertificate(elsewhere, { commonNames: ["b"], hosts: ["elsewhere"] })).toThrow();
+});
+
+test("a peer's certificate must name its address, directly or through DNS", async () => {
+  for (const host of ["127.0.0.1", "localhost"]) {
+    const { cert } = issue({ commonName: "a", hosts: [host], notBefore: new Date(), notAfter: new Date() });
+    const from = (peer: string) => checkAddress({ peer, peerCertificate: new Uint8Array(new X509Certificate(cert).raw) } as HandlerContext);
+    await from("127.0.0.1:1");
+    await expect(from("127.0.0.2:1")).rejects.toThrow("127.0.0.2 does not match");
+  }
 });

@@ -3,12 +3,15 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { subjectOf } from "../../platform/crypto/x509/subject.ts";
+import { ipOf } from "../../rpc/model/peer.ts";
 import { Code, type HandlerContext, RpcError } from "../../rpc/model/types.ts";
 
 /** One of each has to fit, where there are any. */
 export interface AllowedCertificates {
   readonly commonNames: readonly string[];
   readonly hosts: readonly string[];
+  /** Whether the certificate must also name the address that the peer connects from. */
+  readonly matchesAddress?: boolean;
 }
 
 /** Worked out once a connection, whose calls share the bytes. */
@@ -30,4 +33,30 @@ export function checkCertificate({ peerCertificate }: HandlerContext, allowed: A
     if (peerCertificate) judged.set(peerCertificate, good);
   }
   if (!good) throw new RpcError(Code.PermissionDenied, "client certificate authentication failed");
+}
+
+/** As etcd: by an IP SAN, by a DNS SAN that resolves to the address, or by a wildcard that covers its reverse name. */
+async function namesAddress(der: Uint8Array, ip: string): Promise<boolean> {
+  const certificate = new X509Certificate(der);
+  const sans = (certificate.subjectAltName ?? "").split(", ").filter((san) => /^(DNS|IP Address):/.test(san));
+  if (sans.length === 0 || certificate.checkIP(ip)) return true;
+  const { lookup, lookupService } = process.getBuiltinModule("node:dns/promises");
+  const matches = async (name: string): Promise<boolean> =>
+    name.startsWith("*.")
+      ? (await lookupService(ip, 0)).hostname.endsWith(name.slice(1))
+      : (await lookup(name, { all: true })).some(({ address }) => address === ip);
+  for (const san of sans) if (san.startsWith("DNS:") && (await matches(san.slice("DNS:".length)).catch(() => false))) return true;
+  return false;
+}
+
+/** Only successes are kept, since DNS may fail for a moment. */
+const atTheirAddress = new WeakSet<Uint8Array>();
+
+/** Rejects with RpcError PermissionDenied unless the peer's certificate names its address. */
+export async function checkAddress({ peerCertificate, peer }: HandlerContext): Promise<void> {
+  const ip = ipOf(peer);
+  if (!peerCertificate || !isIP(ip) || atTheirAddress.has(peerCertificate)) return;
+  if (!(await namesAddress(peerCertificate, ip)))
+    throw new RpcError(Code.PermissionDenied, `tls: ${ip} does not match the peer's certificate`);
+  atTheirAddress.add(peerCertificate);
 }

@@ -14,7 +14,7 @@ import { VERSION } from "../model/version.ts";
 import { decodeMessages } from "../raft/wire.ts";
 import type { StateMachine } from "../state/machine.ts";
 import type { Identity } from "../wal/format.ts";
-import { checkCertificate } from "./certificate.ts";
+import { checkAddress, checkCertificate } from "./certificate.ts";
 import { callerUrls, checkIdentity } from "./identity.ts";
 import { receiveSnapshot } from "./snapshot.ts";
 import type { PeerOptions, Transport } from "./transport.ts";
@@ -51,6 +51,7 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
   };
   /** Runs a handler after checking the caller's certificate and identity. */
   const authenticated = async <T>(context: HandlerContext, run: (from: bigint) => T | Promise<T>): Promise<T> => {
+    if (allowed?.matchesAddress) await checkAddress(context);
     const from = check(context);
     try {
       return await run(from);
@@ -66,8 +67,17 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
   const raft = service(Raft, {
     send: raw((call) => {
       let from: bigint | undefined;
+      let admission: "pending" | "admitted" | Error = allowed?.matchesAddress ? "pending" : "admitted";
+      if (admission === "pending")
+        checkAddress(call).then(
+          () => (admission = "admitted"),
+          (error: Error) => (admission = error),
+        );
       return {
         message(bytes) {
+          if (admission instanceof Error) throw admission;
+          // Raft tolerates the loss of the messages that arrive during a DNS lookup.
+          if (admission === "pending") return;
           from ??= calledBy(call);
           host.metrics.receivedFrom(from, bytes.length);
           const messages = decodeMessages(bytes);
@@ -94,7 +104,8 @@ export async function servePeers(host: PeerHost, { listen, tls, allowed }: PeerO
   });
   const peer = service(Peer, {
     // A joining member does not know the cluster ID yet.
-    describe: (_, context) => {
+    describe: async (_, context) => {
+      if (allowed?.matchesAddress) await checkAddress(context);
       checkCertificate(context, allowed);
       const { membership, index } = host.state;
       return {

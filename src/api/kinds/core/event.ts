@@ -36,7 +36,7 @@ const eventFields: Record<string, Field> = {
 export const event: Rules<core.Event> = {
   nameErrors: pathSegment,
   anyFinalizer: true,
-  ttl: 3600,
+  expires: true,
   createOnUpdate: true,
   dependents: "None",
   fields: eventFields,

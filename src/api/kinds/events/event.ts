@@ -30,7 +30,7 @@ export const event: Rules<events.Event> = {
   nameErrors: pathSegment,
   anyFinalizer: true,
   storedAs: "v1/Event",
-  ttl: 3600,
+  expires: true,
   createOnUpdate: true,
   dependents: "None",
   /** Besides what holds for all events: these stay as they are, but for their series. */

@@ -70,8 +70,8 @@ export interface Traits {
   readonly generationSince?: KubernetesVersion;
   /** By subresource, "" for the object itself: the fields that a write does not come to manage, unless those are the spec or the status. */
   readonly resetFields?: Readonly<Record<string, readonly string[]>>;
-  /** Seconds until the store forgets an object. */
-  readonly ttl?: number;
+  /** Its objects are deleted after --event-ttl. */
+  readonly expires?: true;
   /** The store has objects as JSON, whatever it has others as. */
   readonly storedAsJson: boolean;
   /** It is served only while this is on. */

@@ -2,7 +2,7 @@
 // and tell of, evict and remove those of its node.
 import { deepEqual } from "../../../api/equal.ts";
 import type * as core from "../../../api/gen/core/v1.ts";
-import { configMapsOf, secretsOf } from "../../../api/rules/pod-references.ts";
+import { apiReferenceOf } from "../../../api/rules/pod-references.ts";
 import { isMirrorPod } from "../../../api/rules/pods.ts";
 import { MIRROR_ANNOTATION } from "../../../api/rules/well-known.ts";
 import { type FromNode, needed, refusal } from "./asked.ts";
@@ -51,44 +51,8 @@ async function mirrorPod(asked: FromNode): Promise<void> {
   if (owner.blockOwnerDeletion) throw refuse(`${who} must not set blockOwnerDeletion on an owner reference`);
   const { metadata } = await needed<core.Node>(source, "nodes", undefined, node);
   if (owner.uid !== metadata.uid) throw refuse(`node ${node} UID mismatch: expected ${owner.uid} got ${metadata.uid}`);
-  const reference = referenced(pod);
+  const reference = apiReferenceOf(pod);
   if (reference) throw refuse(`${who} can not create pods that reference ${reference}`);
-}
-
-/** Volumes that need the API, and what of it. */
-const volumes: readonly (readonly [keyof core.Volume, string])[] = [
-  ["configMap", "configmaps (via configmap volumes)"],
-  ["secret", "secrets (via secret volumes)"],
-  ["csi", "csidrivers (via CSI volumes)"],
-  ["glusterfs", "endpoints (via glusterFS volumes)"],
-  ["persistentVolumeClaim", "persistentvolumeclaims"],
-  ["ephemeral", "persistentvolumeclaims (via ephemeral volumes)"],
-  ["azureFile", "secrets (via azureFile volumes)"],
-];
-const projections: readonly (readonly [keyof core.VolumeProjection, string])[] = [
-  ["configMap", "configmaps (via projected volumes)"],
-  ["secret", "secrets (via projected volumes)"],
-  ["serviceAccountToken", "serviceaccounts (via projected volumes)"],
-  ["clusterTrustBundle", "clustertrustbundles"],
-  ["podCertificate", "podcertificates"],
-];
-
-/** What of the API a pod refers to; undefined where it could run without one. */
-function referenced(pod: core.Pod): string | undefined {
-  const { spec } = pod;
-  if (spec.serviceAccountName) return "serviceaccounts";
-  if (secretsOf(pod).size > 0) return "secrets";
-  if (configMapsOf(pod).size > 0) return "configmaps";
-  if (spec.resourceClaims?.length) return "resourceclaims";
-  for (const volume of spec.volumes ?? []) {
-    const found = volumes.find(([type]) => volume[type]);
-    if (found) return found[1];
-    for (const source of volume.projected?.sources ?? []) {
-      const projected = projections.find(([type]) => source[type]);
-      if (projected) return projected[1];
-    }
-  }
-  return undefined;
 }
 
 function podStatus(asked: FromNode): void {

@@ -38,7 +38,7 @@ export function configureApiServer(base: ApiServerBase, args: readonly string[],
       ...access,
       enabledAdmission: [...enabledAdmission.filter((name) => !access.disabledAdmission.includes(name)), ...access.enabledAdmission],
       bootstrapTokens: given.has("enable-bootstrap-token-auth") ? access.bootstrapTokens : base.bootstrapTokens,
-      serviceAccount: { ...serviceAccount, issuer, publicKeysPem, apiAudiences: [...audiences] },
+      serviceAccount: { ...serviceAccount, issuer, otherIssuers: issuers.slice(1), publicKeysPem, apiAudiences: [...audiences] },
     };
   });
 }

@@ -10,7 +10,7 @@ import { splitPair } from "../../model/setting-values.ts";
 import { versionOf } from "../../model/upgrade.ts";
 import { type ConfigKind, configDirFlag, configFlag, flagsOfConfig, readConfig } from "./component-config.ts";
 import { gateWarnings } from "./gate-warnings.ts";
-import { checkUnused, refuses, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
+import { checkUnused, notEnforced, refuses, type Unused, type UnusedFlags, unusedFlags } from "./unused-flags.ts";
 
 export interface ComponentFlags<F extends Options = Options, S extends Options = Options> {
   /** Of its command, and of `--NAME-arg`. */
@@ -54,7 +54,7 @@ export async function naming<T>({ name }: Pick<ComponentFlags, "name">, work: ()
   }
 }
 
-function parse(c: ComponentFlags, args: readonly string[]): { values: Record<string, unknown>; given: Set<string> } {
+function parse(c: ComponentFlags, args: readonly string[], warn?: Warn): { values: Record<string, unknown>; given: Set<string> } {
   const table = tableOf(c);
   const values = Object.fromEntries(Object.entries(table).map(([name, { fallback }]) => [name, fallback]));
   const given = new Set<string>();
@@ -69,6 +69,10 @@ function parse(c: ComponentFlags, args: readonly string[]): { values: Record<str
     try {
       values[name] = flag.merge && given.has(name) ? flag.merge(values[name], flag.parse(text)) : flag.parse(text);
     } catch (error) {
+      if (flag.isLenient) {
+        warn?.(notEnforced(`--${name}=${text}`, (error as Error).message));
+        continue;
+      }
       throw new UsageError(`invalid value ${JSON.stringify(text)} for flag --${name}: ${(error as Error).message}`);
     }
     given.add(name);
@@ -112,10 +116,8 @@ export async function resolveArguments<F extends Options, S extends Options>(
   cluster: Features,
   warn: Warn,
 ): Promise<Resolved<F, S>> {
-  const { values, given } = parse(c, args);
-  const own = { ...c.flags, ...flagsOf(c.settings) };
-  const unused = Object.fromEntries(Object.entries(c.unused).filter(([name]) => !(name in own)));
-  checkUnused({ ...unused, ...c.managed }, (name) => values[name]).forEach(warn);
+  const { values, given } = parse(c, args, warn);
+  checkUnused({ ...c.unused, ...c.managed }, (name) => values[name]).forEach(warn);
   for (const flag of ["kubernetes-version", "emulated-version"])
     if (given.has(flag) && values[flag] && values[flag] !== versionOf(cluster))
       throw new UsageError(`--${flag}=${values[flag]}: the cluster sets it; use --kubernetes-version of 'kubun up'`);

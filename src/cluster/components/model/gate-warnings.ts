@@ -1,6 +1,22 @@
 // What --feature-gates comes to.
 import { type FeatureGates, type Features, gatesOf } from "../../../api/features/gates.ts";
+import type { Feature } from "../../../api/features/table.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
+import { notEnforced } from "./unused-flags.ts";
+
+/** Gates that restrict access or choose cryptography, with what happens although they are on. */
+const unenforced: Readonly<Record<string, string>> = {
+  APIServerWebhookAuthenticationToken: "the API server presents no token to admission webhooks",
+  CertificateSigningRequestMLDSA: "CertificateSigningRequests cannot use ML-DSA",
+  CgroupNamespacesSupport: "a pod's choice of cgroup namespace does not reach the runtime",
+  ConditionalAuthorization: "the conditions of an authorizer's decision are not evaluated",
+  NetworkIsolatedPods: "a pod that asks for isolation is connected to the pod network",
+  PerPodPIDLimit: "only --pod-max-pids limits a pod's processes",
+  PodCertificateMLDSA: "pod certificates cannot use ML-DSA",
+  SecurityProfileOCI: "security profiles are not pulled from registries",
+  ServiceAccountTokenMLDSA: "service account tokens cannot use ML-DSA",
+  VolumeBindMountOptions: "a volume mount's options, such as noexec, are not applied",
+} satisfies Partial<Record<Feature, string>>;
 
 /** What to say of the gates that components were given. Throws a UsageError for one that can't be so. */
 export async function gateWarnings(components: readonly string[], features: Features): Promise<string[]> {
@@ -13,6 +29,10 @@ export async function gateWarnings(components: readonly string[], features: Feat
   }
   // It reads every type of the API.
   const { unasked } = await import("../../../api/features/asked.ts");
-  const without = unasked(components, gates.changed).map((name) => `Ignoring feature gate ${name}: it has no effect on this component`);
+  const without = unasked(components, gates.changed).map((name) =>
+    unenforced[name] && gates.allEnabled(name)
+      ? notEnforced(`feature gate ${name}`, unenforced[name])
+      : `Ignoring feature gate ${name}: it has no effect on this component`,
+  );
   return [...gates.warnings, ...without];
 }

@@ -1,6 +1,6 @@
 // Flags of the controller manager and the scheduler that only a process of their own can have.
 import { managed, verbosityIsShared } from "./arguments.ts";
-import { each, type UnusedFlags } from "./unused-flags.ts";
+import { each, tunes, type UnusedFlags } from "./unused-flags.ts";
 
 export const ofOwnProcess: UnusedFlags = {
   ...verbosityIsShared,
@@ -9,6 +9,7 @@ export const ofOwnProcess: UnusedFlags = {
     "bind-address secure-port tls-cert-file tls-private-key-file cert-dir",
     managed("metrics are served on upstream's port unless you give --disable metrics-endpoints"),
   ),
+  ...each("authentication-kubeconfig authorization-kubeconfig", tunes("the port always asks the cluster's own API server")),
   "leader-elect": managed("replicas always elect a leader, and a single control plane does not", "true", "false"),
   ...each(
     "leader-elect-lease-duration leader-elect-renew-deadline leader-elect-retry-period leader-elect-resource-name leader-elect-resource-namespace",

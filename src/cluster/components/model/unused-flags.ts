@@ -1,24 +1,31 @@
-// Flags of the originals that have nothing to do here. One that only tunes what
-// is not there is passed over with a line in the log; one that somebody relies
-// on, for safety or to find a cluster, is refused.
+// Upstream's flags that kubun does not implement. One that only tunes is ignored with a warning.
+// One that restricts access, lifetime or cryptography is refused or, if a release has accepted it,
+// a problem in `status`.
 import type { Option } from "../../../api/options/option.ts";
 import { UsageError } from "../../../api/options/usage-error.ts";
 
 export interface Unused {
-  /** Of these, and of its default, nothing is said. */
+  /** The values that cause no warning: what kubun does anyway, or upstream's default. */
   readonly silent: readonly string[];
   readonly boolean?: true;
   /** Ends the program where another value is given. */
   readonly refused?: true;
+  readonly restricts?: true;
   readonly why: string;
 }
 
 export type UnusedFlags = Readonly<Record<string, Unused>>;
 
 export const tunes = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], why });
-export const toggles = (why: string, ...silent: ("true" | "false")[]): Unused => ({ silent, boolean: true, why });
+export const toggles = (why: string, silent: "true" | "false"): Unused => ({ silent: [silent], boolean: true, why });
 export const refuses = (why: string, ...silent: string[]): Unused => ({ silent: ["", ...silent], refused: true, why });
 export const refusesOn = (why: string): Unused => ({ silent: ["false"], boolean: true, refused: true, why });
+export const restricts = (unused: Unused): Unused => ({ ...unused, restricts: true });
+
+const NOT_ENFORCED = " is not enforced: ";
+/** The warning about a restriction, which `status` also reports. */
+export const notEnforced = (what: string, why: string): string => what + NOT_ENFORCED + why;
+export const isNotEnforced = (warning: string): boolean => warning.includes(NOT_ENFORCED);
 
 /** The same of several flags. */
 export const each = (names: string, unused: Unused): UnusedFlags => Object.fromEntries(names.split(" ").map((name) => [name, unused]));
@@ -41,11 +48,11 @@ export const unusedFlags = (unused: UnusedFlags): Record<string, Option<string |
 /** What to say of those that were given. Throws UsageError for one that is refused. */
 export function checkUnused(unused: UnusedFlags, given: (name: string) => unknown): string[] {
   const warnings: string[] = [];
-  for (const [name, { silent, refused, why }] of Object.entries(unused)) {
+  for (const [name, { silent, refused, restricts, why }] of Object.entries(unused)) {
     const value = given(name) as string | undefined;
     if (value === undefined || silent.includes(value)) continue;
     if (refused) throw new UsageError(`--${name}=${value} is not supported: ${why}`);
-    warnings.push(`--${name} is ignored: ${why}`);
+    warnings.push(restricts ? notEnforced(`--${name}`, why) : `--${name} is ignored: ${why}`);
   }
   return warnings;
 }

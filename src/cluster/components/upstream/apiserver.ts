@@ -1,24 +1,21 @@
 // kube-apiserver's flags that have nothing to do here.
-import { each, refuses, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
+import { each, refuses, restricts, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 import { common, serving, versioned } from "./common.ts";
 
-const PEERS = "the API servers of a cluster find each other at their own addresses";
-const AUDIT_WEBHOOK = "batches are sent to the webhook one at a time";
-const AUDIT_FILE = "each event is written immediately and in full";
+const AUDIT_WEBHOOK = "batches are sent to the webhook one at a time, without a rate limit";
+const AUDIT_FILE = "each event is written immediately, not in a batch";
 const WATCH_CACHE = "the watch cache is always enabled for every resource";
-const TOKENS = "service account tokens are configured by --service-account-issuer and its keys";
 
 export const unusedApiserverFlags: UnusedFlags = {
   ...common,
   ...versioned,
   ...serving,
   "aggregator-reject-forwarding-redirect": toggles("redirects from aggregated API servers are never forwarded", "true"),
-  "enable-aggregator-routing": toggles("aggregated API servers are always reached at their endpoints", "true", "false"),
-  ...each("peer-ca-file peer-advertise-ip peer-advertise-port", tunes(PEERS)),
+  "enable-aggregator-routing": toggles("aggregated API servers are always reached at their endpoints", "true"),
   "admission-control": refuses("use --enable-admission-plugins"),
   "apiserver-count": tunes("--endpoint-reconciler-type=lease counts the running API servers"),
   "audit-log-batch-throttle-enable": toggles(AUDIT_FILE, "false"),
-  "audit-webhook-batch-throttle-enable": toggles(AUDIT_WEBHOOK, "true", "false"),
+  "audit-webhook-batch-throttle-enable": toggles(AUDIT_WEBHOOK, "false"),
   ...each(
     "audit-log-batch-buffer-size audit-log-batch-max-size audit-log-batch-max-wait audit-log-batch-throttle-burst " +
       "audit-log-batch-throttle-qps audit-log-truncate-max-batch-size",
@@ -32,11 +29,12 @@ export const unusedApiserverFlags: UnusedFlags = {
     "coordinated-leadership-lease-duration coordinated-leadership-renew-deadline coordinated-leadership-retry-period",
     tunes("coordinated leader election is not supported"),
   ),
-  "default-watch-cache-size": tunes(WATCH_CACHE),
-  "watch-cache-max-events": tunes("this limit cannot be configured", "0"),
+  "default-watch-cache-size": tunes("the watch cache sizes itself by the rate of changes"),
+  "watch-cache-max-events": tunes("the watch cache keeps up to 50,000 changes of a resource", "0"),
   "watch-cache-sizes": tunes(WATCH_CACHE),
   "watch-cache": toggles(WATCH_CACHE, "true"),
   "delete-collection-workers": tunes("the objects of a collection are deleted concurrently"),
+  "disable-http2-serving": restricts(toggles("kubun's own components and its gRPC API need HTTP/2", "false")),
   "disable-pod-subresources": refuses("deny them with RBAC or a ValidatingAdmissionPolicy"),
   "egress-selector-config-file": refuses("nodes, pods and etcd are reached directly"),
   "emulation-forward-compatible": toggles("only the APIs of --kubernetes-version are served", "false"),
@@ -44,24 +42,24 @@ export const unusedApiserverFlags: UnusedFlags = {
   "enable-endpoint-load-metrics": toggles("responses have no ORCA load reports", "false"),
   "enable-garbage-collector": toggles("dependents are deleted by the controller manager", "true"),
   "enable-logs-handler": toggles("the machine's logs are not served", "false"),
-  "event-ttl": tunes("events are kept for an hour", "1h0m0s", "1h", "60m"),
-  "external-hostname": tunes("addresses in responses are relative"),
+  "external-hostname": tunes("discovery documents name --advertise-address"),
   "identity-lease-duration-seconds": tunes("an API server's Lease lasts for an hour", "3600"),
   "identity-lease-renew-interval-seconds": tunes("an API server renews its Lease every 10 s", "10"),
-  "kubelet-preferred-address-types": tunes("kubelets are reached at their InternalIP", "InternalIP,ExternalIP,Hostname", "InternalIP"),
-  "kubelet-timeout": tunes("--request-timeout applies to kubelet requests too", "5s"),
+  "kubelet-preferred-address-types": tunes(
+    "the order is InternalIP, Hostname, InternalDNS, ExternalIP, ExternalDNS",
+    "InternalIP,ExternalIP,Hostname",
+    "InternalIP",
+  ),
+  "kubelet-timeout": tunes("a request to a kubelet lasts as long as the request that caused it", "5s"),
   "kubernetes-service-node-port": refuses("the kubernetes Service has no node port", "0"),
   "livez-grace-period": tunes("/livez reports only failures that need a restart", "0s", "0"),
-  "max-connection-bytes-per-sec": tunes("connections have no limit", "0"),
-  "min-request-timeout": tunes("watches last 30 to 60 minutes unless they set a shorter timeout", "1800"),
-  "service-account-extend-token-expiration": toggles(TOKENS, "true", "false"),
-  "service-account-jwks-uri": tunes(TOKENS),
+  "max-connection-bytes-per-sec": restricts(tunes("the bandwidth of connections is not limited", "0")),
+  "service-account-extend-token-expiration": toggles("a token never lasts longer than was requested", "false"),
+  "service-account-jwks-uri": tunes("the discovery document always names this server's /openid/v1/jwks"),
   "service-account-lookup": toggles("a token always becomes invalid when its service account is deleted", "true"),
-  "service-account-max-token-expiration": tunes(TOKENS, "0s", "0"),
-  "shutdown-send-retry-after": toggles("requests that arrive during shutdown are served", "true", "false"),
+  "shutdown-send-retry-after": toggles("requests that arrive during shutdown are served", "false"),
   "shutdown-watch-termination-grace-period": tunes("watches are closed when the server shuts down", "0s", "0"),
   "storage-compression-config": refuses("objects are stored uncompressed"),
   "storage-initialization-timeout": tunes("the server waits one minute for etcd", "1m0s", "1m"),
-  "strict-transport-security-directives": tunes("the server does not serve plain HTTP"),
   "tracing-config-file": refuses("requests are not traced"),
 };

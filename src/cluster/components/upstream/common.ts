@@ -1,18 +1,17 @@
 // Flags that several of Kubernetes' components have, and that have nothing to do here.
 import { each, refuses, toggles, tunes, type UnusedFlags } from "../model/unused-flags.ts";
 
-const KLOG = "logs are in klog's text format and are not buffered";
-const METRICS = "all metrics are shown, with all of their labels";
 const NO_PROFILES = "there is no Go runtime to profile";
-const BORINGSSL = "BoringSSL's defaults are used, which include no weak ones";
-const OPEN = "only /healthz, /livez, /readyz and /metrics are served on that port, without authentication";
 const NO_LIMIT = "requests to the API server are not throttled";
 
 export const common: UnusedFlags = {
-  ...each("logging-format log-flush-frequency log-text-info-buffer-size log-json-info-buffer-size", tunes(KLOG, "text")),
-  ...each("log-text-split-stream log-json-split-stream", toggles(KLOG, "false")),
+  "logging-format": tunes("logs are always in klog's text format", "text"),
+  ...each("log-flush-frequency log-text-info-buffer-size log-json-info-buffer-size", tunes("logs are not buffered")),
+  ...each("log-text-split-stream log-json-split-stream", toggles("all log levels go to one stream", "false")),
   vmodule: tunes("-v applies to the whole process"),
-  ...each("show-hidden-metrics-for-version allow-metric-labels allow-metric-labels-manifest disabled-metrics", tunes(METRICS)),
+  "show-hidden-metrics-for-version": tunes("no metric is hidden"),
+  ...each("allow-metric-labels allow-metric-labels-manifest", tunes("metrics keep all of their label values; relabel them in the scraper")),
+  "disabled-metrics": tunes("all metrics are served; drop them in the scraper"),
   ...each("profiling contention-profiling", toggles(NO_PROFILES, "false")),
 };
 
@@ -21,25 +20,22 @@ export const versioned: UnusedFlags = { "min-compatibility-version": tunes("it i
 
 /** Of those that serve HTTPS by the same library. */
 export const serving: UnusedFlags = {
-  ...each("tls-cipher-suites tls-curve-preferences", tunes(BORINGSSL)),
-  "tls-min-version": refuses("TLS 1.2 and 1.3 are served", "VersionTLS10", "VersionTLS11", "VersionTLS12"),
   "tls-sni-cert-key": refuses("SNI is not supported: use one certificate with all names"),
-  ...each("permit-address-sharing permit-port-sharing", toggles("port sharing is not supported", "false")),
-  "disable-http2-serving": toggles("clients that request HTTP/1.1 get it", "false"),
+  "permit-address-sharing": toggles("listeners always have SO_REUSEADDR", "true"),
+  "permit-port-sharing": toggles("listeners never have SO_REUSEPORT", "false"),
   "debug-socket-path": tunes(NO_PROFILES),
 };
 
 /** Of those that ask the apiserver who may see their pages. */
 export const delegated: UnusedFlags = {
+  "authentication-token-webhook-cache-ttl": tunes("tokens are not cached: the API server reviews each request's", "0s", "0"),
+  "authentication-skip-lookup": toggles("CAs are never read from the ConfigMap extension-apiserver-authentication", "true"),
+  "authentication-tolerate-lookup-failure": toggles("there is no lookup of CAs that could fail", "true"),
   ...each(
-    "authentication-kubeconfig authentication-token-webhook-cache-ttl authorization-always-allow-paths authorization-kubeconfig " +
-      "authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl client-ca-file " +
-      "requestheader-allowed-names requestheader-client-ca-file requestheader-extra-headers-prefix requestheader-group-headers " +
+    "requestheader-allowed-names requestheader-client-ca-file requestheader-extra-headers-prefix requestheader-group-headers " +
       "requestheader-uid-headers requestheader-username-headers",
-    tunes(OPEN),
+    tunes("this port never takes a user from a proxy's headers"),
   ),
-  ...each("authentication-skip-lookup authentication-tolerate-lookup-failure", toggles(OPEN, "true", "false")),
-  "http2-max-streams-per-connection": tunes(OPEN, "0"),
 };
 
 /** Of the apiserver's clients. */

@@ -1,0 +1,77 @@
+// The TLS flags of upstream's servers, which use the names of Go's crypto/tls.
+import { isBun } from "../../platform/runtime/runtime.ts";
+import { choice, lenient, list, type Option } from "./option.ts";
+import type { Settings } from "./settings.ts";
+import { UsageError } from "./usage-error.ts";
+
+const TLS_1_3 = 0x0304;
+const SUITE = /^TLS_(?:(ECDHE)_)?(RSA|ECDSA)_WITH_(?:AES_(128|256)_(GCM|CBC)_(SHA(?:256|384)?)|(CHACHA20_POLY1305)(?:_SHA256)?)$/;
+/** Those of TLS 1.3 are always on, as in Go. The others are weak, and never on. */
+const FIXED_SUITE = /^TLS_(AES|CHACHA20)_|_WITH_(RC4_128|3DES_EDE_CBC)_SHA$|^TLS_RSA_WITH_AES_128_CBC_SHA256$/;
+
+/** TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256 is ECDHE-RSA-AES128-GCM-SHA256. Throws for an unknown suite. */
+export function openSslNames(suites: readonly string[]): string[] {
+  return suites
+    .filter((name) => !FIXED_SUITE.test(name))
+    .map((name) => {
+      const [, exchange, signed, bits, mode, hash, chacha] = SUITE.exec(name) ?? [];
+      if (!signed) throw new UsageError(`unexpected TLS cipher suite ${JSON.stringify(name)}`);
+      const head = exchange ? `${exchange}-${signed}-` : "";
+      return head + (chacha ? "CHACHA20-POLY1305" : `AES${bits}-${mode === "GCM" ? "GCM-" : ""}${hash}`);
+    });
+}
+
+/** By IANA number, in order of preference. */
+const curves: ReadonlyMap<string, string> = new Map([
+  ["4588", "X25519MLKEM768"],
+  ["29", "X25519"],
+  ["23", "P-256"],
+  ["24", "P-384"],
+  ["25", "P-521"],
+]);
+
+function checkCurves(ids: readonly string[]): void {
+  if (!ids.every((id) => /^\d+$/.test(id))) throw new Error("must be numbers, such as 29 for X25519");
+  if (ids.length > 0 && !ids.some((id) => ["23", "24", "29"].includes(id))) throw new Error("kubun's own clients need 23, 24 or 29");
+}
+
+/** Only Bun's TLS library can be restricted. */
+const restricting = <T>(option: Option<T>, check?: (value: T) => unknown): Option<T> =>
+  lenient({
+    ...option,
+    parse(text) {
+      const value = option.parse(text);
+      check?.(value);
+      if (!isBun && !/^VersionTLS1[012]$/.test(text)) throw new Error("restricting TLS needs Bun");
+      return value;
+    },
+  });
+
+export const tlsOptions = {
+  tlsCipherSuites: restricting(
+    list("NAMES", [], "cipher suites to allow in TLS 1.2, by their IANA names (default: BoringSSL's)"),
+    openSslNames,
+  ),
+  tlsMinVersion: restricting(
+    choice(
+      ["VersionTLS10", "VersionTLS11", "VersionTLS12", "VersionTLS13"],
+      "VersionTLS12",
+      "minimum TLS version; versions before 1.2 are never served",
+    ),
+  ),
+  tlsCurvePreferences: restricting(
+    list("IDS", [], "key exchange groups to allow, by their IANA numbers (default: BoringSSL's)"),
+    checkCurves,
+  ),
+};
+
+export type TlsSettings = Settings<typeof tlsOptions>;
+
+/** As a listener takes them. */
+export function tlsLimitsOf(settings: TlsSettings): { ciphers: string; curves: string; minVersion?: number } {
+  const { tlsCipherSuites: suites, tlsMinVersion, tlsCurvePreferences: ids } = settings;
+  const ciphers = openSslNames(suites).join(":");
+  const excludesTls12 = tlsMinVersion === "VersionTLS13" || (suites.length > 0 && ciphers === "");
+  const allowed = [...curves].flatMap(([id, name]) => (ids.includes(id) ? name : []));
+  return { ciphers, curves: allowed.join(":"), ...(excludesTls12 && { minVersion: TLS_1_3 }) };
+}

@@ -1,0 +1,35 @@
+import type { Features } from "../../api/features/gates.ts";
+import type { SpecSettings } from "../model/spec.ts";
+import { apiServerFlags } from "./apiserver/flags.ts";
+import { managerFlags } from "./controller-manager.ts";
+import { kubeletFlags } from "./kubelet.ts";
+import { type ComponentFlags, expandConfig, resolveArguments } from "./model/arguments.ts";
+import { gateWarnings } from "./model/gate-warnings.ts";
+import { locatePaths } from "./model/paths.ts";
+import { proxyFlags } from "./proxy.ts";
+import { schedulerFlags } from "./scheduler.ts";
+
+/** The warnings about a running cluster's flags and feature gates. It opens nothing but configuration files. */
+export async function flagWarnings(spec: SpecSettings & Features, dataDir: string): Promise<string[]> {
+  const components: [ComponentFlags, args: readonly string[] | undefined, config?: object | undefined][] = [
+    [apiServerFlags, spec.apiServerArgs],
+    [managerFlags, spec.controllerManagerArgs],
+    [schedulerFlags, spec.schedulerArgs, spec.schedulerConfig],
+    [kubeletFlags, spec.kubeletArgs, spec.kubeletConfig],
+    [proxyFlags, spec.proxyArgs, spec.proxyConfig],
+  ];
+  const warnings = await gateWarnings(
+    components.map(([{ name }]) => name),
+    spec,
+  );
+  for (const [flags, args = [], config] of components) {
+    const warn = (warning: string): void => void warnings.push(`${flags.name}: ${warning}`);
+    try {
+      await resolveArguments(flags, await expandConfig(flags, locatePaths(flags, args, dataDir), config, warn), spec, warn);
+    } catch (error) {
+      // A file may have been edited since the start.
+      warn((error as Error).message);
+    }
+  }
+  return warnings;
+}
