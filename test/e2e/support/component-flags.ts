@@ -195,7 +195,7 @@ function kubelet(c: Layout): ComponentSpec {
       "cgroup-root": c.cgroup,
       "pod-cidr": c.podCidr,
       // The default thresholds would refuse every pod on a machine with less than 15% of its disk free.
-      "eviction-hard": "memory.available=100Mi",
+      "eviction-hard": "memory.available<100Mi",
       ...(kubeletCertificate ? { "tls-cert-file": c.pki("kubelet-serving.crt") } : {}),
       ...(kubeletCertificate ? { "tls-private-key-file": c.pki("kubelet-serving.key") } : {}),
     }),
